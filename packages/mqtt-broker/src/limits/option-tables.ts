@@ -1,9 +1,8 @@
-// Options of the broker that are whole numbers or one of a few values. Name, setting of the configuration file,
-// default, legal values and description of each stand here alone: the types of the options, the settings of a server
-// and their reference are made from these tables.
+// The broker's integer and enum options. These tables are the single source of each option's name, configuration
+// setting, default, valid range and description. The option types, server settings and reference are derived from them.
 //
-// The first paragraph of a comment is what the reference says of the setting; the rest gives the reason of the default.
-// `node scripts/reference.mjs` in the root writes both after a change.
+// The first paragraph of each comment is the setting's description in the reference. The rest explains the default.
+// After a change, run `node scripts/reference.mjs` in the repository root to regenerate the settings and the reference.
 
 import { assert } from '@robustmq/stdx/assert';
 import { GiB, KiB, MiB } from '@robustmq/stdx/byte-size';
@@ -12,19 +11,19 @@ import { MqttError } from '../protocol/errors.js';
 
 interface Choice {
   readonly choices: readonly (string | number)[];
-  /** The value of an option that is not given. */
+  /** The default value. */
   readonly standard: string | number;
 }
 
-/** An option that stays undefined when it is not given: that means something else than any number. */
+/** A numeric option without a default, for which undefined has its own meaning. */
 interface OpenRange extends Range {
   readonly standard: undefined;
 }
 
 export type OptionFacts = (OptionRange | OpenRange | Choice) & {
-  /** The option's place in the configuration file. An option without one is for programs that embed the broker. */
+  /** The option's key in the configuration file. Options without a key are available only to embedding applications. */
   readonly setting?: string;
-  /** `on reload`: a broker that runs takes another value, for clients that connect from then on. */
+  /** `on reload`: a running broker applies a new value to clients that connect afterwards. */
   readonly changes?: 'on reload';
 };
 
@@ -40,7 +39,7 @@ type ValueOf<Facts> = Facts extends { readonly choices: readonly (infer Word)[] 
 export type OptionsOf<Table extends OptionTable> = { readonly [Name in keyof Table]?: ValueOf<Table[Name]> };
 
 /**
- * Every option of a table, as given or else its default. `place` is what its name begins with in a complaint. Errors:
+ * Validates the given options and fills in the defaults. `place` prefixes option names in error messages. Errors:
  * INVALID_OPTION.
  */
 export function resolveOptions<Table extends OptionTable>(
@@ -53,7 +52,7 @@ export function resolveOptions<Table extends OptionTable>(
     name,
     legalValue(`${place}${name}`, values[name] ?? facts.standard, facts),
   ]);
-  return Object.fromEntries(resolved) as Required<OptionsOf<Table>>; // each name with a value that its facts allow
+  return Object.fromEntries(resolved) as Required<OptionsOf<Table>>; // legalValue() has checked each value
 }
 
 function legalValue(option: string, value: unknown, facts: OptionFacts): unknown {
@@ -67,29 +66,29 @@ function legalValue(option: string, value: unknown, facts: OptionFacts): unknown
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-/** Highest value of an option that has no bound of its own. */
+/** The upper bound of an option that has no natural limit. */
 const ANY = Number.MAX_SAFE_INTEGER;
 
-/** Limits of connections, `limits` of a broker. */
+/** Connection limits: the broker's `limits` option. */
 export const CONNECTION_OPTIONS = {
   /**
    * Largest MQTT packet accepted, in bytes. A client that sends a larger one is disconnected. Above 64 MiB, one that
    * has to be stored is refused.
    *
-   * Default 64 MiB: device lists of gateways, pictures and firmware pass.
+   * Default 64 MiB, which fits gateway device lists, images and firmware.
    */
   packetBytesMax: { setting: 'mqtt.limits.max_packet_bytes', standard: 64 * MiB, low: KiB, high: 256 * MiB },
   /**
    * Packets above 1 MiB on their way in, of all clients together, in bytes; the next are read when there is room again.
    * One is always read.
    *
-   * Default 128 MiB, two of the largest.
+   * Default 128 MiB, which fits two maximum-size packets.
    */
   packetNodeBytesMax: { setting: 'mqtt.limits.max_node_packet_bytes', standard: 128 * MiB, low: 0, high: ANY },
   /**
    * Largest CONNECT accepted, in bytes, within max_packet_bytes. A client that sends a larger one is disconnected.
    *
-   * Default 64 KiB: a large token and a will fit, and a stranger cannot make the broker hold more.
+   * Default 64 KiB, which fits a large token and a will, and limits the memory that an unauthenticated client can use.
    */
   connectPacketBytesMax: {
     setting: 'mqtt.limits.max_connect_packet_bytes',
@@ -107,7 +106,7 @@ export const CONNECTION_OPTIONS = {
   /**
    * New connections of this node in a second; 0 sets no bound. The next is refused with 0x9F, 3 in MQTT 3.
    *
-   * Default 0: after a restart all clients come back at once, and only who runs them knows how many that are.
+   * Default 0, because all clients reconnect at once after a restart, and only the operator knows how many there are.
    */
   connectsPerSecond: {
     setting: 'mqtt.limits.connects_per_second',
@@ -120,7 +119,7 @@ export const CONNECTION_OPTIONS = {
    * New connections of this node from one address in a second; 0 sets no bound. Clients behind one address translator
    * count as one.
    *
-   * Default 0: a whole site may be one address.
+   * Default 0, because a whole site may share one address.
    */
   connectsPerSecondPerAddress: {
     setting: 'mqtt.limits.connects_per_second_per_address',
@@ -132,7 +131,7 @@ export const CONNECTION_OPTIONS = {
   /**
    * Messages one client may publish in a second, with one second's worth saved up; 0 sets no bound.
    *
-   * Default 0: what is too much for one is the work of another; storage and slow readers push back by themselves.
+   * Default 0, because no rate suits all clients, and storage and slow subscribers already apply backpressure.
    */
   messagesPerSecond: {
     setting: 'mqtt.limits.messages_per_second',
@@ -150,7 +149,7 @@ export const CONNECTION_OPTIONS = {
   /**
    * What happens to a client above its rate. slow: it is not read for a while. disconnect: 0x96.
    *
-   * Default slow: the client loses nothing, and feels it through TCP.
+   * Default slow, which loses no messages and throttles the client through TCP.
    */
   rateExceeded: {
     setting: 'mqtt.limits.rate_exceeded',
@@ -161,7 +160,7 @@ export const CONNECTION_OPTIONS = {
   /**
    * Keep alive for clients of MQTT 5 that ask for a longer one or for none, in seconds; 0 leaves it to them.
    *
-   * Default 0: a battery device that speaks twice a day has reasons.
+   * Default 0, because a battery-powered device may need to stay silent for many hours.
    */
   keepAliveSecondsMax: {
     setting: 'mqtt.limits.max_keep_alive_seconds',
@@ -174,7 +173,7 @@ export const CONNECTION_OPTIONS = {
    * Seconds of silence after which the server probes a client with keep alive 0, and disconnects it if its machine does
    * not respond; 0 never probes. Clients with a keep alive are not probed.
    *
-   * Default 3,600: long enough for a radio to sleep. The upper bound is that of Linux for TCP_KEEPIDLE.
+   * Default 3,600, which lets a radio sleep. The upper bound is the Linux limit for TCP_KEEPIDLE.
    */
   idleProbeSeconds: {
     setting: 'mqtt.limits.idle_probe_seconds',
@@ -184,15 +183,15 @@ export const CONNECTION_OPTIONS = {
     high: 32_767,
   },
   /**
-   * Topic aliases a client of MQTT 5 may bind.
+   * Maximum number of topic aliases that an MQTT 5 client may bind.
    *
-   * Default 32: each one holds a topic name.
+   * Default 32, because each alias keeps a topic name in memory.
    */
   topicAliasMaximum: { standard: 32, low: 0, high: 65_535 },
   /**
    * Topic aliases towards one client of MQTT 5 that takes any; 0 sends topic names only.
    *
-   * Default 32: each one holds a topic name, and a client that follows more topics gets the names of the others.
+   * Default 32, because each alias keeps a topic name in memory. Further topics are sent by name.
    */
   outboundTopicAliasMaximum: {
     setting: 'mqtt.limits.max_outbound_topic_aliases',
@@ -204,32 +203,32 @@ export const CONNECTION_OPTIONS = {
   /**
    * Milliseconds a new connection has until its CONNECT is complete.
    *
-   * Default 10,000: a slow mobile network needs 3,000.
+   * Default 10,000. A slow mobile network needs about 3,000.
    */
   connectTimeoutMs: { setting: 'mqtt.limits.connect_timeout_ms', standard: 10_000, low: 1, high: HOUR_MS },
   /**
-   * Milliseconds from CONNECT to its answer.
+   * Timeout from CONNECT to CONNACK, in milliseconds.
    *
-   * Default 15,000: a slow user database, or a takeover from a dying node.
+   * Default 15,000, which allows for a slow user database or a takeover from a failing node.
    */
   admissionTimeoutMs: { standard: 15_000, low: 1, high: HOUR_MS },
   /**
-   * Milliseconds an authorizer or a hook may take for one answer; then nothing is let through.
+   * Timeout for one call of an authorizer or hook, in milliseconds. A request that times out is not allowed.
    *
    * Default 5,000.
    */
   permissionTimeoutMs: { standard: 5_000, low: 1, high: HOUR_MS },
   /**
-   * Bytes a client has not read, above which QoS 0 counts as a burst, and QoS 1 and 2 wait.
+   * Unsent bytes per client above which QoS 0 messages count as a burst, and QoS 1 and 2 messages wait.
    *
-   * Default 256 KiB: a burst of a thousand small messages passes.
+   * Default 256 KiB, which fits a burst of a thousand small messages.
    */
   outboxHighWaterBytes: { standard: 256 * KiB, low: KiB, high: ANY },
   /**
    * Bytes of QoS 0 messages queued for one client whose socket is full, within max_node_queued_bytes. Beyond it they
    * are dropped and counted until the client has caught up.
    *
-   * Default 16 MiB: the births of a large Sparkplug plant, or some pictures.
+   * Default 16 MiB, which fits the birth messages of a large Sparkplug plant, or several images.
    */
   burstBytesMax: {
     setting: 'mqtt.limits.max_burst_bytes',
@@ -241,13 +240,13 @@ export const CONNECTION_OPTIONS = {
   /**
    * Milliseconds for which that queue may grow. If it still grows after that, QoS 0 is dropped in the same way.
    *
-   * Default 10,000: it bounds how old the messages of a client get that is always too slow.
+   * Default 10,000. This bounds the age of the messages delivered to a client that is always too slow.
    */
   burstMsMax: { setting: 'mqtt.limits.max_burst_ms', changes: 'on reload', standard: 10_000, low: 0, high: DAY_MS },
   /**
    * A client for which more waits, in bytes, and one message more, because it does not read, is disconnected.
    *
-   * Default 72 MiB, one largest packet and a burst.
+   * Default 72 MiB, which fits one maximum-size packet and a burst.
    */
   outboxBytesMax: {
     setting: 'mqtt.limits.max_unread_bytes',
@@ -257,19 +256,19 @@ export const CONNECTION_OPTIONS = {
     high: ANY,
   },
   /**
-   * Milliseconds the last bytes to a client may take.
+   * Timeout for flushing the remaining output on close, in milliseconds.
    *
    * Default 2,000.
    */
   lingerMs: { standard: 2_000, low: 1, high: HOUR_MS },
 } as const satisfies OptionTable;
 
-/** Bounds beyond which a client that comes and goes is banned for a while, `flapping` of a broker. */
+/** Thresholds for temporarily banning a client that disconnects too often: the broker's `flapping` option. */
 export const FLAPPING_OPTIONS = {
   /**
    * How often connections of one client id may end within window_ms; the next bans it. 0 bans nobody.
    *
-   * Default 0: a script that publishes once a second with a client id of its own is nothing bad.
+   * Default 0, because a script that connects once a second with a fixed client id is legitimate.
    */
   disconnectsMax: { setting: 'mqtt.flapping.max_disconnects', standard: 0, low: 0, high: 1_000_000 },
   /**
@@ -281,7 +280,7 @@ export const FLAPPING_OPTIONS = {
   /**
    * Milliseconds for which such a client id is banned, on every node.
    *
-   * Default 300,000: five minutes of rest.
+   * Default 300,000 (five minutes).
    */
   banMs: { setting: 'mqtt.flapping.ban_ms', standard: 300_000, low: 1000, high: 30 * DAY_MS },
 } as const satisfies OptionTable;
@@ -289,8 +288,8 @@ export const FLAPPING_OPTIONS = {
 const ENFORCE_OR_WARN = { standard: 'enforce', choices: ['enforce', 'warn'] } as const;
 
 /**
- * Rules of the protocol that devices break without harm, `checks` of a broker. With `warn` they are served, counted and
- * named in the log.
+ * Protocol rules that devices can violate harmlessly: the broker's `checks` option. With `warn`, a violation is
+ * tolerated, counted and logged.
  */
 export const CHECK_OPTIONS = {
   /**
@@ -320,34 +319,35 @@ export const CHECK_OPTIONS = {
   ack_kind: { setting: 'mqtt.checks.ack_kind', ...ENFORCE_OR_WARN },
 } as const satisfies OptionTable;
 
-/** Limits of sessions, messages and their storage, `engine` of a broker. */
+/** Limits for sessions, messages and storage: the broker's `engine` option. */
 export const SESSION_OPTIONS = {
   /**
-   * How many message shards the topics hash to. Without a number it is one for all topics, which keeps the messages of
-   * a publisher in order whatever their topics are; with more, the order holds for each topic.
+   * The number of message shards to which topics are hashed. If unset, one shard holds all topics, which preserves a
+   * publisher's order across topics. With more shards, order is preserved only per topic.
    *
-   * A number is fixed once data exists, because a topic's messages must stay in one shard: another one is refused at
-   * start. Without one, what waits in several shards is delivered first, and new messages go to one.
+   * The number cannot change once data exists, because a topic's messages must stay in one shard. A different number is
+   * rejected at startup. If it is unset, messages queued in several shards are delivered first, and new messages go to
+   * one shard.
    */
   messageShards: { standard: undefined, low: 1, high: 1024 },
   /**
-   * The QoS granted at most.
+   * The highest QoS that is granted.
    *
    * Default 2.
    */
   maximumQoS: { standard: 2, choices: [0, 1, 2] },
   /**
-   * QoS 1 and 2 messages sent to one client and not yet acknowledged by it. On a slow link fewer are sent at a time,
-   * by the client's measured pace.
+   * QoS 1 and 2 messages sent to one client and not yet acknowledged by it. On a slow link fewer are sent at a time, by
+   * the client's measured pace.
    *
-   * Default 1,024: at 64 bytes and a round trip of 1 ms that is a million messages per second; it bounds what a
-   * reconnect must resend.
+   * Default 1,024, which allows a million 64-byte messages per second at a round trip of 1 ms. It also bounds the
+   * number of redeliveries after a reconnect.
    */
   inflightMax: { setting: 'mqtt.limits.max_inflight', standard: 1024, low: 1, high: 65_535 },
   /**
-   * QoS 2 packet ids a client may hold between PUBLISH and PUBREL; what CONNACK tells it as Receive Maximum.
+   * Maximum QoS 2 packet ids that a client may hold between PUBLISH and PUBREL. Sent in CONNACK as Receive Maximum.
    *
-   * Default 1,024. A client beyond it is disconnected with 0x93. [MQTT-3.3.4-9]
+   * Default 1,024. A client that exceeds it is disconnected with 0x93. [MQTT-3.3.4-9]
    */
   receiveMaximum: { standard: 1024, low: 1, high: 65_535 },
   /**
@@ -355,7 +355,7 @@ export const SESSION_OPTIONS = {
    * them its publishers are held back for two seconds at most; more are dropped and counted. Durable sessions wait in
    * storage.
    *
-   * Default 10,000, what a few hundred publishers have under way at once.
+   * Default 10,000, about the number that a few hundred publishers have in flight.
    */
   queuedMessagesMax: { setting: 'mqtt.limits.max_queued_messages', standard: 10_000, low: 0, high: ANY },
   /**
@@ -369,33 +369,33 @@ export const SESSION_OPTIONS = {
    * Bytes of the messages waiting in memory for one such client, with their topics and properties. One message waits
    * whatever its size.
    *
-   * Default 1 MiB. Of a shared subscription or a replay a client may also have so many bytes unacknowledged, and a
-   * message more.
+   * Default 1 MiB. For a shared subscription or a replay, this also limits a client's unacknowledged bytes, plus one
+   * message.
    */
   queuedBytesMax: { setting: 'mqtt.limits.max_queued_bytes', standard: MiB, low: 0, high: ANY },
   /**
    * Sessions that outlive their connection. Each takes some ten kilobytes of memory until it expires.
    *
-   * Default 1,000,000; the next is refused with 0x97.
+   * Default 1,000,000. Further sessions are refused with 0x97.
    */
   sessionsMax: { setting: 'mqtt.limits.max_sessions', standard: 1_000_000, low: 1, high: ANY },
   /**
    * Subscriptions of one session.
    *
-   * Default 100,000; the next is refused with 0x97.
+   * Default 100,000. Further subscriptions are rejected with 0x97.
    */
   subscriptionsMax: { setting: 'mqtt.limits.max_subscriptions', standard: 100_000, low: 1, high: ANY },
   /**
    * Subscriptions of all sessions that have more than 1,000 each, beyond these 1,000.
    *
-   * Default 1,000,000, a kilobyte or two each; the next is refused with 0x97. Who has fewer is never refused for the
-   * sake of others.
+   * Default 1,000,000, at 1 to 2 kB each. Further subscriptions are rejected with 0x97. A session with fewer than 1,000
+   * is never affected.
    */
   subscriptionsNodeMax: { setting: 'mqtt.limits.max_node_subscriptions', standard: 1_000_000, low: 0, high: ANY },
   /**
    * Levels of a topic name or filter.
    *
-   * Default 256: it bounds the depth of every walk through the subscriptions.
+   * Default 256. This bounds the depth of every traversal of the subscription tree.
    */
   topicLevelsMax: { setting: 'mqtt.limits.max_topic_levels', standard: 256, low: 1, high: 65_536 },
   /**
@@ -407,27 +407,28 @@ export const SESSION_OPTIONS = {
   /**
    * Retained messages; a new one beyond it is refused.
    *
-   * Default 1,000,000. The answer is 0x97.
+   * Default 1,000,000. The reason code is 0x97.
    */
   retainedMessagesMax: { setting: 'mqtt.limits.max_retained_messages', standard: 1_000_000, low: 0, high: ANY },
   /**
    * Bytes of all retained messages as they are stored, with their topics and properties, plus 64 for each slash in a
    * topic.
    *
-   * Default 1 GiB, because they are in memory as well.
+   * Default 1 GiB, because retained messages are also held in memory.
    */
   retainedBytesMax: { setting: 'mqtt.limits.max_retained_bytes', standard: GiB, low: 0, high: ANY },
   /**
    * Age at which a retained message is removed, in seconds since it was published; 0 is never.
    *
-   * Default 0. It also applies to messages that were retained before it was set. A shorter message expiry counts first.
+   * Default 0. It also applies to messages that were retained before it was set. A shorter message expiry takes
+   * precedence.
    */
   retainedAgeSecondsMax: { setting: 'mqtt.limits.retained_max_age_seconds', standard: 0, low: 0, high: 0xffff_ffff },
   /**
    * Longest time the session of a disconnected client is kept, in seconds.
    *
-   * Default 7 days: longer than a weekend, and messages for a client that never comes back are held at most that long.
-   * A client of MQTT 3 with cleanSession 0 gets it whole.
+   * Default 7 days, which outlasts a weekend and bounds how long messages are stored for a client that never
+   * reconnects. An MQTT 3 client with cleanSession 0 gets the full duration.
    */
   sessionExpirySecondsMax: {
     setting: 'mqtt.limits.session_expiry_max_seconds',
@@ -439,7 +440,7 @@ export const SESSION_OPTIONS = {
    * Which member of a shared subscription gets a message. hash_client and hash_topic keep the messages of one
    * publisher, or topic, with one member, in order.
    *
-   * Default round_robin. routing/share-strategy.ts says how each one chooses.
+   * Default round_robin. routing/share-strategy.ts describes each strategy.
    */
   shareStrategy: {
     setting: 'mqtt.topics.share_strategy',
@@ -449,85 +450,86 @@ export const SESSION_OPTIONS = {
   /**
    * Longest delay of a message published to $delayed/<seconds>/<topic>, in seconds. Nearly 50 days, as in EMQX.
    *
-   * Default 4,294,967. 0 offers no delays; a longer one is refused with 0x90.
+   * Default 4,294,967. 0 disables delayed messages. A longer delay is rejected with 0x90.
    */
   delayMaxSeconds: { setting: 'mqtt.topics.delay_max_seconds', standard: 4_294_967, low: 0, high: 0xffff_ffff },
   /**
    * Messages that wait for their time; one more is refused.
    *
-   * Default 100,000: a table of 10 MB in memory. The answer is 0x97.
+   * Default 100,000, which needs a 10 MB table in memory. The reason code is 0x97.
    */
   delayedMessagesMax: { setting: 'mqtt.topics.max_delayed_messages', standard: 100_000, low: 0, high: ANY },
   /**
    * What those messages take in storage, in bytes.
    *
-   * Default 256 MiB: no session's expiry takes them away.
+   * Default 256 MiB. Session expiry does not remove delayed messages.
    */
   delayedBytesMax: { setting: 'mqtt.topics.max_delayed_bytes', standard: 256 * MiB, low: 0, high: ANY },
   /**
    * Milliseconds a message is kept for sessions that have not fetched it; 0 sets no limit. Holds for every
    * storage.type; another value takes effect at the next start, for the messages that are there as well.
    *
-   * Default 7 days, like the longest session: a log that only grows fills a disk.
+   * Default 7 days, to match the maximum session expiry. Without a limit, the log would fill the disk.
    */
   messageRetentionMs: { setting: 'journal.retention_ms', standard: 7 * DAY_MS, low: 0, high: ANY },
   /**
    * Bytes of queued messages in total, per replica; the oldest beyond it are removed, in the journal by whole segments.
    * Streams have a limit of their own, and each further storage gets this limit again. 0 sets no limit.
    *
-   * Default 0: the right value depends on the disk. With `messageShards` each shard gets an equal share.
+   * Default 0, because the right value depends on the disk. With `messageShards`, each shard gets an equal share.
    */
   messageRetentionTotalBytes: { setting: 'journal.retention_total_bytes', standard: 0, low: 0, high: ANY },
   /**
    * A sixteenth of the limit on queued messages: 1 GiB here retains 16 GiB. Prefer journal.retention_total_bytes; if
    * both are set, the lower limit applies. 0 sets no limit.
    *
-   * Default 0. With `messageShards` it is the limit of each shard.
+   * Default 0. With `messageShards`, it is the limit of each shard.
    */
   messageRetentionBytes: { setting: 'journal.retention_bytes', standard: 0, low: 0, high: ANY },
   /**
-   * Bytes of messages on their way to storage, of this node. Above it publishers are not read until half of it is
-   * stored.
+   * Bytes of this node's pending appends. Above this limit, publishers are paused until half of them are stored.
    *
-   * Default 32 MiB. With the large packets on their way it stays below the 192 MiB beyond which a storage refuses.
+   * Default 32 MiB. Together with large inbound packets, this stays below the 192 MiB at which storage rejects appends.
    */
   appendingBytesMax: { standard: 32 * MiB, low: 1, high: ANY },
   /**
-   * Messages on their way to storage, of this node. Above it publishers are not read until half of them are stored.
+   * Messages in this node's pending appends. Above this limit, publishers are paused until half of them are stored.
    *
-   * Default 65,536: a fifth of a second of what one core stores.
+   * Default 65,536, which one core stores in about 0.2 s.
    */
   appendingMessagesMax: { standard: 65_536, low: 1, high: ANY },
   /**
-   * Retained messages handed to a new subscription in one turn of the event loop.
+   * Retained messages dispatched to a new subscription per event-loop iteration.
    *
-   * Default 256: well under 1 ms, so that a wildcard over 100,000 retained messages holds up nobody.
+   * Default 256, which takes well under 1 ms, so that a wildcard over 100,000 retained messages does not block other
+   * clients.
    */
   retainedPageMessages: { standard: 256, low: 1, high: 65_536 },
   /**
-   * Milliseconds after which it is committed at the latest how far a session has read.
+   * Maximum delay before a session's cursor is committed, in milliseconds.
    *
-   * Default 1,000: a crash may deliver again what was acknowledged within them. A few sessions wait 250 at most.
+   * Default 1,000. Messages acknowledged within this interval may be redelivered after a crash. With few sessions, the
+   * delay is at most 250.
    */
   cursorCommitIntervalMs: { standard: 1000, low: 1, high: HOUR_MS },
   /**
-   * Milliseconds between two removals of the messages that every session has read.
+   * Interval between deletions of the messages that all sessions have read, in milliseconds.
    *
    * Default 60,000.
    */
   trimIntervalMs: { standard: 60_000, low: 1, high: DAY_MS },
   /**
-   * Entries of the session log, which holds the state of QoS 2, after which it is rewritten as a snapshot.
+   * Number of entries after which the session log, which holds the QoS 2 state, is rewritten as a snapshot.
    *
-   * Default 50,000: some 2 MB, read in well under a second at start.
+   * Default 50,000, or about 2 MB, which is read in well under a second at startup.
    */
   sessionLogEntriesMax: { standard: 50_000, low: 100, high: ANY },
 } as const satisfies OptionTable;
 
-/** The bytes beyond which a storage refuses appends, by default. */
+/** The default limit on pending bytes, above which storage rejects appends. */
 const STORAGE_PENDING_BYTES = 192 * MiB;
 
-// Checks that the defaults of options fit together.
+// Checks that the defaults are consistent.
 for (const table of [CONNECTION_OPTIONS, FLAPPING_OPTIONS, SESSION_OPTIONS])
   for (const [name, facts] of Object.entries<OptionFacts>(table)) {
     const isLegal =
