@@ -1,4 +1,4 @@
-// A drop-in replacement for the class Aedes of aedes 1.x: an instance that starts its own broker.
+// A drop-in replacement for the Aedes class of aedes 1.x. Each instance starts its own broker.
 
 import { randomUUID } from 'node:crypto';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -36,7 +36,7 @@ export type { PublishInput } from './aedes/packets.js';
 
 /** The options of aedes 1.x and of createBroker(), which take precedence. `directory` stores messages on disk. */
 export interface AedesOptions extends LibraryOptions, Omit<CreateBrokerOptions, 'hooks' | 'aedesInstance' | 'cluster'> {
-  /** Makes several programs with the same `storage` and `meta` act as one broker. */
+  /** Makes several processes with the same `storage` and `meta` act as one broker. */
   readonly cluster?: AedesCluster | undefined;
 }
 
@@ -53,14 +53,14 @@ export class Aedes extends BrokerAedes<Broker> {
     this.#logger = logger;
   }
 
-  /** Resolves when the broker accepts clients. Errors: those of createBroker(). */
+  /** Resolves when the broker accepts clients. Errors: the same as createBroker(). */
   static async createBroker(options?: AedesOptions): Promise<Aedes> {
     const aedes = new Aedes(options);
     await aedes.listen();
     return aedes;
   }
 
-  /** Errors: those of createBroker(). */
+  /** Starts the broker. Errors: the same as createBroker(). */
   override async listen(): Promise<void> {
     const { cluster, ...options } = this.#options;
     const ignored = ignoredOptions(options);
@@ -95,14 +95,14 @@ export class Aedes extends BrokerAedes<Broker> {
     this.close();
   }
 
-  /** Disconnects all clients, and calls back when everything is stored. */
+  /** Disconnects all clients and calls `callback` when all state is stored. */
   override close(callback: Done = () => {}): void {
     if (!this.#isRunning) {
       callback();
       return;
     }
     this.#isRunning = false;
-    this.closed = true; // the event follows when storage is closed too
+    this.closed = true; // the event is emitted after storage has closed
     const closing = this.broker.close().finally(() => this.#cluster?.network[Symbol.asyncDispose]());
     closing.then(
       () => {

@@ -1,4 +1,4 @@
-// The parts that a broker is made of, and those that all its connections share.
+// The dependencies of a broker, and the objects that all its connections share.
 
 import { randomBytes } from 'node:crypto';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -33,39 +33,37 @@ export interface BrokerDeps<Opened = never> {
   readonly logger?: Logger;
   readonly metrics?: MetricsRegistry;
   readonly hooks?: BrokerHooks;
-  /** The storage of the engine's messages. */
+  /** The engine's message storage. */
   readonly storage?: Pick<ShardStorage, 'capabilities'>;
-  /**
-   * Access rules and authenticators of the options; asked before the hooks. They belong to the broker from open() on.
-   */
+  /** The configured access rules and authenticators, which run before the hooks. open() takes ownership of them. */
   readonly access?: Access;
-  /** Checks again what a client was allowed before. Default: what was allowed stays allowed. */
+  /** Rechecks permissions that were granted earlier. Default: a granted permission is never revoked. */
   readonly rights?: PolicyRights;
-  /** The bans of clients. They belong to the broker from open() on. */
+  /** Client bans. open() takes ownership of them. */
   readonly bans?: Bans;
-  /** The engine's check whether another process has taken over. Default: none ever does. */
+  /** Detects whether another process may have replaced this broker. Default: the broker is never replaced. */
   readonly ownership?: OwnershipCheck;
-  /** Memory of messages that clients have not read. Default: only that of each client has a bound. */
+  /** The memory budget for messages that clients have not read. Default: only the per-client limit applies. */
   readonly waiting?: WaitingMemory;
-  /** Which limits are reached, also in the engine. Default: a new one. */
+  /** Records which limits were reached; shared with the engine. Default: a new report. */
   readonly reached?: LimitReport;
-  /** Draws an id for clients that send none. Default: 16 random bytes. */
+  /** Generates an id for a client that sends none. Default: 16 random bytes. */
   readonly newClientId?: () => string;
-  /** The id of the cluster that this broker belongs to. Errors: MetaError. Default: drawn anew for each broker. */
+  /** Returns the id of this broker's cluster. Errors: MetaError. Default: a random id per broker. */
   readonly clusterId?: () => Promise<string>;
-  /** The level of lines that say why a client, or what it asked for, was refused. Default `info`. */
+  /** The log level for refused connections and denied requests. Default `info`. */
   readonly refusalsAt?: 'info' | 'warn';
   /** The instance of `robustmq/aedes` that starts this broker. Default: one is created on first use. */
   readonly aedesInstance?: Pick<BrokerAedes, 'attach'> | undefined;
   /** Opens the listeners of the options. Default: in this process. */
   readonly openListener?: OpenListener | undefined;
-  /** Awaited before the listeners open, so that bridges subscribe before a client can publish. */
+  /** Awaited before the listeners open, so that bridges subscribe before any client can publish. */
   readonly beforeListening?: ((broker: Opened) => Promise<void>) | undefined;
-  /** Called when the broker has closed, which waits for it: for what was opened for it alone. */
+  /** Releases resources that were opened for this broker. close() calls it last and awaits it. */
   readonly onClosed?: () => Promise<void>;
 }
 
-/** The rule for reserved topics, then the access rules, then what the embedding program says. */
+/** Chains the authorizers: reserved topics, then the access rules, then the application's hook. */
 function authorizerOf({ access, hooks }: Pick<BrokerDeps, 'access' | 'hooks'>): Authorizer {
   const ruled = access ? both(reservedTopicsAuthorizer, access.authorizer) : reservedTopicsAuthorizer;
   return hooks?.authorizer ? both(ruled, hooks.authorizer) : ruled;
@@ -78,13 +76,13 @@ export interface BrokerParts {
   readonly messages: ProgramMessages;
 }
 
-/** The hooks of the program, as its clients and bridges ask them. */
+/** Returns the application's hooks with the dependencies that clients and bridges need to call them. */
 export function hooksOf({ options, deps }: Pick<BrokerParts, 'options' | 'deps'>): ClientHooksDeps {
   const { clock, logger = nullLogger, hooks = {} } = deps;
   return { hooks, clock, logger, timeoutMs: options.permissionTimeoutMs };
 }
 
-/** Collects the parts that all connections of a broker share. */
+/** Builds the dependencies that all connections of a broker share. */
 export function connectionDepsOf({ engine, options, deps }: BrokerParts): ConnectionDeps {
   const { clock, logger = nullLogger } = deps;
   const reached = deps.reached ?? new LimitReport(clock, logger);

@@ -53,10 +53,12 @@ export interface Reconfiguration {
   readonly limits: LimitOptions;
 }
 
-/** Bytes that a link holds in each direction before its reader has taken them. */
+/** The buffer size of an in-process bridge connection, in each direction. */
 const LINK_BYTES = 64 * 1024;
 
-/** Clients that are turned away and heard out at one time; more are closed without an answer. */
+/**
+ * The maximum number of refused connections that may wait for a CONNACK. Further ones are closed without a response.
+ */
 const REFUSED_AT_ONCE = 64;
 
 export class Broker implements AsyncDisposable {
@@ -66,29 +68,29 @@ export class Broker implements AsyncDisposable {
   readonly #onClosed: (() => Promise<void>) | undefined;
   readonly #options: ResolvedBrokerOptions;
   readonly #hooks: ClientHooksDeps;
-  /** Given to new connections; open ones keep theirs. */
+  /** Used for new connections. Open connections keep the object that they were created with. */
   #connectionDeps: ConnectionDeps;
   readonly #sys: SysTopics;
   readonly #access: Access | undefined;
   readonly #bans: Bans | undefined;
   readonly #connections: ChurnSet<Connection>;
   readonly #listeners: Listener[] = [];
-  /** Ends of attachWebSocket(). */
+  /** The detach functions of attachWebSocket(). */
   readonly #attached = new Set<() => void>();
   readonly #sockets: OpenSockets;
   readonly #openListener: OpenListener;
-  /** `drained`: it takes no clients until serve(). */
+  /** `drained`: the broker accepts no clients until serve() is called. */
   #state: 'open' | 'drained' | 'closing' | 'closed' = 'open';
-  /** Aborted when clients need not leave any more. */
+  /** Aborted to cancel the drain in progress. */
   #leaving: AbortController | undefined;
   #emptied: Promise<void> = Promise.resolve();
   #connectLimiter: ConnectLimiter;
   #rejected = 0;
-  /** Connections that were turned away and wait for their CONNECT; they are among the others. */
+  /** The number of refused connections that are still waiting for CONNECT. They are included in `#connections`. */
   #turnedAway = 0;
   #onEmpty: (() => void) | undefined;
   #closing: Promise<void> | undefined;
-  /** Functions that take the listeners of closeOn() off their signals. */
+  /** Functions that remove the abort listeners added by closeOn(). */
   readonly #forgetSignals: (() => void)[] = [];
 
   /** Called by each connection when it has closed. */
@@ -127,7 +129,7 @@ export class Broker implements AsyncDisposable {
     this.#sys = new SysTopics({ engine, numbers, clock, logger, version: BROKER_VERSION, intervalMs });
   }
 
-  /** Opens the broker over an engine that is open, and is its from now on. Listeners are open when it resolves. */
+  /** Opens a broker on an open engine and takes ownership of the engine. Resolves when the listeners are open. */
   static async open(engine: ObservedEngine, options: ResolvedBrokerOptions, deps: BrokerDeps<Broker>): Promise<Broker> {
     const { clock, logger = nullLogger, hooks } = deps;
     registerClusterMetrics(deps.metrics ?? nullMetrics, () => engine.clusterNumbers);
@@ -152,7 +154,7 @@ export class Broker implements AsyncDisposable {
     return broker;
   }
 
-  /** The aedes API of this broker. It is created on first use, and knows the clients that are connected then. */
+  /** The aedes API of this broker. It is created on first use and includes the clients that are already connected. */
   get aedes(): BrokerAedes<Broker> {
     return this.#aedes ?? this.#attachAedes(hostedAedes(this.#hooks));
   }
@@ -167,9 +169,7 @@ export class Broker implements AsyncDisposable {
     return aedes;
   }
 
-  /**
-   * The addresses at which clients connect, in the order of the options; port 0 is replaced by the one that was given.
-   */
+  /** The listener addresses, in the order of the options. Port 0 is replaced by the assigned port. */
   get addresses(): readonly Pick<Listener, 'kind' | 'url' | 'host' | 'port'>[] {
     return this.#listeners.map(({ kind, url, host, port }) => ({ kind, url, host, port }));
   }
@@ -179,29 +179,29 @@ export class Broker implements AsyncDisposable {
     return this.#connectionDeps.reached;
   }
 
-  /** How often clients broke each rule that may be set to warn. */
+  /** How often clients violated each configurable protocol check. */
   get checks(): Pick<ProtocolChecks, 'countOf'> {
     return this.#connectionDeps.checks;
   }
 
-  /** Plain numbers; the metrics are made of them. */
+  /** The counters and gauges from which the metrics are derived. */
   get stats(): EngineStats {
     return this.#engine.stats;
   }
 
-  /** Reports what is published and which clients get it, for people who ask. */
+  /** Admin queries: which topics are published, and which clients receive them. */
   get insight(): ObservedEngine['insight'] {
     return this.#engine.insight;
   }
 
-  /** Says how a request of this client would be answered, and why. */
+  /** Evaluates a client request without executing it, and returns the verdict with its reason. */
   judge(request: AskedRequest): Promise<JudgedAnswer> {
     return judgeRequest(this.#connectionDeps, request);
   }
 
   /**
-   * Says which clients would gain or lose a right if these access rules took the place of those of that name in the
-   * metadata. No rules: those of that name are removed. Errors: INVALID_OPTION.
+   * Reports which clients would gain or lose a permission if `rules` replaced the rules stored under `name` in the
+   * metadata. An empty list stands for deleting the stored rules. Errors: INVALID_OPTION.
    */
   async compareRules(
     { name, rules }: { readonly name: string; readonly rules: readonly string[] },
@@ -213,12 +213,12 @@ export class Broker implements AsyncDisposable {
     return await this.insight.compareRights({ before, after: before.under(acl), changed, limit });
   }
 
-  /** The ban that keeps this client out. */
+  /** Returns the ban that applies to this client, if any. */
   banOf(client: Pick<AskedRequest, 'clientId' | 'username'>): Ban | undefined {
     return this.#bans?.find({ address: '', ...client });
   }
 
-  /** The brokers that serve a cluster together; undefined when this one is alone. */
+  /** The brokers of the cluster; undefined for a standalone broker. */
   get cluster(): ObservedEngine['cluster'] {
     return this.#engine.cluster;
   }
@@ -228,34 +228,37 @@ export class Broker implements AsyncDisposable {
     return this.#connections.size - this.#turnedAway;
   }
 
-  /** Connections of which more was read than they may have served in one turn of the event loop. */
+  /** The number of connections with input deferred to a later event-loop iteration. */
   get connectionsInLine(): number {
     return this.#connectionDeps.reads.waiting;
   }
 
-  /** Serves a client on a transport of the caller's: for tests, and for carriers that are not built in. */
+  /** Serves a client on a custom transport. Intended for tests and for transports that are not built in. */
   accept(transport: ClientTransport): void {
     this.#accept(transport, undefined, this.#forget);
   }
 
   /**
-   * Serves a client on a stream of yours: a socket that your server accepted, or any other Duplex.
-   * `createServer(broker.acceptStream)` of node:net is a listener. `peer` says where the bytes come from, where the
-   * stream is no socket that knows it.
+   * Serves a client on a socket that your server accepted, or on any other Duplex. For example,
+   * `createServer(broker.acceptStream)` from node:net creates a listener. Pass the client's address as `peer` if the
+   * stream is not a socket.
    */
   readonly acceptStream = (stream: Duplex, peer?: Partial<PeerAddress>): void => {
     this.accept(transportOf(stream, peer));
   };
 
-  /** The id that the user property `bridge-path` of messages has which have passed this cluster. Errors: MetaError. */
+  /**
+   * Returns the id that identifies this cluster in the `bridge-path` user property of bridged messages. Errors:
+   * MetaError.
+   */
   clusterId(): Promise<string> {
     return this.#connectionDeps.clusterId();
   }
 
   /**
-   * A connection for a bridge of this broker: the other end of it speaks MQTT as a client called `$bridge/<name>`,
-   * which no other client may be. It need not prove who it is; access rules, rewrite rules, bans and rates do not hold
-   * for it, and its session has no end. Undefined while the broker takes no clients.
+   * Opens an in-process MQTT connection for a bridge, which connects with the reserved client id `$bridge/<name>`. The
+   * bridge is exempt from authentication, access rules, rewrite rules, bans and rate limits, and its session never
+   * expires. Returns undefined while the broker accepts no clients.
    */
   openLink(options: LinkOptions = {}): Duplex | undefined {
     if (this.#state !== 'open') return undefined;
@@ -267,9 +270,9 @@ export class Broker implements AsyncDisposable {
   }
 
   /**
-   * MQTT over WebSocket on the port of a web application: `broker.attachWebSocket(server, { path: '/mqtt' })`. The
-   * server stays yours, and what it answers elsewhere, too. Ends with close(), or when the function that is returned is
-   * called; clients that are connected stay then. Errors: INVALID_OPTION, ENGINE_CLOSED.
+   * Serves MQTT over WebSocket on an existing web server: `broker.attachWebSocket(server, { path: '/mqtt' })`. The
+   * caller still owns the server, and its other routes are unaffected. close() detaches the broker. The returned
+   * function also detaches it, but leaves existing clients connected. Errors: INVALID_OPTION, ENGINE_CLOSED.
    */
   attachWebSocket(server: WebServer, options: AttachOptions = {}): () => void {
     if (this.#state === 'closing' || this.#state === 'closed')
@@ -315,9 +318,9 @@ export class Broker implements AsyncDisposable {
   }
 
   /**
-   * Sends clients that are connected to another server: DISCONNECT with 0x9C or 0x9D, a closed socket in MQTT 3.
-   * `choose` says for each where to; undefined lets it stay. Returns how many were sent. Errors: INVALID_OPTION for an
-   * answer of another form.
+   * Redirects connected clients to another server. MQTT 5 clients receive DISCONNECT with 0x9C or 0x9D; the sockets of
+   * MQTT 3 clients are closed. `choose` returns each client's target, or undefined to leave the client connected.
+   * Returns the number of redirected clients. Errors: INVALID_OPTION if `choose` returns anything else.
    */
   redirectClients(choose: (client: ClientIdentity) => Redirect | undefined): number {
     let sent = 0;
@@ -336,14 +339,14 @@ export class Broker implements AsyncDisposable {
   }
 
   /**
-   * Sends all clients to the brokers that serve beside this one, and takes no more until serve(). Sessions of clients
-   * that are away stay here until these come back elsewhere, or this broker ends. Resolves when no client is left, or
-   * when none has another broker to go to. Called again, it goes on with those that are left, in these times.
+   * Moves all clients to peer brokers and accepts no new ones until serve() is called. Offline sessions stay on this
+   * broker until their clients reconnect to a peer or this broker stops. Resolves when no client is left or no peer
+   * accepts clients. A second call continues with the remaining clients, using the new options.
    */
   drain(options: DrainOptions): Promise<void> {
     if (this.#state === 'open') this.#emptied = this.#drain(options);
     else if (this.#state === 'drained' && this.#connections.size > 0)
-      this.#emptied = this.#drain({ ...options, delayMs: 0 }); // nobody comes any more
+      this.#emptied = this.#drain({ ...options, delayMs: 0 }); // the listeners are already closed
     return this.#emptied;
   }
 
@@ -358,14 +361,14 @@ export class Broker implements AsyncDisposable {
       othersTake: () => this.#othersTake(),
       closeListeners: () => {
         this.#state = 'drained';
-        // Connections over QUIC live on the listening socket: there clients are refused one by one.
+        // QUIC connections share the listening socket, so it stays open and new clients are refused individually.
         for (const listener of this.#listeners) if (listener.kind !== 'quic') void listener.close();
       },
     };
     await emptyBroker(parts, options, leaving.signal);
   }
 
-  /** Takes clients again after drain(), at the same addresses. Errors: ADDRESS_IN_USE. */
+  /** Accepts clients again after drain(), on the same addresses. Errors: ADDRESS_IN_USE. */
   async serve(): Promise<void> {
     this.#leaving?.abort();
     if (this.#state === 'drained') await this.#listenAgain();
@@ -388,17 +391,17 @@ export class Broker implements AsyncDisposable {
     for (const [i, listener] of opened) this.#listeners[i] = listener;
     this.#leaving?.abort(); // drain() may have been called meanwhile
     if (this.#state === 'drained') this.#state = 'open';
-    else for (const listener of opened.values()) void listener.close(); // it was closed meanwhile
+    else for (const listener of opened.values()) void listener.close(); // closed in the meantime
   }
 
-  /** Sends some clients to the brokers beside this one, which have fewer. Resolves when they have been told. */
+  /** Disconnects `count` clients so that they move to less loaded peers. Resolves when they have been notified. */
   async sendAway(count: number, options: SendAwayOptions): Promise<void> {
     const othersTake = () => (this.#state === 'open' ? this.#othersTake() : 'no');
     const { clock } = this.#connectionDeps;
     await sendSomeAway({ clock, connections: this.#connections, othersTake }, { ...options, count });
   }
 
-  /** Whether a broker that serves beside this one takes clients. */
+  /** Whether at least one reachable peer accepts clients. */
   get othersTakeClients(): boolean {
     return this.#othersTake() === 'yes';
   }
@@ -410,17 +413,17 @@ export class Broker implements AsyncDisposable {
     return taking.every((node) => silent.includes(node)) ? 'unheard' : 'yes';
   }
 
-  /** Whether a broker that serves beside this one takes clients, and nothing is wrong there. */
+  /** Whether at least one healthy peer accepts clients. */
   get othersServeWell(): boolean {
     const { cluster: { drained = [] } = {}, clusterNumbers: { peers = [] } = {} } = this.#engine;
     return peers.some(({ node, isHeard, isImpaired }) => isHeard && !isImpaired && !drained.includes(node));
   }
 
   /**
-   * To be called when your `hooks.authorizer` takes back what it has allowed: it is asked again for every subscription
-   * of the clients that are connected, and those it denies end, with what waits for them. Clients that are away are
-   * asked for when they come back. Of an authorizer that answers with a promise the first answer stands: disconnect its
-   * clients. Access rules need no call.
+   * Call this when your `hooks.authorizer` revokes a permission. The authorizer is called again for every subscription
+   * of every connected client. Denied subscriptions are removed, along with their queued messages. Offline clients are
+   * rechecked when they reconnect. An asynchronous authorizer cannot revoke its first verdict, so disconnect the
+   * affected clients instead. Changes to access rules are rechecked automatically.
    */
   recheckPermissions(): void {
     const { rights } = this.#connectionDeps;
@@ -430,9 +433,9 @@ export class Broker implements AsyncDisposable {
   }
 
   /**
-   * Takes other rules and limits, and reads the password file and the certificates now. Limits count for clients that
-   * connect from now on, but for the number of connections and the size of packets, which stay; nobody is disconnected.
-   * Errors: INVALID_OPTION; nothing has changed then.
+   * Applies new rules and limits, and reloads the password file and certificates. New limits apply only to new
+   * connections, and no client is disconnected. The connection limit and the maximum packet size cannot be changed.
+   * Errors: INVALID_OPTION, in which case nothing has changed.
    */
   async reconfigure({ rules, limits }: Reconfiguration): Promise<void> {
     const { connects, engine } = this.#options;
@@ -452,37 +455,39 @@ export class Broker implements AsyncDisposable {
   }
 
   /**
-   * Resolves when a QoS 1 or 2 message is as safe as its durable subscribers need it; at once for QoS 0. After close()
-   * no client hears it, and what has to be kept is kept as long as storage is open. Errors: TOPIC_NAME_INVALID,
-   * INVALID_OPTION, PACKET_TOO_LARGE, and after close() ENGINE_CLOSED for a message that cannot be kept, which all end
-   * no program that does not handle them; StorageError.
+   * Publishes a message. At QoS 1 and 2, resolves when the message is stored for its persistent subscribers. At QoS 0,
+   * resolves immediately. After close(), no client receives the message, but it is still stored if needed while storage
+   * is open.
+   *
+   * Errors: TOPIC_NAME_INVALID, INVALID_OPTION, PACKET_TOO_LARGE, ENGINE_CLOSED (the message could not be stored after
+   * close()), StorageError. Only StorageError can cause an unhandled rejection.
    */
   publish(message: ProgramMessage): Promise<void> {
     return this.#messages.publish(message);
   }
 
   /**
-   * Calls the listener with every message that matches, as published; returns the way to stop. For a filter that
-   * matches no topic name, such as `$share/group/a`, the log has a warning. Errors, for what is no text or no function:
-   * TOPIC_FILTER_INVALID, INVALID_OPTION.
+   * Calls the listener with every matching message, as published. Returns a function that unsubscribes. Logs a warning
+   * if the filter cannot match any topic name, such as `$share/group/a`. Errors: TOPIC_FILTER_INVALID if the filter is
+   * not a string, INVALID_OPTION if the listener is not a function.
    */
   subscribe(topicFilter: string, listener: MessageListener, from?: ListenedTo): () => void {
     return this.#messages.subscribe(topicFilter, listener, from);
   }
 
   /**
-   * Messages of a stream, from a place on and without end:
-   * `for await (const message of broker.consume('sensors/#', { from }))`. Holds one page in memory however slow the
-   * loop is. Errors, from the first step: TOPIC_FILTER_INVALID, STREAM_NOT_KEPT, StorageError; the reason of the
-   * signal. Ends when the broker closes.
+   * Reads a stream from a start position and then follows new messages: `for await (const message of
+   * broker.consume('sensors/#', { from }))`. Buffers only one page, however slow the loop is. Ends when the broker
+   * closes. Errors, thrown during iteration: TOPIC_FILTER_INVALID, STREAM_NOT_KEPT, StorageError, the signal's abort
+   * reason.
    */
   consume(topicFilter: string, options: ConsumeOptions = {}): AsyncGenerator<StreamMessage, void, void> {
     return this.#engine.consume(topicFilter, options);
   }
 
   /**
-   * Stops accepting, tells clients of MQTT 5 that the server shuts down (0x8B), keeps what sessions need,
-   * then ends, and the engine with it. Storage and meta stay open: they belong to whoever opened them.
+   * Shuts down gracefully: stops accepting connections, sends DISCONNECT 0x8B to MQTT 5 clients, persists session state
+   * and closes the engine. Storage and metadata that the caller opened stay open.
    */
   close(): Promise<void> {
     this.#closing ??= this.#closeAll();
@@ -501,7 +506,10 @@ export class Broker implements AsyncDisposable {
     }
   }
 
-  /** Closes the broker when the signal aborts, or has aborted. What goes wrong then is a line in the log. */
+  /**
+   * Closes the broker when the signal aborts, or immediately if it is already aborted. Errors during the close are
+   * logged.
+   */
   closeOn(signal: AbortSignal): void {
     const { logger } = this.#connectionDeps;
     const onAbort = (): void => {
@@ -510,7 +518,7 @@ export class Broker implements AsyncDisposable {
       });
     };
     if (signal.aborted) {
-      onAbort(); // a listener that is added now is never called
+      onAbort(); // an abort listener added now would never be called
       return;
     }
     signal.addEventListener('abort', onAbort, { once: true });
@@ -579,7 +587,7 @@ export class Broker implements AsyncDisposable {
     this.#connectionDeps.reached.reached(limit, { address });
   }
 
-  /** Refuses a client. It is told why, as long as not too many are told at once. */
+  /** Refuses a connection. The client receives the reason unless too many refusals are already in progress. */
   #turnAway(transport: ClientTransport, turnedAway: TurnAway): void {
     this.#countRejected(turnedAway.limit, transport.peer.address);
     if (this.#turnedAway >= REFUSED_AT_ONCE) {

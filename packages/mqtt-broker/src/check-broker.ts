@@ -1,5 +1,5 @@
-// Finds all mistakes in the options of a broker that a start would refuse, without starting it: nothing is opened but
-// files.
+// Validates broker options without starting a broker. Reports every error that would fail startup, and opens nothing
+// but files.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -14,13 +14,13 @@ import { TrustedAddresses } from './transport/trusted-addresses.js';
 
 export interface CheckBrokerDeps {
   readonly clock: Clock;
-  /** Hears warnings, such as of a certificate that ends soon. */
+  /** Receives warnings, for example about a certificate that expires soon. */
   readonly logger: Logger;
-  /** The names of the storages there will be beside the default one. */
+  /** The names of the storages other than the default one. */
   readonly storages: readonly string[];
 }
 
-/** Returns a sentence for each mistake in the options; none for options that a broker starts with. */
+/** Returns one message per error in the options, or an empty list if they are valid. */
 export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps): Promise<readonly string[]> {
   const problems: string[] = [];
   const check = async (work: () => unknown): Promise<void> => {
@@ -37,7 +37,7 @@ export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps)
   for (const one of autoSubscribe) await check(() => resolveBrokerOptions({ autoSubscribe: [one] }));
   for (const rule of storageRules) await check(() => checkStorages({ storageRules: [rule] }, deps.storages));
   for (const stream of streams) await check(() => checkStorages({ streams: [stream] }, deps.storages));
-  // Streams are checked together for their number, and for overlaps.
+  // The stream count and overlaps between streams can only be checked on the complete options.
   if (problems.length === 0)
     await check(() => {
       for (const warning of resolveBrokerOptions(options).warnings) deps.logger.warn(warning);

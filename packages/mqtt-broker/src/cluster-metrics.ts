@@ -1,4 +1,4 @@
-// The numbers of a broker that serves beside others; a broker alone has none of them.
+// Registers the cluster metrics. A standalone broker reports no samples for them.
 
 import type { MetricSample, MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { ClusterNumbers } from './engine-api/engine-contract.js';
@@ -8,7 +8,7 @@ export function registerClusterMetrics(metrics: MetricsRegistry, numbers: () => 
     const found = numbers();
     return found === undefined ? [] : read(found);
   };
-  // `node` is the label of every metric, and says whose it is.
+  // The label is `peer` because `node` already identifies the reporting node on every metric.
   const byPeer = (read: (peer: ClusterNumbers['peers'][number]) => number) =>
     samples(({ peers }) => peers.map((peer) => ({ labels: { peer: String(peer.node) }, value: read(peer) })));
   const alone = (read: (numbers: ClusterNumbers) => number) => samples((found) => [{ labels: {}, value: read(found) }]);

@@ -21,26 +21,26 @@ export interface CreateBrokerOptions
       >
     > {
   /**
-   * The TCP port for clients; 0 is any free port. Default: none, and the broker serves this process. `listeners` has
-   * more.
+   * The TCP port for clients; 0 picks a free port. Use `listeners` for other transports. Default: none, so the broker
+   * serves only this process.
    */
   readonly port?: number | undefined;
-  /** The address of `port`. Default `127.0.0.1`, this machine only; `0.0.0.0` or `::` for everybody. */
+  /** The bind address for `port`. Default `127.0.0.1` (loopback only); use `0.0.0.0` or `::` for all interfaces. */
   readonly host?: string | undefined;
   /**
-   * The directory of messages, sessions and users; made when missing, and used by one broker only. Default: memory, and
-   * all is gone with the process.
+   * The data directory for messages, sessions and users. It is created if missing and cannot be shared between brokers.
+   * Default: in-memory storage, which is lost when the process exits.
    */
   readonly directory?: string | undefined;
   /**
-   * Keeps messages in the place of `directory`: any driver, such as the journal. It stays yours, to be closed after the
-   * broker.
+   * The message storage to use instead of `directory`: any driver, such as the journal. Close it yourself after closing
+   * the broker.
    */
   readonly storage?: StartBrokerDeps['storage'] | undefined;
-  /** Keeps sessions and users in the place of `directory`. It stays yours as well. */
+  /** The store for sessions and users to use instead of `directory`. Close it yourself after closing the broker. */
   readonly meta?: StartBrokerDeps['meta'] | undefined;
-  /** A logger of pino, or `console`. Default: on stderr, warnings, errors, and why a client was refused. */
+  /** A pino logger or `console`. Default: warnings, errors and refused clients are logged to stderr. */
   readonly logger?: BrokerLogger | undefined;
-  /** Closes the broker when it aborts. */
+  /** Aborting this signal closes the broker. */
   readonly signal?: AbortSignal | undefined;
 }

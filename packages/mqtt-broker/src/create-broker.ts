@@ -12,16 +12,17 @@ import { type ResolvedListener, resolveListener } from './transport/listener-opt
 const EVERYWHERE = ['0.0.0.0', '::'];
 
 /**
- * A broker inside another program, in one call:
+ * Starts a broker embedded in an application:
  *
  *   const broker = await createBroker({ port: 1883, directory: './mqtt-data' });
  *
- * Errors: INVALID_OPTION, DIRECTORY_IN_USE, those of startBroker(), and the signal's reason. Nothing is left open then.
+ * Errors: INVALID_OPTION, DIRECTORY_IN_USE, the errors of startBroker(), the signal's abort reason. Nothing is left
+ * open after an error.
  */
 export function createBroker(): Promise<Broker>;
 export function createBroker(options: CreateBrokerOptions): Promise<Broker>;
 export async function createBroker(given: CreateBrokerOptions = {}): Promise<Broker> {
-  const present = without(given, (_, value) => value === null); // the absent value of JSON and of databases
+  const present = without(given, (_, value) => value === null); // JSON and databases use null for absent values
   const { warnings, foreign } = checkOptions(present);
   const options = without(present, (name) => foreign.includes(name));
   const { signal, port, host, directory, storage, meta, logger: givenLogger, ...others } = options;
@@ -33,7 +34,7 @@ export async function createBroker(given: CreateBrokerOptions = {}): Promise<Bro
       'INVALID_OPTION',
       `directory is ${JSON.stringify(directory)}: a path such as ./mqtt-data is legal`,
     );
-  const { listeners: named } = resolveBrokerOptions(others); // what is wrong is said before anything is opened
+  const { listeners: named } = resolveBrokerOptions(others); // validate before opening anything
   if (host !== undefined && port === undefined)
     logger.warn(`host is ${JSON.stringify(host)} and has no effect without a port, such as port: 1883`);
   const own = port === undefined ? [] : [resolveListener({ kind: 'tcp', host, port }, '')];
@@ -41,7 +42,7 @@ export async function createBroker(given: CreateBrokerOptions = {}): Promise<Bro
   const stores = await openStores({ directory, storage, meta }, logger);
   let broker: Broker;
   try {
-    const refusalsAt = givenLogger === undefined ? 'warn' : 'info'; // nobody else says so there
+    const refusalsAt = givenLogger === undefined ? 'warn' : 'info'; // the default logger omits info
     const deps = {
       ...others,
       storage: stores.storage,
@@ -72,7 +73,7 @@ function without(
   return kept.length === entries.length ? options : Object.fromEntries(kept);
 }
 
-/** A program may name its port twice: in an object that it spreads, and in `listeners`. */
+/** Detects a port that is configured twice: as `port` (perhaps from a spread object) and in `listeners`. */
 function isSamePort(own: ResolvedListener, { kind, host, port }: ResolvedListener): boolean {
   const isSameHost = host === own.host || EVERYWHERE.includes(host) || EVERYWHERE.includes(own.host);
   return kind !== 'quic' && port > 0 && port === own.port && isSameHost;

@@ -1,4 +1,4 @@
-// How a broker gives its clients to the others that serve beside it: evenly, so that these are not overrun.
+// Moves a broker's clients to its peers at an even rate, so that the peers are not overloaded.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -8,21 +8,24 @@ import type { Connection } from './connection/connection.js';
 import { ReasonCode } from './protocol/reason-codes.js';
 
 export interface SendAwayOptions {
-  /** Milliseconds over which they go. A hundred a second go at least, so that a few do not take as long as many. */
+  /**
+   * The period over which clients are disconnected. The rate is at least 100 per second, so a few clients take less
+   * time.
+   */
   readonly overMs: number;
   /**
-   * The server that clients of MQTT 5 are sent to: `broker-2:1883`, or several with blanks between them, which are told
-   * in another order to each client. Default: they know others.
+   * The Server Reference for MQTT 5 clients: `broker-2:1883`, or a space-separated list, which is rotated for each
+   * client. Default: none, so clients must know other addresses.
    */
   readonly serverReference?: string | undefined;
 }
 
 export interface DrainOptions extends SendAwayOptions {
-  /** Milliseconds in which clients still come, because load balancers have not noticed yet. */
+  /** How long to keep accepting clients, so that load balancers have time to notice the drain. */
   readonly delayMs: number;
 }
 
-/** Whether clients find another broker. `unheard`: there are others that take them, and none is heard just now. */
+/** Whether a peer accepts clients. `unheard`: such peers exist, but none is currently reachable. */
 export type OthersTake = 'yes' | 'unheard' | 'no';
 
 interface EmptiedBroker {
@@ -35,16 +38,16 @@ interface EmptiedBroker {
 const PER_SECOND_MIN = 100;
 const STEP_MS = 50;
 /**
- * Steps in a row, 2.5 seconds, in which this broker waits for others that are not heard. Steps count, and not the time:
- * after a standstill of this process the others are not heard at first, however long it took.
+ * How many consecutive steps (2.5 seconds) to wait for unreachable peers. The limit counts steps rather than time,
+ * because peers briefly appear unreachable after this process stalls, however long the stall was.
  */
 const UNHEARD_STEPS_MAX = 50;
 assert(PER_SECOND_MIN * STEP_MS >= 1000, 'in each step at least one client goes');
 
-/** The next step: clients go, none goes for now, or all have gone. */
+/** The next step: disconnect clients, pause, or stop. */
 type Step = 'go' | 'wait' | 'end';
 
-/** Says in each step what to do next. To be called once in each. */
+/** Returns a function that decides the next step. Call it once per step. */
 function stepsWhile(othersTake: () => OthersTake): () => Step {
   let unheard = 0;
   return () => {
@@ -55,7 +58,7 @@ function stepsWhile(othersTake: () => OthersTake): () => Step {
   };
 }
 
-/** Resolves when no client is left, when no other broker takes them, or when the signal aborts. */
+/** Drains the broker. Resolves when no client is left, no peer accepts clients, or the signal aborts. */
 export async function emptyBroker(
   broker: EmptiedBroker,
   { delayMs, ...options }: DrainOptions,
@@ -71,12 +74,12 @@ export async function emptyBroker(
   const reference = inTurn(options.serverReference);
   const leave = (connection: Connection) => send(connection, reference(), ReasonCode.serverShuttingDown);
   await evenly([...connections], { clock, overMs: options.overMs, next }, leave);
-  while (next() !== 'end') await pause(clock, STEP_MS, signal); // the last bytes are on their way
+  while (next() !== 'end') await pause(clock, STEP_MS, signal); // wait for the connections to close
 }
 
 /**
- * Sends away this many clients, or all there are, as long as other brokers take them. Resolves when they have been
- * told. Bridges stay: a bridge connects to the broker of its own node only.
+ * Disconnects up to `count` clients, as long as a peer accepts clients. Resolves when they have been notified. Bridges
+ * are skipped because they connect only to their own node's broker.
  */
 export async function sendSomeAway(
   { clock, connections, othersTake }: Omit<EmptiedBroker, 'closeListeners'>,
@@ -91,7 +94,7 @@ export async function sendSomeAway(
   await evenly(chosen, { clock, overMs, next: stepsWhile(othersTake) }, leave);
 }
 
-/** Clients take the first server that they are told, so each of several is the first in its turn. */
+/** Rotates the server list on each call, because clients connect to the first server listed. */
 function inTurn(serverReference: string | undefined): () => string | undefined {
   const servers = serverReference?.split(' ').filter(Boolean) ?? [];
   if (servers.length < 2) return () => serverReference;
@@ -122,11 +125,11 @@ async function evenly<Item>(items: readonly Item[], { clock, overMs, next }: Pac
     const nowMs = clock.now();
     if (step === 'go') {
       const part = (nowMs - beganMs + STEP_MS) / tookMs;
-      const due = part < 1 ? Math.ceil(items.length * part) : items.length; // all at once where there is no time
+      const due = part < 1 ? Math.ceil(items.length * part) : items.length; // all at once if tookMs is 0
       for (const item of items.slice(visited, due)) visit(item);
       visited = due;
     }
     if (visited < items.length) await pause(clock, STEP_MS);
-    if (step === 'wait') beganMs += clock.now() - nowMs; // who could not go meanwhile does not go all at once
+    if (step === 'wait') beganMs += clock.now() - nowMs; // avoid a burst after the pause
   }
 }

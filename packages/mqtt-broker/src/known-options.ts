@@ -1,5 +1,5 @@
-// The names of all options, and the kind of value that each takes. An unknown name is a mistake: a bound that is never
-// in force, a hook that is never called. So is a value of another kind, where nothing else checks it at the start.
+// Validates the name and value type of every option. An unknown name usually means a limit that never applies or a hook
+// that is never called. Value types are checked here unless startup checks them elsewhere.
 
 import { nearestKey } from '@robustmq/stdx/nearest-key';
 import { type AclOptions, AUTH_METHODS, type AuthOptions } from './access/auth-options.js';
@@ -14,13 +14,16 @@ import type { TlsOptions } from './transport/tls-credentials.js';
 
 interface Kind {
   readonly isLegal: (value: unknown) => boolean;
-  /** `a function`: what is legal, for people. */
+  /** The expected type for error messages, such as `a function`. */
   readonly legal: string;
-  /** Connects the broker to the server. A value of another kind is the program's own setting of the same name. */
+  /**
+   * Marks an option that only the server passes. A value of another type is treated as the application's own setting
+   * with the same name.
+   */
   readonly isInternal?: true;
 }
 
-/** Every name of a type: the compiler says which one is missing here. */
+/** Requires an entry for every key of the type, so that the compiler reports a missing option. */
 type KindsOf<Options> = Readonly<Record<keyof Options, Kind>>;
 type KeysOfAll<Union> = Union extends unknown ? keyof Union : never;
 
@@ -33,12 +36,15 @@ const TEXTS: Kind = {
   isLegal: (value) => Array.isArray(value) && value.every((one) => typeof one === 'string'),
   legal: 'a list of texts',
 };
-/** An object with named options: the names in a Map or a list would not be read. */
+/** An object with named options. A Map or an array is rejected because its entries would be ignored. */
 const OBJECT: Kind = {
   isLegal: (value) => typeof value === 'object' && value !== null && !(Symbol.iterator in value),
   legal: 'an object',
 };
-/** An object whose methods the broker calls; in JavaScript it may lack methods that its clients never need. */
+/**
+ * Accepts an object with at least one of the methods, because JavaScript callers may omit methods that are never
+ * needed.
+ */
 const having = (...methods: readonly string[]): Kind => ({
   isLegal: (value) =>
     typeof value === 'object' &&
@@ -123,7 +129,7 @@ const ACL: KindsOf<AclOptions> = {
 
 const anyOf = (names: readonly string[]) => Object.fromEntries(names.map((name) => [name, ANY]));
 
-/** A program may turn a hook off with null. */
+/** null disables a hook. */
 const HOOK: Kind = { ...FUNCTION, isLegal: (value) => value === null || FUNCTION.isLegal(value) };
 
 const ENGINE = { ...anyOf(ENGINE_OPTIONS), streams: LIST, storageRules: LIST };
@@ -164,19 +170,19 @@ const TLS: KindsOf<TlsOptions> = {
   minVersion: oneOf('TLSv1.2', 'TLSv1.3'),
 };
 
-/** Groups in which a misspelt name would turn off a security check. */
+/** Groups in which a misspelled name would disable a security check. */
 const SECURITY_GROUPS = /^(hooks|auth(\.acl)?|listeners\[\d+\]\.tls)$/;
 
 export interface OptionFindings {
-  /** One for each name that has no effect. */
+  /** One warning per ignored name. */
   readonly warnings: string[];
-  /** Paths of values that are the program's own, although an internal option has their name. */
+  /** Paths of the application's own settings whose names collide with internal options. */
   readonly foreign: string[];
 }
 
 /**
- * Refuses values of another kind, and misspelt security options. Any other unknown name gets a warning: a program may
- * pass its own configuration along with the options. Errors: INVALID_OPTION.
+ * Rejects values of the wrong type and misspelled security options. Other unknown names only produce a warning, because
+ * an application may pass its own configuration along with the options. Errors: INVALID_OPTION.
  */
 export function checkOptions(options: unknown): OptionFindings {
   const findings: OptionFindings = { warnings: [], foreign: [] };
@@ -201,7 +207,7 @@ export function checkOptions(options: unknown): OptionFindings {
 type Group = Readonly<Record<string, unknown>>;
 
 interface Checked extends OptionFindings {
-  /** The path of the group of options; empty for the options themselves. */
+  /** The path of the option group; empty for the top level. */
   readonly place: string;
   readonly kinds: Readonly<Record<string, Kind>>;
 }
@@ -211,7 +217,7 @@ function checkGroup(group: unknown, { place, kinds, warnings, foreign }: Checked
   const holder = place === '' ? 'createBroker()' : place;
   if (!OBJECT.isLegal(group))
     throw new MqttError('INVALID_OPTION', `${holder} has ${describe(group)}: an object with options is legal`);
-  const values = group as Group; // an object, as was just seen
+  const values = group as Group; // checked above
   const known = Object.keys(kinds).filter((name) => kinds[name]?.isInternal !== true);
   for (const name in values) {
     const value = values[name];

@@ -1,4 +1,4 @@
-// The numbers of the broker under their Prometheus names; docs/reference/metrics.md describes them.
+// Registers the broker's Prometheus metrics, which docs/reference/metrics.md describes.
 
 import type { MetricSample, MetricsRegistry } from '@robustmq/stdx/metrics';
 import { LIMIT_NAMES } from './limits/limit-report.js';

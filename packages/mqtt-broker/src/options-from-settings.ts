@@ -1,4 +1,4 @@
-// Turns the settings of a configuration file into the options of a broker, by the names in limits/option-tables.ts.
+// Converts configuration file settings to broker options, using the mapping in limits/option-tables.ts.
 
 import { assert } from '@robustmq/stdx/assert';
 import {
@@ -24,15 +24,15 @@ type AllOf<Union> = (Union extends unknown ? (one: Union) => void : never) exten
   ? All
   : never;
 
-/** A configuration that has every setting the tables of options name: the compiler says which one is missing. */
+/** A configuration with every setting in the option tables, so that the compiler reports a missing one. */
 export type BrokerSettings = AllOf<EachSetting>;
 
-/** Settings that a running broker takes another value of: `reconfigure()`. */
+/** Settings that `reconfigure()` can change on a running broker. */
 export const CHANGEABLE_SETTINGS: readonly string[] = Object.values<OptionFacts>(CONNECTION_OPTIONS).flatMap(
   ({ setting, changes }) => (setting !== undefined && changes === 'on reload' ? [setting] : []),
 );
 
-/** The options that the tables describe, from a configuration whose tables are named as in the file. */
+/** Returns the options of the option tables, read from a configuration that is structured like the file. */
 export function optionsFromSettings(
   settings: BrokerSettings,
 ): Required<Pick<BrokerOptions, 'limits' | 'flapping' | 'checks' | 'engine'>> {
@@ -51,5 +51,5 @@ function optionsOf<Table extends OptionTable>(table: Table, settings: BrokerSett
     options[option] = setting.split('.').reduce((at: unknown, name) => Object(at)[name], settings);
     assert(options[option] !== undefined, 'the configuration has a value for each setting', setting);
   }
-  return options as OptionsOf<Table>; // BrokerSettings has them with these types
+  return options as OptionsOf<Table>; // BrokerSettings guarantees these types
 }

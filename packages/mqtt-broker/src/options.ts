@@ -1,5 +1,5 @@
-// The options of a broker, resolved once by resolveBrokerOptions(). Those that are numbers or a word are described in
-// limits/option-tables.ts, with the settings of a server they are made from.
+// Broker options, resolved once by resolveBrokerOptions(). limits/option-tables.ts describes the numeric and enumerated
+// options and their server settings.
 
 import { KiB } from '@robustmq/stdx/byte-size';
 import { ADVICE_FOR_PROGRAMS, type AuthOptions } from './access/auth-options.js';
@@ -22,28 +22,29 @@ export type { ListenerOptions } from './transport/listener-options.js';
 export interface LimitOptions extends OptionsOf<typeof CONNECTION_OPTIONS> {}
 
 export interface BrokerOptions {
-  /** Default: none; a broker without listeners serves its own process. */
+  /** Default: none, so the broker serves only its own process. */
   readonly listeners?: readonly ListenerOptions[];
   readonly auth?: AuthOptions;
   readonly limits?: LimitOptions;
   /**
-   * Rules that devices break without harm: `warn` serves them, counted and named in the log. Default: all are enforced.
+   * Protocol checks for harmless violations. With `warn`, a violation is counted and logged, but the client is still
+   * served. Default: all are enforced.
    */
   readonly checks?: CheckOptions;
-  /** Bounds beyond which a client that comes and goes is banned for a while. */
+  /** Thresholds above which a repeatedly reconnecting client is temporarily banned. */
   readonly flapping?: FlappingOptions;
   readonly engine?: EngineOptions;
   /**
-   * Rules such as `publish old/+/# -> new/${1}/${2}`, at most 256; connection/topic-rewrite.ts has the form. Default:
-   * none.
+   * Up to 256 topic rewrite rules, such as `publish old/+/# -> new/${1}/${2}`. See connection/topic-rewrite.ts for the
+   * syntax. Default: none.
    */
   readonly rewrite?: readonly string[];
   /**
-   * Subscriptions that every client gets when it connects, at most 64; also in words: `qos=1 inbox/${clientid}`.
+   * Up to 64 subscriptions that every client gets on connect, as objects or strings such as `qos=1 inbox/${clientid}`.
    * Default: none.
    */
   readonly autoSubscribe?: readonly (AutoSubscription | string)[];
-  /** How often `$SYS` topics are published, in milliseconds; 0 never. Default 10,000, as Mosquitto does. */
+  /** The publish interval of `$SYS` topics; 0 disables them. Default 10,000, as in Mosquitto. */
   readonly sysIntervalMs?: number;
 }
 
@@ -58,7 +59,7 @@ export interface ResolvedBrokerOptions {
   readonly engine: ResolvedEngineOptions;
   readonly topics: ClientTopics;
   readonly sysIntervalMs: number;
-  /** A sentence for each stream, storage rule, rewrite and automatic subscription that is probably a mistake. */
+  /** One warning per stream, storage rule, rewrite rule or automatic subscription that is probably a mistake. */
   readonly warnings: readonly string[];
 }
 
@@ -76,7 +77,7 @@ export function resolveLimits(given: LimitOptions = {}): ResolvedLimits {
   return limits;
 }
 
-/** Fills in the defaults and refuses what is out of range. Errors: INVALID_OPTION. */
+/** Applies defaults and rejects out-of-range values. Errors: INVALID_OPTION. */
 export function resolveBrokerOptions(given: BrokerOptions): ResolvedBrokerOptions {
   const warnings: string[] = [];
   const warn = (warning: string): void => void warnings.push(warning);
@@ -111,7 +112,7 @@ export function resolveBrokerOptions(given: BrokerOptions): ResolvedBrokerOption
 export function connectionLimits(limits: ResolvedLimits, engine: ResolvedEngineOptions): ConnectionLimits {
   return {
     sessionExpirySecondsMax: engine.sessionExpirySecondsMax,
-    keepAliveSecondsMax: limits.keepAliveSecondsMax || undefined, // 0 leaves it to the clients
+    keepAliveSecondsMax: limits.keepAliveSecondsMax || undefined, // 0 means no maximum
     receiveMaximum: engine.receiveMaximum,
     packetBytesMax: limits.packetBytesMax,
     largePacketsBytesMax: limits.packetNodeBytesMax,

@@ -1,4 +1,4 @@
-// Storage and metadata for a program that brings none: in a directory, or in memory.
+// Opens the default storage and metadata, in a directory or in memory, if the application supplies none.
 
 import { access, constants, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -20,14 +20,14 @@ export interface GivenStores {
 export interface Stores {
   readonly storage: ShardStorage;
   readonly meta: MetaClient;
-  /** Closes what was opened here, and leaves what was given. */
+  /** Closes the stores opened here. Stores supplied by the caller stay open. */
   close(): Promise<void>;
 }
 
-/** The identity of a node that is alone, so every directory may have the same one. */
+/** The node is standalone, so every directory can use the same identity. */
 const NODE = { nodeId: 1, clusterName: 'embedded' } as const;
 
-/** Errors: INVALID_OPTION, DIRECTORY_IN_USE; StorageError and MetaError of what is in the directory. */
+/** Errors: INVALID_OPTION, DIRECTORY_IN_USE, and StorageError or MetaError from opening the directory's contents. */
 export async function openStores(given: GivenStores, logger: Logger): Promise<Stores> {
   const { directory, storage, meta } = given;
   if (storage !== undefined && meta !== undefined) return { storage, meta, close: async () => {} };
@@ -68,7 +68,7 @@ async function prepareDirectory(directory: string): Promise<void> {
   }
 }
 
-/** Loaded when it is needed: it brings gRPC and LevelDB, which other programs can do without. */
+/** Imports meta-raft lazily, because it loads gRPC and LevelDB, which not every application needs. */
 async function openMeta(dataDirectory: string, logger: Logger) {
   const { startMeta } = await import('@robustmq/meta-raft');
   return await startMeta({ ...NODE, dataDirectory }, { logger }).catch((error: unknown) => {

@@ -1,18 +1,18 @@
-// Loggers that an embedding program may give, and the one that it gets when it gives none.
+// Adapts the logger of an embedding application, and provides the default logger.
 
 import type { Logger, LogMethod } from '@robustmq/stdx/logger';
 
-/** `console`, or a part of it: what is left out is not said. */
+/** `console`, or a subset of its methods. Levels without a method are not logged. */
 export type ConsoleLike = Partial<Pick<Console, 'debug' | 'info' | 'warn' | 'error'>>;
 
-/** A logger of pino (that of Fastify is one), or `console`. */
+/** A pino logger (such as Fastify's) or `console`. */
 export type BrokerLogger = Logger | ConsoleLike;
 
 export function loggerOf(given: BrokerLogger): Logger {
   return 'child' in given && typeof given.child === 'function' ? given : consoleLogger(given, {});
 }
 
-/** Warnings and errors, on stderr. */
+/** Returns the default logger, which writes warnings and errors to stderr. */
 export function standardLog(): Logger {
   const line =
     (level: string): Console['warn'] =>
@@ -30,10 +30,10 @@ function consoleLogger(target: ConsoleLike, always: object): Logger {
       const fields = typeof first === 'string' ? always : { ...always, ...first };
       const text = typeof first === 'string' ? first : (message ?? '');
       if (Object.keys(fields).length === 0) target[name]?.(text);
-      else target[name]?.(text.replaceAll('%', '%%'), fields); // the console fills in what stands behind a %
+      else target[name]?.(text.replaceAll('%', '%%'), fields); // escape console format specifiers
     };
   return {
-    trace: () => {}, // console.trace() prints where it was called
+    trace: () => {}, // console.trace() would print a stack trace
     debug: method('debug'),
     info: method('info'),
     warn: method('warn'),

@@ -1,5 +1,5 @@
-// Checks the messages and subscriptions of code in this process as those of clients: a mistake would cut off every
-// client that it reaches, and in a retained message also clients that come later.
+// Validates in-process publishes and subscriptions like those of clients. A malformed message would disconnect every
+// client that receives it, including later subscribers if it is retained.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -17,28 +17,28 @@ import { checkTopicName, parseTopicFilter, type TopicLimits } from './protocol/t
 /** A message for broker.publish(). */
 export interface ProgramMessage {
   readonly topicName: string;
-  /** Text is sent as UTF-8. */
+  /** A string is sent as UTF-8. */
   readonly payload: string | Uint8Array;
   /** Default 0. */
   readonly qos?: QoS | undefined;
   /** Default false. */
   readonly retain?: boolean | undefined;
   readonly properties?: MessageProperties | undefined;
-  /** Seconds it may wait for delivery; for ever when absent. */
+  /** The message lifetime in seconds. Default: no expiry. */
   readonly messageExpiryInterval?: number | undefined;
 }
 
-/** The largest payload of a packet [MQTT-1.5.5-1], less the longest topic name and its length. */
+/** The maximum remaining length of a packet [MQTT-1.5.5-1], minus the longest topic name and its length prefix. */
 const PAYLOAD_BYTES_MAX = VARIABLE_BYTE_INTEGER_MAX - (TEXT_BYTES_MAX + 2);
 const EXPIRY_SECONDS_MAX = 0xffff_ffff;
-/** Characters that names of clients may not contain either (protocol/encoded-text.ts). */
+/** Characters that are also rejected in strings from clients (protocol/encoded-text.ts). */
 const UNWANTED = /[\p{Cc}\p{Cs}\p{Noncharacter_Code_Point}]/u;
 
 export interface ProgramMessagesDeps {
   readonly limits: TopicLimits;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The durability of the storage, as far as it is known. */
+  /** The durability of the storage, if known. */
   readonly durability: Durability | undefined;
 }
 
@@ -48,7 +48,7 @@ export class ProgramMessages implements Pick<SessionEngine, 'subscribe'> {
   readonly #logger: Logger;
   readonly #durability: Durability | undefined;
   readonly #refusals: CountedLines<'publish()' | 'subscribe()'>;
-  /** `closed and said`: the log has the line about calls after close(). */
+  /** `closed and said`: the warning about calls after close() has been logged. */
   #state: 'open' | 'closed' | 'closed and said' = 'open';
 
   constructor(engine: Pick<SessionEngine, 'publish' | 'subscribe'>, deps: ProgramMessagesDeps) {
@@ -74,13 +74,16 @@ export class ProgramMessages implements Pick<SessionEngine, 'subscribe'> {
     return isOpen ? this.#engine.publish(checked) : endingNothing(this.#publishLate(checked));
   }
 
-  /** Storage that is still open keeps the message for sessions that come back, and the retained one. */
+  /**
+   * Publishes after close(). If storage is still open, the message is stored for persistent sessions and as a retained
+   * message.
+   */
   async #publishLate(message: LocalMessage): Promise<void> {
     try {
       await this.#engine.publish(message);
     } catch (error) {
       const isClosed = error instanceof StorageError && error.code === 'CLOSED';
-      if (isClosed && this.#durability === 'memory') return; // sessions and retained messages ended with the broker
+      if (isClosed && this.#durability === 'memory') return; // in-memory state ended with the broker
       const place = `publish() to ${shown(message.topicName)} after close()`;
       throw new MqttError('ENGINE_CLOSED', `${place}: the message is not kept: ${errorMessage(error)}`, {
         cause: error,
@@ -100,12 +103,12 @@ export class ProgramMessages implements Pick<SessionEngine, 'subscribe'> {
     return () => {};
   }
 
-  /** Refuses all messages from now on. */
+  /** Marks the broker as closed, so that later calls log a warning. */
   close(): void {
     this.#state = 'closed';
   }
 
-  /** Logs once that the broker is closed: a timer may call for as long as the program runs. */
+  /** Logs only once that the broker is closed, because a timer may keep calling until the process exits. */
   #sayClosed(call: string): void {
     if (this.#state === 'closed and said') return;
     this.#state = 'closed and said';
@@ -116,9 +119,9 @@ export class ProgramMessages implements Pick<SessionEngine, 'subscribe'> {
 }
 
 /**
- * Keeps a rejected publish from ending the program, which Node does when no caller handles it. A timer that was not
- * stopped before close(), or a topic name with a wildcard from a database, is no reason for that: callers that wait for
- * the promise still get the error.
+ * Marks the promise as handled, so that Node does not exit if it rejects. A timer that fires after close(), or an
+ * invalid topic name from a database, should not crash the application. Callers that await the promise still receive
+ * the error.
  */
 function endingNothing(published: Promise<void>): Promise<void> {
   published.catch(() => {});
@@ -129,7 +132,7 @@ function checkedMessage(message: ProgramMessage, limits: TopicLimits): LocalMess
   if (typeof message !== 'object' || message === null)
     throw new MqttError('INVALID_OPTION', "publish() takes one object, such as { topicName: 'a/b', payload: 'text' }");
   const { topicName, payload: given } = message;
-  const qos = message.qos ?? 0; // null is what databases and JSON have for a value that is absent
+  const qos = message.qos ?? 0; // JSON and databases use null for absent values
   const retain = message.retain ?? false;
   const properties = message.properties ?? undefined;
   const seconds = message.messageExpiryInterval ?? undefined;
@@ -173,7 +176,7 @@ function whyNoFilter(topicFilter: string, limits: TopicLimits): string | undefin
 const whyUnwanted = (text: string): string | undefined =>
   UNWANTED.test(text) ? 'it holds a control character, or half of a character' : undefined;
 
-/** Short enough for a line. */
+/** Formats a value for an error message, truncated to 100 characters. */
 function shown(value: unknown): string {
   const text = typeof value === 'string' ? JSON.stringify(value) : String(value);
   return text.length > 100 ? `${text.slice(0, 100)}…` : text;

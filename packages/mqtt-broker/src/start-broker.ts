@@ -21,58 +21,60 @@ import { type BrokerOptions, type ResolvedBrokerOptions, resolveBrokerOptions } 
 import { plausibleClocks } from './session-lifecycle/unset-clock.js';
 
 export interface StartBrokerDeps extends BrokerDeps<Broker> {
-  /** The storage of messages. Its durability is what a QoS 1 or 2 acknowledgement is worth. */
+  /** The message storage. Its durability determines what a QoS 1 or 2 acknowledgement guarantees. */
   readonly storage: ShardStorage;
   /**
-   * Other storages, by name: `engine.storageRules` and streams say which messages lie there. A storage that was named
-   * before must still be here: messages may wait in it.
+   * Additional storages by name, referenced by `engine.storageRules` and streams. A storage that was used before must
+   * still be passed, because it may contain queued messages.
    */
   readonly storages?: Readonly<Record<string, ShardStorage>>;
-  /** The metadata with subscriptions, users and all else. */
+  /** The metadata store for subscriptions, users and other state. */
   readonly meta: MetaClient;
-  /** The metadata with the sessions; `meta` by default. */
+  /** The metadata store for sessions. Default: `meta`. */
   readonly sessions?: MetaClient;
   /**
-   * For brokers that follow each other on one storage, each behind a claim() of its own: a time by `clock.now()` before
-   * which no other broker can have taken over. After it, messages are stored that need not be, because only storage
-   * knows. Default: there is no other broker.
+   * For failover between brokers that each claim() the same storage. Returns the `clock.now()` time until which no
+   * other broker can have taken over. After that time, the broker also stores messages that it otherwise would not,
+   * because only storage can detect a takeover. Default: there is no other broker.
    */
   readonly soleUntilMs?: () => number;
   /**
-   * Like `soleUntilMs`, by `clock.wallTime()`, which goes on while the machine is suspended and `clock.now()` stands
-   * still. Default: a suspended machine is not noticed.
+   * Like `soleUntilMs`, but in `clock.wallTime()`, which unlike `clock.now()` advances while the machine is suspended.
+   * Default: a suspend is not detected.
    */
   readonly soleUntilWallMs?: () => number;
   /**
-   * For brokers that serve side by side on one storage and one meta, as one: the place of this broker among them. Its
-   * storages are claimed here, and have `capabilities.manyWriters`. Default: there is no other broker.
+   * This broker's membership in a cluster of brokers that share storage and metadata. startBroker() claims the
+   * storages, which must have `capabilities.manyWriters`. Default: there is no other broker.
    */
   readonly cluster?: ClusterPlace;
   /**
-   * The machines whose clocks have dated what is stored. Where it is this machine alone, a clock that is days behind it
-   * counts as not set. Default: this machine, and with `cluster` several.
+   * The machines whose clocks produced the stored timestamps. With `this machine`, a clock that is days behind those
+   * timestamps is treated as not set. Default: `several machines` with `cluster`, otherwise `this machine`.
    */
   readonly datedBy?: 'this machine' | 'several machines';
-  /** Called with how far the start is, in words, whenever a page more of the stored data was read. */
+  /** Called with a startup progress message after each page of stored data is read. */
   readonly onProgress?: ((text: string) => void) | undefined;
-  /** Called with all entries in force that are ambiguous or never apply: at the start, and when access rules change. */
+  /**
+   * Called at startup and after access rule changes, with warnings for all active entries that are ambiguous or never
+   * apply.
+   */
   readonly onWarnings?: (warnings: readonly string[]) => void;
-  /** Chooses members of shared subscriptions. Default: the same choices in every process. */
+  /** Chooses the members of shared subscriptions. Default: a fixed seed. */
   readonly prng?: Prng;
 }
 
 /**
- * The least memory for bytes that all clients together leave unread, where their queues have less: a write is under way
- * to many clients at any time.
+ * The minimum budget for the unsent bytes of all clients, used if the queue budget is smaller. Writes to many clients
+ * are in flight at any time.
  */
 const SOCKETS_BYTES_MIN = 16 * MiB;
 
 /**
- * Starts a broker: recovers sessions and retained messages, then opens the listeners. Storage and meta stay the
- * caller's: close the broker first, then them.
+ * Starts a broker: recovers sessions and retained messages, then opens the listeners. The caller owns storage and
+ * metadata, and must close them after the broker.
  *
- * Errors: INVALID_OPTION, STORAGE_IN_USE, ADDRESS_IN_USE; StorageError and MetaError of what it
- * stands on.
+ * Errors: INVALID_OPTION, STORAGE_IN_USE, ADDRESS_IN_USE, StorageError, MetaError.
  */
 export async function startBroker(options: BrokerOptions, deps: StartBrokerDeps): Promise<Broker> {
   const resolved = resolveBrokerOptions(options);
@@ -104,7 +106,8 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
   const reached = deps.reached ?? new LimitReport(clock, logger);
   const sessions = deps.sessions ?? meta;
   const storages = [storage, ...Object.values(deps.storages ?? {})];
-  // A cluster of one gets the caller's clock, also where that is not set: `soleUntilWallMs` is a time of it.
+  // A single-node cluster uses the caller's clock even if that clock is not set, because `soleUntilWallMs` refers to
+  // it.
   const others = deps.cluster
     ? new OtherBrokers(deps.cluster, { meta, sessions, storages, clock, logger, reached })
     : clusterOfOne({ ...given, logger, reached });
@@ -153,7 +156,7 @@ interface Closable {
   close(): void;
 }
 
-/** Opens two parts. When one of them does not open, the other is closed. */
+/** Awaits two resources. If either fails to open, closes the other. */
 async function bothOpen<A extends Closable, B extends Closable>(a: Promise<A>, b: B | Promise<B>): Promise<[A, B]> {
   try {
     return await Promise.all([a, b]);

@@ -1,9 +1,9 @@
-// Says which clients would gain or lose a right, if other access rules were in force.
+// Computes which clients would gain or lose a permission under different access rules.
 //
-//   - A client is asked for with what it uses: its subscriptions, and the topics to which it has published since the
-//     rules changed last. What was refused in the last hour is asked for again.
-//   - Of a subscription with wildcards a client may keep a part. So the filters of the rules that change are asked for
-//     as well, where the subscription covers them.
+//   - Each client is checked against its subscriptions, the topics it has published to since the last rule change, and
+//     its requests that were denied in the last hour.
+//   - A wildcard subscription may stay partly readable. So the filters of the changed rules are also checked if the
+//     subscription covers them.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
@@ -19,31 +19,31 @@ export interface RightChange {
   readonly clientId: string;
   readonly username: string | undefined;
   readonly action: 'publish' | 'subscribe';
-  /** A topic, the filter of a subscription, or a part of what that filter matches. */
+  /** A topic, a subscription's filter, or a narrower filter that the subscription covers. */
   readonly topic: string;
   readonly was: Answer;
-  /** The answer from then on. */
+  /** The verdict under the new rules. */
   readonly becomes: Answer;
-  /** Why it is denied then. */
+  /** The reason for a denial under the new rules. */
   readonly why: string | undefined;
 }
 
-/** `part`: the client gets a part of the topics of its subscription. */
+/** `part`: the client receives only some of the topics that its subscription matches. */
 type Answer = Verdict | 'part';
 
 export interface RightChanges {
   readonly lost: readonly RightChange[];
   readonly gained: readonly RightChange[];
-  /** Changes beyond the limit. */
+  /** The number of changes omitted because of the limit. */
   readonly more: number;
 }
 
 export interface ComparedRights {
   readonly before: PolicyRights;
   readonly after: PolicyRights;
-  /** Rules that are in force either before or after. */
+  /** Rules that are added or removed. */
   readonly changed: readonly AclRule[];
-  /** How many losses are named at most, and how many gains. */
+  /** The maximum number of listed changes, applied separately to losses and gains. */
   readonly limit: number;
 }
 
@@ -53,16 +53,16 @@ interface Compared {
   readonly sessions: () => Iterable<Session>;
 }
 
-/** Changed rules that are compared with each subscription. */
+/** The maximum number of changed rules to compare with each subscription. */
 const RULES_MAX = 50;
 const REFUSED_MAX = 1_000;
 const REFUSED_MS = 3_600_000;
-/** Stands for a client that is away. */
+/** Placeholder connection details for an offline client. */
 const ABSENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
 const MESSAGE = { payload: Buffer.alloc(0), qos: 0, retain: false, properties: undefined } as const;
 const OPTIONS = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
 
-/** Goes through all clients in portions, so that they do not wait for it. */
+/** Checks all clients in batches, so that the event loop is not blocked. */
 export async function compareRights(deps: Compared, { limit, ...compared }: ComparedRights): Promise<RightChanges> {
   const lost = new Map<string, RightChange>();
   const gained = new Map<string, RightChange>();
@@ -80,7 +80,7 @@ export async function compareRights(deps: Compared, { limit, ...compared }: Comp
   return { lost: [...lost.values()], gained: [...gained.values()], more };
 }
 
-/** A right that a client uses, or wanted to use. */
+/** A permission that a client uses or has tried to use. */
 interface Use {
   readonly client: ClientIdentity;
   readonly action: 'publish' | 'subscribe';

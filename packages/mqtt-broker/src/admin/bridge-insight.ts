@@ -1,4 +1,4 @@
-// What the bridges of this broker need to know about their sessions, and MQTT does not tell a client.
+// Gives this broker's bridges the session state that an MQTT client cannot query.
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -35,7 +35,7 @@ export class BridgeInsight implements BridgeSessions {
     this.#portions = portions;
   }
 
-  /** The client ids of all sessions of bridges on this broker, configured or not. */
+  /** Returns the client ids of all bridge sessions on this broker, including bridges that are no longer configured. */
   async clientIds(): Promise<string[]> {
     const found: string[] = [];
     await this.#portions.visit(this.#deps.sessions.values(), ({ clientId }) => {
@@ -71,7 +71,7 @@ export class BridgeInsight implements BridgeSessions {
       const page = match.next(PAGE);
       state = page.state;
       for (const bytes of page.values) {
-        const message = retained.get(new StoredMessage(bytes).topicName); // the caller may have waited meanwhile
+        const message = retained.get(new StoredMessage(bytes).topicName); // it may have changed since the last yield
         if (message === undefined || message.publishedAtMs <= sinceMs) continue;
         const { topicName, payload, properties, publisherId, publishedAtMs, expiresAtMs } = message;
         const secondsLeft = expiresAtMs && Math.ceil((expiresAtMs - clock.wallTime()) / 1000);
@@ -82,7 +82,7 @@ export class BridgeInsight implements BridgeSessions {
     }
   }
 
-  /** An upper bound of the messages that are queued for the session or in flight. Errors: StorageError. */
+  /** Returns an upper bound on the session's queued and in-flight messages. Errors: StorageError. */
   async queuedFor(clientId: string): Promise<number> {
     const { waiting, inflight = 0 } = this.#deps.sessions.get(clientId)?.delivery ?? {};
     const all = (await this.subscriptionsOf(clientId)) ?? [];

@@ -1,4 +1,4 @@
-// Reports the clients of this broker to people who ask: which are connected or away, and how much waits for each.
+// Reports this broker's clients to operators: their connection state and their backlog.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
@@ -12,8 +12,8 @@ import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import { addressOf } from '../transport/transport.js';
 
 /**
- * `now`: connected. `away`: not connected, and its session lives. `slow`: connected, and messages wait for it.
- * `losing`: connected, and messages for it were dropped in the last seconds.
+ * `now`: connected. `away`: offline, with a session. `slow`: connected, with queued messages. `losing`: connected, and
+ * messages for the client were dropped in the last few seconds.
  */
 export type ClientState = 'now' | 'away' | 'slow' | 'losing';
 
@@ -21,41 +21,41 @@ export interface ClientReport {
   readonly clientId: string;
   readonly state: ClientState;
   readonly username: string | undefined;
-  /** Undefined for a client that is away. */
+  /** Undefined for an offline client. */
   readonly address: string | undefined;
   readonly version: ProtocolVersion | undefined;
-  /** Connected, or away, since then: in milliseconds since 1970. */
+  /** When the client connected or went offline, in Unix milliseconds. */
   readonly sinceMs: number | undefined;
-  /** Messages that wait for it. */
+  /** The number of queued messages. */
   readonly waiting: number;
-  /** Messages a second; undefined until the client was looked at for a moment. */
+  /** Messages per second; undefined until the client has been sampled twice. */
   readonly publishes: number | undefined;
   readonly gets: number | undefined;
 }
 
 export interface ClientDetails extends ClientReport {
-  /** Seconds that the session lives on without a connection. */
+  /** The session expiry interval. */
   readonly expirySeconds: number;
   readonly subscriptions: readonly { readonly filter: string; readonly qos: QoS; readonly noLocal: boolean }[];
   readonly will: Will | undefined;
-  /** Undefined for a client that is away. */
+  /** Undefined for an offline client. */
   readonly keepAliveSeconds: number | undefined;
-  /** When the oldest message that waits for the client was published, in milliseconds since 1970. */
+  /** The publish time of the oldest queued message, in Unix milliseconds. */
   readonly oldestMs: number | undefined;
 }
 
 export interface ClientsQuery {
-  /** A text that the client id, user name or address contains. */
+  /** A substring of the client id, user name or address. */
   readonly matching: string;
   readonly state?: ClientState | undefined;
-  /** The highest first; by client id otherwise. */
+  /** The field to sort by, in descending order. Default: sorted by client id. */
   readonly top?: 'publishes' | 'gets' | 'waiting' | undefined;
-  /** The client id behind which the list begins, where it is sorted by client id. */
+  /** Pagination cursor for a list sorted by client id: the list starts after this id. */
   readonly after?: string | undefined;
   readonly limit: number;
 }
 
-/** A client counts as losing messages until this long after its last loss. */
+/** How long a client stays in the `losing` state after its last dropped message. */
 const LOSING_MS = 10_000;
 
 const FILTERS_MAX = 2_000;
@@ -75,7 +75,7 @@ export class ClientReports {
     this.#deps = deps;
   }
 
-  /** Lists sessions in portions, so that clients do not wait for it. `total`: all that match. */
+  /** Lists sessions in batches, so that the event loop is not blocked. `total` is the number of matches. */
   async list(query: ClientsQuery): Promise<{ readonly total: number; readonly clients: readonly ClientReport[] }> {
     const { clock, sessions } = this.#deps;
     const { matching, state, top, after, limit } = query;
@@ -106,11 +106,11 @@ export class ClientReports {
       })),
       will: will?.will,
       keepAliveSeconds: link?.port.keepAliveSeconds,
-      oldestMs: await oldest.then(earliest, () => undefined), // storage that is away holds up no page
+      oldestMs: await oldest.then(earliest, () => undefined), // storage may be unavailable
     };
   }
 
-  /** How many subscriptions have each filter. Beyond the bound the first ones stand for all. */
+  /** Counts the subscriptions per filter. Only the first FILTERS_MAX distinct filters are counted. */
   async filters(): Promise<ReadonlyMap<string, number>> {
     const counts = new Map<string, number>();
     await inPortions(this.#deps.clock, this.#deps.sessions(), ({ subscriptions }) => {
@@ -127,7 +127,7 @@ export class ClientReports {
     return {
       losing: new Set(lost.map(({ client }) => client)),
       ratesOf: ({ link, connectMs }) => (link === undefined ? NO_RATES : this.#rates.of(link, clock.now(), connectMs)),
-      /** The wall-clock time of an event, as people read it. */
+      /** Converts monotonic time to wall-clock time. */
       wallOf: (atMs) => Math.round(wallMs - (clock.now() - atMs)),
     };
   }
@@ -136,18 +136,18 @@ export class ClientReports {
 type Rates = Pick<ClientReport, 'publishes' | 'gets'>;
 
 const NO_RATES: Rates = { publishes: undefined, gets: undefined };
-/** Shorter than the time between two looks of a page, and long enough for a rate. */
+/** Shorter than the dashboard's polling interval, but long enough to compute a rate. */
 const RATE_MS = 1_500;
-/** A reading from before is no rate of this moment. */
+/** An older sample is too stale to compute the current rate from. */
 const READING_MS_MAX = 60_000;
 
-/** A counter of a connection, and its last change: `count` messages in `gapMs`, seen at `changedMs`. */
+/** A connection counter and its last change: `count` messages in `gapMs`, observed at `changedMs`. */
 interface Counter {
   readonly total: number;
   readonly changedMs: number;
   readonly count: number;
   readonly gapMs: number;
-  /** No change was seen yet: `gapMs` is the mean interval since the client connected. */
+  /** True until a change is observed. Until then, `gapMs` is the mean interval since the client connected. */
   readonly isEstimate: boolean;
 }
 
@@ -158,7 +158,7 @@ interface Reading {
   readonly rates: Rates;
 }
 
-/** The rates of clients that somebody looks at: what their connections have counted between two changes. */
+/** Computes client message rates on demand, from the changes in their connection counters. */
 class ClientRates {
   readonly #readings = new WeakMap<LinkToClient, Reading>();
 
@@ -186,7 +186,7 @@ function readCounter(
   }
   const count = total - before.total;
   if (count === 0) return before;
-  // The first look fell somewhere into an interval, so the time until the first message is only a part of it.
+  // The first sample was taken mid-interval, so the time until the next message underestimates the interval.
   const gapMs = Math.max(nowMs - before.changedMs, before.isEstimate && count === 1 ? before.gapMs : 0);
   return { total, changedMs: nowMs, count, gapMs, isEstimate: false };
 }
@@ -197,11 +197,11 @@ interface About {
   readonly wallOf: (atMs: number) => number;
 }
 
-/** A session that matches. What is reported of it is worked out only when it is among the first. */
+/** A matching session. Its report is built only if the session is on the requested page. */
 interface Found {
   readonly clientId: string;
   readonly session: Session;
-  /** What the list is sorted by; 0 where that is the client id. */
+  /** The sort key; 0 if the list is sorted by client id. */
   readonly amount: number;
 }
 

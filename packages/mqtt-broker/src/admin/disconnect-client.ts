@@ -1,7 +1,10 @@
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
 
-/** Ends the connection of a client, or its session as well, for an operator. Resolves to what the client had. */
+/**
+ * Disconnects a client on an operator's request, and optionally deletes its session. Returns the client's previous
+ * state.
+ */
 export async function endClient(
   registry: SessionRegistry,
   clientId: string,
@@ -12,14 +15,14 @@ export async function endClient(
   const { link } = session;
   if (link !== undefined) {
     const ends = { kind: 'disconnect', keepsWill: 'yes', sessionExpirySeconds: 0 } as const;
-    const ended = what === 'session' ? registry.detach(link, ends) : undefined; // before the connection leaves it
+    const ended = what === 'session' ? registry.detach(link, ends) : undefined; // before the disconnect does
     link.port.disconnect(ReasonCode.administrativeAction, 'an operator ended the connection');
     await ended;
     return 'connected';
   }
   if (what === 'session')
     await registry.inTurn(clientId, async () => {
-      if (session.link !== undefined || session.state !== 'open') return; // its client is back, or it is over
+      if (session.link !== undefined || session.state !== 'open') return; // reconnected or ended
       session.expirySeconds = 0;
       await registry.resumeTimers(session);
     });

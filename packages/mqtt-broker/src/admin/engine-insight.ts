@@ -1,5 +1,5 @@
-// Answers questions of people about the engine: what is published, and which clients get it. Costs nothing while nobody
-// asks.
+// Admin queries on the engine: which topics are published, and which clients receive them. Has no overhead while there
+// are no queries.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -42,30 +42,33 @@ export interface EngineInsightDeps extends BridgeInsightDeps {
 
 export interface TopicReportRow {
   readonly path: string;
-  /** Messages a second, at and below this name. */
+  /** Messages per second in this subtree. */
   readonly rate: number;
-  /** Topics at and below this name. */
+  /** The number of topics in this subtree. */
   readonly topics: number;
-  /** Topics among them that were retained before anybody looked. */
+  /** How many of these topics had a retained message before counting started. */
   readonly retained: number;
   readonly sample: readonly number[] | undefined;
   readonly isBranch: boolean;
-  /** The last message of this very topic. */
+  /** The last message published to exactly this topic. */
   readonly last: LastMessage | undefined;
   readonly isRetained: boolean;
 }
 
 export interface TopicsReport {
   readonly rows: readonly TopicReportRow[];
-  /** How many rows there are beyond the limit: by branch, and '' for the first level or the matches. */
+  /**
+   * The number of rows omitted because of the limit, by branch. The key is undefined for the top level and for search
+   * results.
+   */
   readonly more: ReadonlyMap<string | undefined, number>;
-  /** The round for `since` of the next question. */
+  /** The value to pass as `since` in the next query. */
   readonly round: number;
-  /** Messages a second that clients publish here. */
+  /** Messages per second that clients publish to this broker. */
   readonly rate: number;
-  /** One of this many messages is looked at. */
+  /** The sampling ratio: one in this many messages is inspected. */
   readonly oneOf: number;
-  /** Topics that are not in the tree. Their messages count for their branch. */
+  /** The number of topics that are not in the tree. Their messages are counted in their branch. */
   readonly uncounted: number;
   readonly uncountedSample: readonly number[];
 }
@@ -78,7 +81,7 @@ export interface TopicReport {
   readonly retained: Message | undefined;
 }
 
-/** Topics whose receivers are asked for, with the group that each belongs to in the picture. */
+/** A topic whose receivers are queried, with its group in the flow diagram. */
 export interface FlowTopic {
   readonly path: string;
   readonly group: string;
@@ -97,21 +100,21 @@ export interface FlowReceiver {
 
 export interface FlowReport {
   readonly receivers: readonly FlowReceiver[];
-  /** How many receivers of one topic were not looked at, where there were most. */
+  /** The highest number of receivers omitted for any one topic. */
   readonly more: number;
 }
 
-/** Receivers of one topic that are looked at for the picture of the flow. */
+/** The maximum number of receivers per topic in the flow diagram. */
 const FLOW_RECEIVERS_MAX = 100;
-/** The live tree shows at once this many of the retained messages. */
+/** The maximum number of retained messages loaded into the live topic tree. */
 const RETAINED_MAX = 20_000;
 const PAGE = { valuesMax: 256, visitsMax: 2048 } as const;
 
-/** Answers questions of people about one broker. */
+/** Serves admin queries about one broker. */
 export class EngineInsight {
   readonly #deps: EngineInsightDeps;
   readonly #clients: ClientReports;
-  /** Time for questions, so that clients do not wait for them. */
+  /** The time budget that queries share, so that they do not delay clients. */
   readonly portions: SharedPortions;
   readonly retained: RetainedReports;
   readonly bridges: BridgeInsight;
@@ -130,57 +133,57 @@ export class EngineInsight {
     return this.#clients.list(query);
   }
 
-  /** How many subscriptions have each filter, of 2,000 filters at most. */
+  /** Counts the subscriptions per filter, for at most 2,000 filters. */
   filters(): Promise<ReadonlyMap<string, number>> {
     return this.#clients.filters();
   }
 
-  /** Undefined for a client that is not connected and has no session here. */
+  /** Returns undefined if the client has neither a connection nor a session on this broker. */
   async client(clientId: string): Promise<ClientDetails | undefined> {
     const session = this.#deps.sessions.get(clientId);
     return session && this.#clients.of(session);
   }
 
   /**
-   * Disconnects a client, which may come back; with `session` all that waits for it goes as well. Resolves when it is
-   * done, to what there was. Errors: MetaError.
+   * Disconnects a client, which may reconnect. With `session`, also deletes its session and queued messages. Resolves
+   * to the client's previous state when done. Errors: MetaError.
    */
   endClient(clientId: string, what: 'connection' | 'session'): Promise<'connected' | 'away' | 'unknown'> {
     return this.#deps.endClient(clientId, what);
   }
 
-  /** Says which clients of this broker would gain or lose a right. */
+  /** Reports which clients of this broker would gain or lose a permission. */
   compareRights(compared: ComparedRights): Promise<RightChanges> {
     const { clock, reached, sessions } = this.#deps;
     return compareRights({ clock, events: reached.events, sessions: () => sessions.values() }, compared);
   }
 
-  /** Events of clients and their messages, the newest first. */
+  /** Returns client and message events, newest first. */
   events(query: EventQuery): readonly BrokerEvent[] {
     return this.#deps.reached.events.find(query);
   }
 
-  /** The time since which `events()` misses nothing of this kind, or of any kind. */
+  /** Returns the time since which `events()` is complete for this kind of event, or for all kinds. */
   eventsCompleteSinceMs(kind?: EventQuery['kind']): number {
     return this.#deps.reached.events.completeSinceMs(kind);
   }
 
-  /** Ends the live view and all traces. */
+  /** Stops the live view and all traces. */
   close(): void {
     this.#deps.live.close();
     this.traces.close();
   }
 
-  /** Traces of the packets between a client and this broker. */
+  /** Packet traces of this broker's clients. */
   get traces(): Traces {
     return this.#deps.reached.events.traces;
   }
 
-  /** Looks at the topics in portions, so that clients do not wait for it. */
+  /** Scans the topics in batches, so that the event loop is not blocked. */
   async topics(query: RowsQuery): Promise<TopicsReport> {
     const counting = this.#look();
     const { clock, retained } = this.#deps;
-    const { root, round, sinceMs } = counting; // what changes meanwhile belongs to a later round
+    const { root, round, sinceMs } = counting; // changes during the scan belong to a later round
     const rows: TopicReportRow[] = [];
     let shown = 0;
     const more = new Map<string | undefined, number>();
@@ -204,7 +207,7 @@ export class EngineInsight {
     }
     return {
       ...{ round, more, oneOf: counting.oneOf },
-      // of very many retained messages the tree has the first ones only
+      // The tree contains only the first RETAINED_MAX retained messages.
       uncounted: Math.max(counting.uncounted.value, retained.size - RETAINED_MAX),
       uncountedSample: counting.uncounted.sample.hashes,
       rows,
@@ -212,7 +215,7 @@ export class EngineInsight {
     };
   }
 
-  /** Chooses some of the topics at and below a node, unless that is done already. */
+  /** Samples the topics in a subtree, unless its sample is up to date. */
   async #sample(node: TopicNode): Promise<void> {
     const { topics } = node;
     if (node.sample?.of === topics) return;
@@ -236,21 +239,21 @@ export class EngineInsight {
     };
   }
 
-  /** Messages that came to the topic behind this number. Without a number, those from now on. */
+  /** Returns the topic's messages after sequence number `number`, or from now on if it is undefined. */
   messages(topicName: string, number: number | undefined): NewMessages {
     this.#look();
     return this.#deps.live.open(topicName)?.behind(number) ?? { messages: [], number: number ?? 0, more: 0 };
   }
 
   /**
-   * Calls back for each message that is published here to one of these topics, also while nobody looks. Takes the place
-   * of the call before.
+   * Calls `onMessage` for each message published to these topics on this broker, even while the live view is off.
+   * Replaces the previous registration.
    */
   follow(topicNames: ReadonlySet<string>, onMessage: (message: Message) => void): void {
     this.#deps.live.follow(topicNames, onMessage);
   }
 
-  /** Looks at the topics in portions, so that clients do not wait for it. */
+  /** Scans the topics in batches, so that the event loop is not blocked. */
   async publishers(query: FlowQuery): Promise<PublishersReport> {
     const counting = this.#look();
     const { clock } = this.#deps;
@@ -260,8 +263,8 @@ export class EngineInsight {
   }
 
   /**
-   * Reports who would get the message. The live tree begins to count, too: whoever asks usually publishes next, and
-   * then looks for the message in the tree.
+   * Reports which clients would receive the message. Also starts the live topic tree, because the user typically
+   * publishes next and expects to see the message there.
    */
   receivers(message: AskedMessage): ReceiversReport {
     this.#look();
@@ -270,7 +273,10 @@ export class EngineInsight {
     return reportReceivers(message, match, dispatcher.groupsOf(match));
   }
 
-  /** The clients of this broker that get these topics, by group: of each topic those that subscribed first. */
+  /**
+   * Returns this broker's clients that receive these topics, by group. For each topic, the earliest subscribers are
+   * listed.
+   */
   async flowTo(topics: readonly FlowTopic[]): Promise<FlowReport> {
     this.#look();
     const { dispatcher } = this.#deps;
@@ -302,7 +308,7 @@ export class EngineInsight {
     return counting;
   }
 
-  /** Adds the retained messages to the live tree: the first portion at once, the rest soon after. */
+  /** Adds the retained messages to the live topic tree: the first batch immediately, the rest asynchronously. */
   async #addRetained(): Promise<void> {
     const { live, retained } = this.#deps;
     const match = retained.match('#');

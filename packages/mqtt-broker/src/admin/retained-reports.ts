@@ -1,4 +1,4 @@
-// Retained messages for people: to look at, and to remove many at one time.
+// Lists and bulk-deletes retained messages for operators.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -9,18 +9,18 @@ import type { RetainedStore } from '../retained/retained-store.js';
 
 export interface RetainedQuery {
   readonly filter: string;
-  /** The topic behind which the list begins: it is sorted by topic. */
+  /** Pagination cursor: the list is sorted by topic and starts after this one. */
   readonly after?: string | undefined;
   readonly limit: number;
 }
 
 export interface RetainedReport {
-  /** How many messages match. */
+  /** The number of matching messages. */
   readonly total: number;
   readonly messages: readonly StoredMessage[];
 }
 
-/** Removed, and visited, before the next ones are looked for. */
+/** Batch sizes: messages deleted, and nodes visited, per event-loop iteration. */
 const REMOVED_TOGETHER = 1_000;
 const VISITED_TOGETHER = 2_048;
 
@@ -46,8 +46,8 @@ export class RetainedReports {
   }
 
   /**
-   * Removes as many as match, and `max` at most, because others may come meanwhile. Subscribers are not told. Errors:
-   * StorageError.
+   * Deletes the matching messages, but at most `max`, because new ones may arrive concurrently. Subscribers are not
+   * notified. Errors: StorageError.
    */
   async remove(filter: string, max: number): Promise<number> {
     const { clock, retained } = this.#deps;

@@ -1,24 +1,27 @@
-// Delayed PUBLISH: `$delayed/<seconds>/<topic>` is kept now and published to <topic> when the seconds have passed.
+// Delayed publishing: a message sent to `$delayed/<seconds>/<topic>` is stored and then published to <topic> after the
+// delay.
 //
 // Invariants:
-//   - A QoS 1 or 2 message is acknowledged when it is kept (delayed-store.ts), and is then published, also when the
-//     broker was restarted in between; one that came due while it was down, at once when it is back.
-//   - Firing survives a crash in its middle. A QoS 1 or 2 message is published with a producer of its own and removed
-//     after that: a message shard takes it once, so every durable session gets it once; a client whose session ended
-//     with its connection has lost that connection in the crash. A QoS 0 message is removed first: at most once.
-//   - When the message is due, it is what a message published in that moment would be: Message Expiry Interval begins
-//     then, and who subscribed meanwhile gets it. RETAIN retains it then, unless a newer message was retained on the
-//     topic after it came due: a repetition, or a late start, must not put an older state over a newer one.
-//   - The messages of one topic are published in their order. One that cannot be published is tried again with those
-//     behind it, and messages of other topics do not wait for it.
-//   - Permission for the final topic is asked when the message is accepted, and again when it is due: it may have gone
-//     meanwhile.
-//   - A QoS 2 packet that is sent again before PUBREL is the same message, also after a restart (publish-path.ts), and
-//     also when it was published and removed meanwhile: the session log has its packet id before it goes.
-//   - Of several brokers each accepts messages, and one publishes what is due (DelayedDuty). Another one that takes its
-//     place may publish a message again: nobody gets it twice (PublishPath.publishOnce). It cannot ask who has the
-//     publisher's session, so that broker notes the packet id at once. It may die before it has: what was published
-//     leaves a mark (published-mark.ts) until the packet is noted, or its sessions are taken over.
+//   - A QoS 1 or 2 message is acknowledged once it is stored (delayed-store.ts), and is published even if the broker
+//     restarts. A message that became due while the broker was down is published at startup.
+//   - Publishing is crash-safe. A QoS 1 or 2 message is published with its own producer id and deleted afterwards. The
+//     message shard deduplicates it, so each persistent session receives it once; clean sessions do not survive the
+//     crash. A QoS 0 message is deleted first, so it is delivered at most once.
+//   - A due message is treated as if it were published at that moment: its Message Expiry Interval starts then, and
+//     clients that subscribed during the delay receive it. RETAIN is ignored if a newer message was retained on the
+//     topic after the due time, so that a retry or a late startup cannot overwrite newer state.
+//   - The messages of a topic are published in order. A failed message is retried together with the later messages of
+//     its topic. Other topics are not blocked.
+//   - Permission for the target topic is checked on acceptance and again at the due time, because it may have been
+//     revoked.
+//   - A QoS 2 packet that is resent before PUBREL is recognized as a duplicate, even after a restart (publish-path.ts).
+//     This also holds after the message was published, because its packet id is written to the session log before the
+//     message is deleted.
+//   - In a cluster, every broker accepts delayed messages and one broker publishes them (DelayedDuty). Its successor
+//     may publish a message again, but no client receives it twice (PublishPath.publishOnce). The publishing broker
+//     cannot query the owner of the publisher's session, so the owner records the packet id immediately. The owner may
+//     crash first, so a published message leaves a mark (published-mark.ts) until the packet id is recorded or the
+//     owner's sessions are adopted.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -59,19 +62,19 @@ export interface DelayedPublisherDeps {
   readonly tenant: string;
 }
 
-/** The part of one broker in publishing delayed messages, where several brokers serve. */
+/** This broker's role in publishing a cluster's delayed messages. */
 export interface DelayedDuty {
   /** The epoch of this broker. */
   readonly epoch: number;
-  /** Whether this broker publishes messages that are due. */
+  /** Whether this broker is responsible for publishing due messages. */
   readonly isOurs: () => boolean;
-  /** Whether a certain life of a broker runs, or has left sessions that are still to be taken over. */
+  /** Whether the broker instance with this epoch is running or has sessions that are not adopted yet. */
   readonly isRemembered: (epoch: number) => boolean;
 }
 
 /**
- * Called before a delayed message is removed whose packet the client may send again. Resolves when a start will know
- * the packet without the message, or the client has released it.
+ * Persists the packet id of a delayed message before the message is deleted, because the client may resend the packet.
+ * Resolves when the packet id is durable or the client has released it.
  */
 export type KeepIncoming = (clientId: string, packetId: number, at: StoredAt) => Promise<void>;
 
@@ -87,34 +90,37 @@ interface Due {
   readonly read: PromiseSettledResult<Read>;
 }
 
-/** Fired together: enough for a group commit, few enough that a burst is no burst of memory. */
+/** Messages published per batch: enough for a group commit, but few enough to bound memory use. */
 const FIRED_TOGETHER = 256;
 assert(FIRED_TOGETHER < SESSION_OPTIONS.appendingMessagesMax.standard, 'what is due together holds no publisher back');
 const RETRY_MS = 1000;
-/** The wall clock may be set forward, so it is looked at again. */
+/** The maximum timer delay, because the wall clock may jump forward. */
 const LOOK_AGAIN_MS = 60_000;
 
 export class DelayedPublisher {
   readonly #deps: DelayedPublisherDeps;
   readonly #refusals: LimitedLog;
   #timer: Timer | undefined;
-  /** When the timer is to fire. */
+  /** The due time for which the timer is set. */
   #armedForMs = Number.POSITIVE_INFINITY;
-  /** By topic, the last message that was published late and is retained, and the last one on its way to be. */
+  /** By topic, the last late message that was retained, and the last one whose write is in flight. */
   readonly #lateRetained = new Map<string, LateRetained>();
   readonly #lateComing = new Map<string, LateRetained>();
   #firing: Promise<void> | undefined;
   readonly #held = new HeldTopics();
-  /** Removals of published messages, which go on while the next messages are published. */
+  /** Pending deletions of published messages. They run concurrently with the next publishes. */
   #removals: Promise<void>[] = [];
   readonly #failures: LimitedLog;
   readonly #unkept: LimitedLog;
   readonly #forgotten: LimitedLog;
   #state: 'new' | 'open' | 'closed' = 'new';
   readonly #producers = new WeakMap<DelayedEntry, Producer>();
-  /** Published, and not removed yet because storage failed: not published again by this process. */
+  /** Messages that are published but not yet deleted from storage. This process does not publish them again. */
   readonly #published = new WeakSet<DelayedEntry>();
-  /** Keys of QoS 2 messages that were accepted here, and whose packets are not noted yet. As many as may wait. */
+  /**
+   * Keys of QoS 2 messages accepted by this broker whose packet ids are not recorded yet. Bounded by the delayed
+   * message limit.
+   */
   readonly #unnoted = new Set<string>();
   #keepIncoming: KeepIncoming = () => Promise.resolve();
   #duty: DelayedDuty | undefined;
@@ -128,7 +134,7 @@ export class DelayedPublisher {
     this.#forgotten = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 1 });
   }
 
-  /** Sessions are back: what came due meanwhile may be published. `duty`: other brokers delay messages, too. */
+  /** Starts publishing due messages. Call it after sessions are restored. `duty` is set in a cluster. */
   start(keepIncoming: KeepIncoming, duty?: DelayedDuty): void {
     assert(this.#state === 'new', 'sessions are back once');
     this.#keepIncoming = keepIncoming;
@@ -139,13 +145,15 @@ export class DelayedPublisher {
     this.#arm();
   }
 
-  /** Called when more messages may be due, or when it may be this broker's part to publish them. */
+  /**
+   * Reschedules the timer. Called when new messages arrive or this broker may have become responsible for publishing.
+   */
   look(): void {
     this.#dropMarks();
     if ((this.#deps.store.nextDueAtMs ?? Number.POSITIVE_INFINITY) < this.#armedForMs) this.#arm();
   }
 
-  /** A PUBLISH of a client that may publish to the final topic, which the packet names. */
+  /** Accepts an authorized PUBLISH. The packet's topic name is the target topic. */
   receive(link: LinkToClient, packet: PublishPacket, delaySeconds: number): void {
     assert(delaySeconds > 0, 'what is due now goes another way');
     const { store } = this.#deps;
@@ -156,9 +164,9 @@ export class DelayedPublisher {
     const message = this.#messageOf(packet, { delaySeconds, publisher });
     if (store.admits(message) === 'full') {
       if (qos !== 0) link.acks.refuse({ packetId, qos }, ReasonCode.quotaExceeded, 'no more delayed messages are kept');
-      return; // one of QoS 0 is counted and logged by the store
+      return; // the store counts and logs dropped QoS 0 messages
     }
-    // a packet that is sent again is known by it
+    // The origin identifies a resent packet.
     const origin = qos === 2 && session.lifetime === 'durable' ? { packetId, sessionEpoch: session.epoch } : undefined;
     const key = store.nextKey;
     const isKept = this.#keep(message, origin);
@@ -183,8 +191,8 @@ export class DelayedPublisher {
         this.#notKept(message, error);
         if (qos === 2 && session.incoming.isStoring(ack)) session.incoming.take(packetId);
         if (origin !== undefined && mayBeDone(error)) {
-          // The key stays: when the message is published after all, it leaves a mark, and its packet is known. PUBREC
-          // would free the packet id.
+          // Keep the key: if the message was stored after all, publishing it leaves a mark that identifies its packet.
+          // Disconnect, because a PUBREC would free the packet id.
           ack.acks?.disconnect(reasonOfFailure(error));
           return;
         }
@@ -195,8 +203,8 @@ export class DelayedPublisher {
   }
 
   /**
-   * Remembers a message until its packet is noted. A message may stay here if its append had no answer, or its packet
-   * could not be noted: the oldest goes for the next.
+   * Tracks a message until its packet id is recorded. Entries can leak if the append gets no response or the recording
+   * fails, so the oldest entry is evicted at the limit.
    */
   #awaitNote(key: string): void {
     const { messagesMax } = this.#deps.store;
@@ -215,7 +223,7 @@ export class DelayedPublisher {
 
   #answer(ack: PendingAck): void {
     assert(ack.answer === undefined, 'a delayed message is answered once');
-    ack.answer = ReasonCode.success; // it is kept
+    ack.answer = ReasonCode.success; // the message is stored
     ack.acks?.release();
   }
 
@@ -229,15 +237,12 @@ export class DelayedPublisher {
       this.#dropMarks();
       this.#answer(ack);
     } catch {
-      // reported by the session log; the packet comes again, and is known
+      // The session log reports the error. The client resends the packet, which is recognized as a duplicate.
       ack.acks?.disconnect(ReasonCode.unspecifiedError);
     }
   }
 
-  /**
-   * Delays a message that code of this process publishes. Resolves when it is kept. Errors: QUOTA_EXCEEDED,
-   * StorageError.
-   */
+  /** Delays a message published by this process. Resolves when it is stored. Errors: QUOTA_EXCEEDED, StorageError. */
   async publishLocal(message: LocalMessage, delaySeconds: number): Promise<void> {
     const { messageExpiryInterval, properties } = message;
     const expiry = messageExpiryInterval === undefined ? {} : { messageExpiryInterval };
@@ -251,7 +256,7 @@ export class DelayedPublisher {
     await this.#keep(delayed, undefined);
   }
 
-  /** Ends publishing; waiting messages stay in storage. */
+  /** Stops publishing. Pending messages stay in storage. */
   async close(): Promise<void> {
     this.#state = 'closed';
     this.#timer?.cancel();
@@ -285,12 +290,14 @@ export class DelayedPublisher {
   ): Message {
     const dueAtMs = this.#deps.clock.wallTime() + delaySeconds * 1000;
     const { messageExpiryInterval, topicAlias: _, ...properties } = given ?? {};
-    // its lifetime begins when it is due
+    // The expiry interval starts at the due time.
     const expiresAtMs = messageExpiryInterval === undefined ? undefined : dueAtMs + messageExpiryInterval * 1000;
     return { topicName, payload, qos, retain, properties, ...publisher, publishedAtMs: dueAtMs, expiresAtMs };
   }
 
-  /** Logs a message that could not be kept. At QoS 1 and 2 its publisher gets no success, and sends it again. */
+  /**
+   * Logs a message that could not be stored. A QoS 1 or 2 publisher receives no successful ack and resends the message.
+   */
   #notKept({ topicName, qos }: Message, error: unknown): void {
     const advice = qos > 0 ? ': its client is to send it again' : '';
     this.#unkept.say(
@@ -306,7 +313,7 @@ export class DelayedPublisher {
     if (this.#state !== 'open' || this.#firing !== undefined) return;
     this.#timer?.cancel();
     const isOurs = this.#duty?.isOurs() !== false;
-    if (!isOurs) this.#release(Number.POSITIVE_INFINITY); // when it is ours again they are due
+    if (!isOurs) this.#release(Number.POSITIVE_INFINITY); // retry at once if the role returns
     const dueAtMs = isOurs ? (store.nextDueAtMs ?? Number.POSITIVE_INFINITY) : Number.POSITIVE_INFINITY;
     this.#armedForMs = dueAtMs;
     const delayMs = Math.min(dueAtMs - clock.wallTime(), this.#held.nextAtMs - clock.now());
@@ -322,7 +329,7 @@ export class DelayedPublisher {
     assert(this.#firing === undefined, 'what is due is published by one run at a time');
     this.#firing = this.#fireDue().then(() => {
       this.#firing = undefined;
-      this.#arm(); // the wall clock may have gone back: then the timer is set again, and nothing was due
+      this.#arm(); // nothing may have been due if the wall clock moved back
     });
   }
 
@@ -338,7 +345,7 @@ export class DelayedPublisher {
       const due = taken.filter((entry) => !this.#held.takes(entry));
       const read = await Promise.allSettled(due.map((entry) => store.read(entry)));
       const nowMs = clock.wallTime();
-      // Other clients may have retained on a topic since its message came due.
+      // Clients of other brokers may have retained a message on the topic since the due time.
       if (this.#duty !== undefined && read.some((one) => (retainedIn(one)?.publishedAtMs ?? nowMs) < nowMs))
         await this.#deps.retained.settledSoon();
       const byTopic = new Map<number, Due[]>();
@@ -353,9 +360,9 @@ export class DelayedPublisher {
   }
 
   /**
-   * Publishes messages of one topic in their order. While storage is away all wait behind the first; otherwise they
-   * need not wait for each other. But a message of QoS 0 is removed before it is published, and later ones must not
-   * overtake it meanwhile.
+   * Publishes the messages of one topic in order. The first is awaited, so that a storage outage blocks the rest. The
+   * others run concurrently, with one exception: a QoS 0 message is deleted before it is published, so it is awaited to
+   * keep later messages from overtaking it.
    */
   async #fireInOrder(ofTopic: readonly Due[]): Promise<void> {
     const underWay: Promise<void>[] = [];
@@ -383,10 +390,10 @@ export class DelayedPublisher {
     this.#failures.say({ error: errorMessage(error) }, 'delayed messages could not be published; trying again');
   }
 
-  /** Publishes a message that is due, and has it removed. May be repeated after any failure. */
+  /** Publishes a due message and deletes it. Safe to retry after any failure. */
   async #fire(entry: DelayedEntry, read: Read): Promise<void> {
     const { publishPath, stats, clock, tenant } = this.#deps;
-    if (read === 'gone' && this.#duty !== undefined) return; // it was published, and a mark may stand there
+    if (read === 'gone' && this.#duty !== undefined) return; // already published; keep its mark
     const message = typeof read === 'object' ? read : undefined;
     if (message === undefined || this.#published.has(entry) || !this.#mayStillPublish(message)) {
       await this.#remove(entry, message);
@@ -398,7 +405,7 @@ export class DelayedPublisher {
     if (qos === 0 || isExpired) await this.#remove(entry, message);
     if (isExpired) stats.drop('expired', { topic: topicName });
     else {
-      const retain = message.retain && this.#isNewest(message); // asked last: a newer one may have come meanwhile
+      const retain = message.retain && this.#isNewest(message); // checked last: a newer one may have arrived
       const fields = { topicName, payload, qos, retain, properties, publisherId, expiresAtMs, publishedAtMs: nowMs };
       const due = new OutgoingMessage(fields, nowMs, 'chunk');
       const isOut = publishPath.publishOnce(due, this.#producerOf(entry, tenant));
@@ -419,8 +426,8 @@ export class DelayedPublisher {
   }
 
   /**
-   * Whether the message is the newest of its topic. A change after it came due is newer, unless that was a late message
-   * which came due before it.
+   * Returns whether the message is the newest on its topic. A retained change after the due time counts as newer,
+   * unless it came from a late message with an earlier due time.
    */
   #isNewest({ topicName, publishedAtMs: dueAtMs }: StoredMessage): boolean {
     const changedAtMs = this.#deps.retained.lastChangeMs(topicName);
@@ -430,7 +437,9 @@ export class DelayedPublisher {
     );
   }
 
-  /** Notes that a late message is retained. The next message of its topic may need that before it is kept. */
+  /**
+   * Records that a late message is being retained. The topic's next message may need this before the write completes.
+   */
   #noteRetained(
     { topicName, publishedAtMs: dueAtMs }: StoredMessage,
     retainedAtMs: number,
@@ -446,8 +455,8 @@ export class DelayedPublisher {
   }
 
   /**
-   * The producer of a message, one for all attempts: publishPath knows by it what went out although it could not be
-   * retained.
+   * Returns the message's producer, which is the same for all attempts. publishPath uses it to detect a message that
+   * was dispatched but could not be retained.
    */
   #producerOf(entry: DelayedEntry, tenant: string): Producer {
     const known = this.#producers.get(entry);
@@ -457,7 +466,7 @@ export class DelayedPublisher {
     return producer;
   }
 
-  /** Checks the right to publish again: the publisher may have lost it since the message was accepted. */
+  /** Rechecks the publish permission, which may have been revoked since the message was accepted. */
   #mayStillPublish({
     topicName,
     payload,
@@ -468,7 +477,7 @@ export class DelayedPublisher {
     publisherName,
   }: StoredMessage): boolean {
     const { rights, stats } = this.#deps;
-    if (publisherId === '') return true; // code in this process
+    if (publisherId === '') return true; // published by this process
     const who = { clientId: publisherId, username: publisherName };
     const message = { topicName, payload, qos, retain, properties };
     if (rights.mayPublish({ ...who, due: 'delayed message' }, message) === 'allow') return true;
@@ -477,7 +486,7 @@ export class DelayedPublisher {
     return false;
   }
 
-  /** Removes a message, and makes sure that its packet is still known if the client sends it again. */
+  /** Deletes a message, but preserves its packet id so that a resent packet is still recognized. */
   async #remove(entry: DelayedEntry, message: StoredMessage | undefined): Promise<void> {
     const { store } = this.#deps;
     const at = { shard: DELAYED_SHARD, offset: entry.offset };
@@ -488,7 +497,8 @@ export class DelayedPublisher {
   }
 
   /**
-   * Whether the broker that accepted the message may not have noted its packet, and what it left is still to be read.
+   * Returns whether the accepting broker may not have recorded the packet id yet, and is still running or has sessions
+   * awaiting adoption.
    */
   #needsMark({ key }: Pick<PublishedMark, 'key'>): boolean {
     const acceptedBy = acceptorOf(key);
@@ -497,12 +507,12 @@ export class DelayedPublisher {
   }
 
   /**
-   * Removes marks. Each broker removes those of messages that it has accepted, and the broker that publishes due
-   * messages those of brokers that have ended.
+   * Deletes marks that are no longer needed. Each broker deletes the marks of the messages it accepted. The publishing
+   * broker also deletes the marks of stopped brokers.
    */
   #dropMarks(): void {
     const { store } = this.#deps;
-    if (this.#state !== 'open') return; // it is not known yet who is there
+    if (this.#state !== 'open') return; // cluster membership is not known yet
     for (const mark of store.marks) {
       const isOurs = this.#duty === undefined || mark.acceptedBy === this.#duty.epoch || this.#duty.isOurs();
       if (isOurs && !this.#needsMark(mark)) store.unmark(mark);
@@ -514,7 +524,7 @@ function isQoS0({ read }: Due): boolean {
   return read.status === 'fulfilled' && typeof read.value === 'object' && read.value.qos === 0;
 }
 
-/** The message, if it is to be retained. */
+/** Returns the message if its RETAIN flag is set. */
 function retainedIn(read: PromiseSettledResult<Read>): StoredMessage | undefined {
   return read.status === 'fulfilled' && typeof read.value === 'object' && read.value.retain ? read.value : undefined;
 }

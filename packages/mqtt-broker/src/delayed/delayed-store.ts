@@ -1,15 +1,16 @@
-// Messages that wait for their time: kept in a compacted shard, found by their time in a heap that mirrors it.
+// Stores delayed messages in a compacted shard and indexes them by due time in an in-memory heap.
 //
-//   mqtt/<tenant>/delayed     key: a text of its own for each message, payload: stored-message.ts with the time it is due
-//                             as the time it was published; an empty payload removes it. Where several brokers serve, a mark may take
-//                             its place first (published-mark.ts)
+//   mqtt/<tenant>/delayed     key: unique per message. payload: stored-message.ts, with the due time as the
+//                             publish time. An empty payload deletes the message. In a cluster, a mark may
+//                             replace the message before it is deleted (published-mark.ts).
 //
 // Invariants:
-//   - A message is appended once, when it is accepted, and is acknowledged after that. Memory holds its time and place.
-//   - Messages that are due at the same time come out in the order they were accepted.
-//   - What counts against the limits counts from keep() until it is removed or has failed.
-//   - Where other brokers delay messages, too, all know all messages, in the order of the shard (mirrored-shard.ts), so
-//     that any of them can publish what is due.
+//   - A message is appended once, on acceptance, and acknowledged afterwards. Only its due time and offset stay in
+//     memory.
+//   - Messages with the same due time are returned in the order they were accepted.
+//   - A message counts against the limits from keep() until it is deleted or its append fails.
+//   - In a cluster, every broker sees all messages in shard order (mirrored-shard.ts), so any broker can publish the
+//     due ones.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BinaryHeap } from '@robustmq/stdx/binary-heap';
@@ -26,28 +27,28 @@ import { encodeStoredMessage, type PacketOrigin, StoredMessage } from '../log/st
 import { readRecords } from '../losses/read-records.js';
 import type { Message } from '../protocol/message.js';
 
-/** A message that waits. */
+/** The index entry of a pending message. */
 export interface DelayedEntry {
   readonly key: string;
   readonly dueAtMs: number;
   readonly offset: number;
-  /** The size of its record. */
+  /** The record size. */
   readonly bytes: number;
-  /** The hash of the topic to which the message is published. */
+  /** The hash of the target topic. */
   readonly topicHash: number;
 }
 
-/** The mark that a published message leaves until its packet is answered for good. */
+/** Replaces a published message until its packet id is durably recorded. */
 export interface PublishedMark {
   readonly key: string;
-  /** The epoch of the broker that had accepted it. */
+  /** The epoch of the broker that accepted the message. */
   readonly acceptedBy: number;
 }
 
 type Waiting = Pick<DelayedEntry, 'dueAtMs' | 'topicHash'>;
 
 interface Change {
-  /** The size of a message that is to wait: it counts from keep() on. 0 for one that waits no longer. */
+  /** The size of a new message, which counts against the limits from keep(); 0 for a deletion or a mark. */
   readonly bytes: number;
   readonly resolve: (at: StoredAt) => void;
   readonly reject: (error: unknown) => void;
@@ -68,20 +69,17 @@ export class DelayedStore {
   readonly id: ShardId;
   readonly #deps: DelayedStoreDeps;
   readonly #shard: MirroredShard<Change>;
-  /** Waiting messages by key. */
+  /** Pending messages by key. */
   readonly #waiting = new Map<string, DelayedEntry>();
-  /** Waiting messages that are not being published, by the time they are due; and some that have gone. */
+  /** Pending messages that are not being published, by due time. May also contain stale entries. */
   readonly #heap = new BinaryHeap<DelayedEntry>(
-    // in the order they were accepted
+    // Ties are broken by acceptance order.
     (a, b) => a.dueAtMs < b.dueAtMs || (a.dueAtMs === b.dueAtMs && a.offset < b.offset),
   );
-  /**
-   * Keys are never used twice: not by a later start either, because the shard has grown by then, nor by another broker.
-   */
+  /** Makes keys unique across restarts (the shard end has grown by then) and across brokers. */
   #keyPrefix: string;
   #keys = 0;
   #onCome = () => {};
-  /** Marks by key. */
   readonly #marks = new Map<string, PublishedMark>();
   #messages = 0;
   #bytes = 0;
@@ -94,7 +92,7 @@ export class DelayedStore {
       recordsAre: 'delayed messages',
       unusedKey: '$fence',
       successorOf,
-      ownRecords: 'in turn', // or the messages of this broker would be published before earlier ones of others
+      ownRecords: 'in turn', // or this broker's messages would overtake earlier ones from peers
       mirror: {
         onRecord: (record) => this.#onRecord(record),
         onPage: () => {
@@ -102,7 +100,7 @@ export class DelayedStore {
           this.#onCome();
         },
         onKept: ({ bytes, resolve }, offset) => {
-          if (bytes > 0) this.#uncount(bytes); // it counts as a record from here on
+          if (bytes > 0) this.#uncount(bytes); // now counted as a record
           resolve({ shard: DELAYED_SHARD, offset });
         },
         onFailed: ({ bytes, reject }, error) => {
@@ -113,7 +111,7 @@ export class DelayedStore {
     });
   }
 
-  /** Reads what waits. Errors: StorageError. */
+  /** Opens the shard and loads the pending messages. Errors: StorageError. */
   static async open(deps: DelayedStoreDeps): Promise<DelayedStore> {
     const { storage, options } = deps;
     const id = await storage.createShard(`mqtt/${options.tenant}/delayed`, { cleanup: 'compact' });
@@ -124,8 +122,8 @@ export class DelayedStore {
   }
 
   /**
-   * From now on other brokers delay messages as well; `epoch` is that of this broker. `onCome` is called when messages
-   * have come, whichever broker has accepted them.
+   * Starts following the changes that peers make. `epoch` is this broker's epoch. `onCome` is called when new messages
+   * arrive, whichever broker accepted them.
    */
   follow(epoch: number, onCome: () => void): void {
     this.#keyPrefix = `${epoch}-`;
@@ -133,7 +131,7 @@ export class DelayedStore {
     this.#shard.share();
   }
 
-  /** Ends reading changes of other brokers. */
+  /** Stops following the changes that peers make. */
   unfollow(): void {
     this.#shard.unshare();
   }
@@ -152,13 +150,13 @@ export class DelayedStore {
     this.#heap.push(entry);
   }
 
-  /** Removes messages that another broker has published. They were due, so they lie on top of the heap. */
+  /** Removes the entries that a peer has published. They were due, so they are at the top of the heap. */
   #dropGone(): void {
     for (let first = this.#heap.peek(); first !== undefined && !this.#waits(first); first = this.#heap.peek())
       this.#heap.shift();
   }
 
-  /** The message that waits from here on by this key, if there is one. Marks are noted. */
+  /** Returns the pending message in this record, if any, and updates the marks. */
   #stateOf({ key, offset, payload }: KeyedRecord): DelayedEntry | undefined {
     const stage = stageOf(payload);
     this.#marks.delete(key);
@@ -170,7 +168,7 @@ export class DelayedStore {
     return undefined;
   }
 
-  /** Messages that wait, and those about to. */
+  /** The number of pending messages, including in-flight appends. */
   get size(): number {
     return this.#messages;
   }
@@ -179,22 +177,22 @@ export class DelayedStore {
     return this.#bytes;
   }
 
-  /** Changes that wait to be kept. */
+  /** Changes that are not stored yet. */
   get backlog(): Backlog {
     return this.#shard.backlog;
   }
 
-  /** The end of the shard, as far as it was handed out. */
+  /** The offset up to which the shard has been applied. */
   get end(): number {
     return this.#shard.end;
   }
 
-  /** When the next message is due, in milliseconds since 1970. */
+  /** The next due time, in Unix milliseconds. */
   get nextDueAtMs(): number | undefined {
     return this.#heap.peek()?.dueAtMs;
   }
 
-  /** The number of messages that may wait. */
+  /** The maximum number of pending messages. */
   get messagesMax(): number {
     return this.#deps.options.delayedMessagesMax;
   }
@@ -216,12 +214,12 @@ export class DelayedStore {
     return 'full';
   }
 
-  /** The key of the next message that is kept. */
+  /** The key that the next keep() will use. */
   get nextKey(): string {
     return `${this.#keyPrefix}${this.#keys}`;
   }
 
-  /** Resolves with its place when the message is kept until it is due, at `publishedAtMs`. Errors: StorageError. */
+  /** Stores a message that is due at `publishedAtMs`, and resolves to its position. Errors: StorageError. */
   keep(message: Message, origin: PacketOrigin | undefined): Promise<StoredAt> {
     const payload = encodeStoredMessage(message, origin);
     const key = this.nextKey;
@@ -232,7 +230,7 @@ export class DelayedStore {
     });
   }
 
-  /** Takes what is due out of the heap, at most `most`; it stays in storage until remove(). */
+  /** Takes up to `most` due entries off the heap. They stay in storage until remove() is called. */
   takeDue(nowMs: number, most: number): DelayedEntry[] {
     const due: DelayedEntry[] = [];
     while (due.length < most && (this.nextDueAtMs ?? Number.POSITIVE_INFINITY) <= nowMs) {
@@ -242,17 +240,17 @@ export class DelayedStore {
     return due;
   }
 
-  /** Puts one back that could not be fired. */
+  /** Requeues an entry that could not be published. */
   putBack(entry: DelayedEntry): void {
     if (this.#waits(entry)) this.#heap.push(entry);
   }
 
-  /** Whether the message still waits: another broker may have published it meanwhile. */
+  /** Returns whether the message is still pending. A peer may have published it. */
   #waits(entry: DelayedEntry): boolean {
     return this.#waiting.get(entry.key) === entry;
   }
 
-  /** `gone`: something has taken its place. Errors: StorageError. */
+  /** Reads a message. Returns `gone` if a later record has replaced it. Errors: StorageError. */
   async read({ offset }: DelayedEntry): Promise<StoredMessage | 'gone' | 'unreadable'> {
     const from = offset as Offset; // entries come from offsets
     const { records, isLost } = await readRecords(this.#deps, this.id, { from, maxRecords: 1, maxBytes: 1 });
@@ -268,12 +266,12 @@ export class DelayedStore {
     }
   }
 
-  /** Resolves when the message is gone from storage. Errors: StorageError. */
+  /** Deletes a message from storage. Errors: StorageError. */
   remove({ key }: DelayedEntry): Promise<StoredAt> {
     return this.#replace(key, NOTHING);
   }
 
-  /** Replaces a published message by a mark, by which its packet is still known. Errors: StorageError. */
+  /** Replaces a published message with a mark that identifies its packet. Errors: StorageError. */
   mark({ key, offset }: DelayedEntry, message: StoredMessage, origin: PacketOrigin): Promise<StoredAt> {
     return this.#replace(key, encodePublishedMark(message, { offset, origin }));
   }
@@ -287,7 +285,7 @@ export class DelayedStore {
   unmark({ key }: PublishedMark): void {
     const mark = this.#marks.get(key);
     if (mark === undefined || !this.#marks.delete(key)) return;
-    this.#replace(key, NOTHING).catch(() => this.#marks.set(key, mark)); // it is tried again
+    this.#replace(key, NOTHING).catch(() => this.#marks.set(key, mark)); // retried later
   }
 
   #replace(key: string, payload: Buffer): Promise<StoredAt> {
@@ -300,7 +298,7 @@ export class DelayedStore {
     return this.#shard.hasGivenUp;
   }
 
-  /** Resolves when no append is under way. */
+  /** Resolves when no append is in flight. */
   quiet(): Promise<void> {
     return this.#shard.quiet();
   }
@@ -320,8 +318,8 @@ export class DelayedStore {
 }
 
 /**
- * The epoch of the broker that accepted the message. Where one broker at a time serves, keys begin with a lower number,
- * which is no epoch.
+ * Returns the epoch of the broker that accepted the message. The keys of a standalone broker start with a lower number
+ * that is not an epoch.
  */
 export function acceptorOf(key: string): number {
   return Number.parseInt(key, 10);
@@ -329,7 +327,7 @@ export function acceptorOf(key: string): number {
 
 type Stage = Waiting | { readonly publishedFrom: number } | 'removed' | 'unreadable';
 
-/** What a record says of the message of its key: it waits, was published, or was removed. */
+/** Decodes the state that a record gives its message: pending, published or deleted. */
 function stageOf(payload: Buffer): Stage {
   if (payload.length === 0) return 'removed';
   try {
@@ -337,7 +335,7 @@ function stageOf(payload: Buffer): Stage {
     const publishedFrom = offsetOfPublished(message);
     return publishedFrom === undefined ? waitingOf(message) : { publishedFrom };
   } catch {
-    return 'unreadable'; // reported by the caller, who knows the place
+    return 'unreadable'; // the caller logs it with the offset
   }
 }
 
@@ -346,8 +344,9 @@ function waitingOf({ publishedAtMs, topicName }: Pick<Message, 'publishedAtMs' |
 }
 
 /**
- * What the record found under a key says of the one that this broker appended before: the offset it was published from,
- * or `gone`. A broker publishes or removes only what it has read, so the append was stored.
+ * Checks whether the record found under a key supersedes this broker's earlier append. Returns the offset from which
+ * the message was published, or `gone`. Either result proves that the append was stored, because a broker publishes or
+ * deletes only messages that it has read.
  */
 function successorOf(found: Buffer, appended: Buffer): number | 'gone' | undefined {
   const [now, before] = [stageOf(found), stageOf(appended)];

@@ -2,38 +2,38 @@ import { assert } from '@robustmq/stdx/assert';
 import type { DelayedEntry } from './delayed-store.js';
 
 /**
- * Delayed messages that could not be published, with what is due behind them on their topics: it must not overtake them
- * [MQTT-4.6.0-5], and others do not wait. Holds no more than the store.
+ * Holds delayed messages that failed to publish, and the later due messages of their topics, which must not overtake
+ * them [MQTT-4.6.0-5]. Other topics are not blocked. Bounded by the store's limits.
  */
 export class HeldTopics {
-  /** By the hash of the topic: two topics that share one wait for each other. */
+  /** Keyed by topic hash, so topics with the same hash block each other. */
   readonly #held = new Map<number, { readonly untilMs: number; readonly entries: DelayedEntry[] }>();
 
   get isEmpty(): boolean {
     return this.#held.size === 0;
   }
 
-  /** When the first topic is to be tried again, by the clock that hold() was given. */
+  /** The earliest retry time, on the clock used for hold(). */
   get nextAtMs(): number {
     let nextAtMs = Number.POSITIVE_INFINITY;
     for (const { untilMs } of this.#held.values()) nextAtMs = Math.min(nextAtMs, untilMs);
     return nextAtMs;
   }
 
-  /** Holds back all messages of a topic until that time. */
+  /** Blocks the entry's topic until `untilMs`. */
   hold(entry: DelayedEntry, untilMs: number): void {
     if (this.takes(entry)) return;
     this.#held.set(entry.topicHash, { untilMs, entries: [entry] });
   }
 
-  /** Whether the entry waits for others of its topic. */
+  /** Queues the entry if its topic is blocked, and returns whether it did. */
   takes(entry: DelayedEntry): boolean {
     const held = this.#held.get(entry.topicHash);
     held?.entries.push(entry);
     return held !== undefined;
   }
 
-  /** Removes and returns the messages whose time has come, in no order. */
+  /** Removes and returns the entries whose retry time has passed, in no particular order. */
   release(nowMs: number): readonly DelayedEntry[] {
     const released: DelayedEntry[] = [];
     for (const [topicHash, { untilMs, entries }] of this.#held) {

@@ -1,17 +1,17 @@
-// The seam between a connection (bytes of one socket) and the engine (what MQTT means).
+// The interface between a connection (the bytes of one socket) and the engine (MQTT semantics).
 //
-// The connection knows sockets, frames and flow of bytes; the engine knows sessions, subscriptions,
-// messages and storage. Neither reaches behind this file.
+// The connection handles sockets, framing and flow control. The engine handles sessions, subscriptions, messages and
+// storage. They interact only through the types in this file.
 //
-// One object, the SessionLink, joins the two, and each side sees of it what it needs:
+// One object, the SessionLink, joins the two. Each side sees it through a narrow interface:
 //   Connection → LinkToSession → SessionLink → SessionPort → Connection
-// To publish/ and session/ the same SessionLink is a LinkToClient, to delivery/ a DeliveryLink and a HeldPublisher.
+// publish/ and session/ see it as a LinkToClient; delivery/ sees it as a DeliveryLink and a HeldPublisher.
 //
-// The parts of the engine and their work:
-//   - The connection resolves inbound topic aliases, checks sizes and rates, and asks for permission (which may
-//     take time: it calls the link in the order of the packets all the same). What it refuses it still
-//     hands over, with the reason: the answer must take its place in the order of acks. [MQTT-4.6.0-2]
-//   - The engine writes every answer and every delivery to the port's outbox, in the order they are due.
+// Responsibilities:
+//   - The connection resolves inbound topic aliases, checks sizes and rates, and authorizes requests. It calls the link
+//     in packet order even if authorization is asynchronous. It also forwards rejected packets, with the reason,
+//     because their acks must stay in order. [MQTT-4.6.0-2]
+//   - The engine writes all responses and deliveries to the port's outbox, in order.
 
 import type { ConnectTicket } from '../cluster/session-questions.js';
 import type { ToldReadings } from '../cluster/told-readings.js';
@@ -31,15 +31,15 @@ import type { ConsumeOptions, StreamMessage } from '../streams/stream-consumers.
 
 export interface AttachRequest {
   readonly port: SessionPort;
-  /** The CONNECT as decoded; the client id in it is final (assigned where the client sent none). */
+  /** The decoded CONNECT, with the final client id (assigned if the client sent none). */
   readonly connect: ConnectPacket;
-  /** Granted by the connection within the configured maximum, in seconds; 0 ends with the connection. */
+  /** The granted expiry interval, capped at the configured maximum; 0 ends the session with the connection. */
   readonly sessionExpirySeconds: number;
-  /** The ticket of this CONNECT. */
+  /** Orders this CONNECT among others with the same client id. */
   readonly ticket: ConnectTicket;
   /**
-   * Whether the connection still needs an answer. Also true when the client has closed it, while packets behind its
-   * CONNECT are to be served.
+   * Whether the connection still needs a result. Also true after the client has closed, if packets sent after its
+   * CONNECT remain to be processed.
    */
   readonly isWaiting: () => boolean;
 }
@@ -50,12 +50,9 @@ export interface AttachOutcome {
 }
 
 export type DetachReason =
-  /** A DISCONNECT packet: the will is discarded unless it says 0x04. [MQTT-3.14.4-3] */
+  /** The client sent DISCONNECT. The will is discarded unless the reason code is 0x04. [MQTT-3.14.4-3] */
   | { readonly kind: 'disconnect'; readonly keepsWill: 'yes' | 'no'; readonly sessionExpirySeconds: number | undefined }
-  /**
-   * The connection ended in another way: the socket ended, keep-alive ran out, a protocol error, the server closes. The
-   * will is due.
-   */
+  /** Any other cause: a closed socket, a keep-alive timeout, a protocol error or a server shutdown. The will is due. */
   | { readonly kind: 'lost'; readonly cause: string };
 
 export const GONE_BEFORE_CONNACK = {
@@ -63,69 +60,71 @@ export const GONE_BEFORE_CONNACK = {
   cause: 'the connection ended before CONNACK',
 } as const satisfies DetachReason;
 
-/** The packet id of a SUBSCRIBE or UNSUBSCRIBE that no client has sent: it is not answered. */
+/** The packet id of a SUBSCRIBE or UNSUBSCRIBE that the broker generates. Such a packet is not acknowledged. */
 export const NO_PACKET = 0;
 
-/** Findings of the connection about a PUBLISH; nothing for most. */
+/** The connection's decisions about a PUBLISH; empty for most packets. */
 export interface PublishTerms {
-  /** The message goes nowhere, and only the ack says so. */
+  /** If set, the message is discarded and its ack carries this reason code. */
   readonly refusal?: ReasonCode;
-  /** The message is published when so many seconds have passed; 0 is now. */
+  /** The delay before the message is published; 0 publishes it immediately. */
   readonly delaySeconds?: number;
 }
 
 /**
- * The link of a session as its connection calls it. All answers (PUBACK, SUBACK, …) go to the port's outbox, in
- * the order the protocol asks for; a refusal that ends the connection goes through port.disconnect().
+ * The session interface that a connection calls. All responses (PUBACK, SUBACK, …) go to the port's outbox in protocol
+ * order. A rejection that closes the connection goes through port.disconnect().
  */
 export interface LinkToSession {
-  /** To be called once CONNACK is in the outbox: resends what is in flight, then delivers. */
+  /** Resends in-flight messages and starts delivery. Call it once CONNACK is in the outbox. */
   start(): void;
   /**
-   * The packet's payload may be a view of the read chunk: the session copies what it keeps. The topic name is
-   * the final one, never empty.
+   * The payload may be a view of the read buffer, so the session copies any data that it retains. The topic name is
+   * final and never empty.
    */
   onPublish(packet: PublishPacket, terms?: PublishTerms): void;
   onPuback(packetId: number, reason: ReasonCode): void;
   onPubrec(packetId: number, reason: ReasonCode): void;
   onPubrel(packetId: number, reason: ReasonCode): void;
   onPubcomp(packetId: number, reason: ReasonCode): void;
-  /** `refusals[i]` refuses the i-th filter; undefined, or no list, permits it. There is no SUBACK to NO_PACKET. */
+  /** `refusals[i]`, if defined, rejects the i-th filter. No SUBACK is sent for NO_PACKET. */
   onSubscribe(packet: SubscribePacket, refusals?: readonly (ReasonCode | undefined)[]): void;
-  /** The subscriptions that the session has. */
+  /** Returns the session's subscriptions. */
   subscriptions?(): readonly SubscriptionRequest[];
-  /** A packet id of NO_PACKET gets no UNSUBACK. */
+  /** No UNSUBACK is sent for NO_PACKET. */
   onUnsubscribe(packet: UnsubscribePacket): void;
   /**
-   * Sends a message to this client alone, whatever it is subscribed to. Of QoS 1 and 2 it is sent again until the
-   * client has it, and is not stored. Nothing is sent before start().
+   * Sends a message to this client only, regardless of its subscriptions. A QoS 1 or 2 message is resent until
+   * acknowledged, but is not stored. Nothing is sent before start().
    */
   send(message: LocalMessage): void;
-  /** The outbox has drained below its mark: deliveries that waited go on. */
+  /** Resumes delivery after the outbox has drained below its high-water mark. */
   onWritable(): void;
-  /** The client has closed: what it sent before is still served, and nothing more is sent to it. */
+  /** Called when the client has closed. Packets already received are still processed, but nothing more is sent. */
   onLeaving(): void;
-  /** Whether a large message is on its way to other brokers, and published then. */
+  /** Whether a large message is being transferred to peers before it is published. */
   readonly isPublishing: boolean;
   /**
-   * The connection is to end: a large message on its way to other brokers is published now, and what the client sent
-   * behind it is read. No later one waits.
+   * Called before the connection closes. Immediately publishes a large message that is being transferred to peers, and
+   * reads the packets after it. Later messages do not wait for a transfer.
    */
   publishNow(): void;
-  /** The connection is gone; the session lives on for its expiry interval. Resolves when that is kept. */
+  /**
+   * Detaches the closed connection. The session remains for its expiry interval. Resolves when the change is stored.
+   */
   detach(reason: DetachReason): Promise<void>;
 }
 
-/** Numbers of the engine, read at every scrape of the metrics. */
+/** Engine statistics, read on every metrics scrape. */
 export interface EngineStats {
   readonly sessions: number;
   readonly sessionsOnline: number;
-  /** The most there were at one time. */
+  /** The peak of `sessionsOnline`. */
   readonly sessionsOnlineMost: number;
-  /** Sessions that ended because their client was away for too long. */
+  /** Sessions that expired while offline. */
   readonly sessionsExpired: number;
   readonly subscriptions: number;
-  /** How many of the subscriptions share their messages with others. */
+  /** The number of `subscriptions` that are shared. */
   readonly sharedSubscriptions: number;
   /** Replay subscriptions. */
   readonly replays: number;
@@ -135,26 +134,26 @@ export interface EngineStats {
   readonly delayedMessages: number;
   readonly delayedBytes: number;
   readonly delayedFired: number;
-  /** Bytes that wait in memory for clients without a durable session. */
+  /** Bytes queued in memory for clients without a persistent session. */
   readonly queuedBytes: number;
-  /** How often a publisher was not read from for a while, by why. */
+  /** How often backpressure paused a publisher, by cause. */
   readonly publishersHeld: Readonly<Record<keyof BacklogKinds, number>>;
   readonly messagesReceived: number;
-  /** `messagesReceived` without the readings that the broker itself publishes under $SYS. */
+  /** `messagesReceived` without the broker's own $SYS messages. */
   readonly messagesFromClients: number;
-  /** Bytes of payload received from clients. */
+  /** Payload bytes received from clients. */
   readonly payloadBytesReceived: number;
   readonly messagesDelivered: number;
   /** Payload bytes of `messagesDelivered`. */
   readonly payloadBytesDelivered: number;
   readonly messagesStored: number;
-  /** Damaged ranges of messages, and unreadable sessions, that no operator has confirmed. */
+  /** Damaged message ranges and unreadable sessions that no operator has confirmed. */
   readonly lossesUnconfirmed: number;
-  /** Messages that wait in the log for sessions, and those that streams keep. */
+  /** Messages in the log that are queued for sessions or retained by streams. */
   readonly messagesKept: number;
-  /** Payload bytes of `messagesKept`, estimated by the mean size of what was stored since the start. */
+  /** Payload bytes of `messagesKept`, estimated from the mean size of the messages stored since startup. */
   readonly messageBytesKept: number;
-  /** How messages of QoS 1 and 2 were answered, and how long that took. */
+  /** Outcomes and latency of QoS 1 and 2 acknowledgements. */
   readonly acks: AckNumbers;
   /** Messages that did not reach a session with a matching subscription, by reason. */
   readonly messagesDropped: Readonly<
@@ -168,62 +167,71 @@ export interface ServingTogether {
   readonly here: number;
   /** The nodes of all brokers, this one included. */
   readonly nodes: readonly number[];
-  /** Brokers of `nodes` that this broker does not hear. */
+  /** The subset of `nodes` that is unreachable from this broker. */
   readonly silent: readonly number[];
-  /** Brokers of `nodes` that take no clients. */
+  /** The subset of `nodes` that accepts no clients. */
   readonly drained: readonly number[];
-  /** Brokers whose clocks differ from this one's by more than 10 seconds; absent if there is none. */
+  /** Brokers with a clock skew of more than 10 seconds from this broker; absent if there are none. */
   readonly skewed?: readonly { readonly node: number; readonly aheadMs: number }[];
 }
 
-/** Numbers of a broker that serves beside others. */
+/** A broker's cluster statistics. */
 export interface ClusterNumbers {
   readonly peers: readonly {
     readonly node: number;
     readonly isHeard: boolean;
-    /** The other broker has reported a problem, so that others serve clients better. */
+    /** Whether the peer has reported a problem, so clients should prefer other brokers. */
     readonly isImpaired: boolean;
     readonly unconfirmedBytes: number;
   }[];
   readonly messagesSent: number;
   readonly messagesReceived: number;
-  /** Sessions that were given to another broker, taken from one, and taken over from one that had ended. */
+  /** Sessions migrated to a peer, migrated from a peer, and adopted from a stopped broker. */
   readonly sessions: Readonly<Record<'given' | 'taken' | 'adopted', number>>;
-  /** Messages, subscriptions and CONNECTs whose answers wait for other brokers now. */
+  /** Messages, subscriptions and CONNECTs whose responses are currently waiting for peers. */
   readonly waiting: Readonly<Record<'messages' | 'filters' | 'sessions', number>>;
 }
 
-/** The engine as connections see it. */
+/** The engine interface that connections use. */
 export interface SessionEngine {
   /**
-   * To be called when a CONNECT has come, and not after its login, which may take longer than that of a later CONNECT.
+   * Issues a ticket that orders CONNECTs. Call it when the CONNECT arrives, because authentication may finish out of
+   * order.
    */
   drawTicket(): ConnectTicket;
   /**
-   * Claims the client id: takes the session over from a live connection (which gets 0x8E [MQTT-3.1.4-3]),
-   * resumes or replaces the stored one. Resolves when CONNACK may be sent. Errors: CONNECTION_CLOSED when a later
-   * CONNECT of the client id was let in before.
+   * Claims the client id, and resumes or replaces the stored session. An existing connection is taken over and receives
+   * 0x8E [MQTT-3.1.4-3]. Resolves when CONNACK may be sent. Errors: CONNECTION_CLOSED if a later CONNECT with the same
+   * client id was accepted first.
    */
   attach(request: AttachRequest): Promise<AttachOutcome>;
-  /** Resolves when a QoS 1 or 2 message is as safe as its durable subscribers need it; at once for QoS 0. */
+  /**
+   * At QoS 1 and 2, resolves when the message is stored for its persistent subscribers. At QoS 0, resolves immediately.
+   */
   publish(message: LocalMessage): Promise<void>;
-  /** Every message that matches, as published; returns the way to stop. No retained messages. */
+  /**
+   * Calls the listener with every matching message, as published. Stored retained messages are not sent. Returns a
+   * function that unsubscribes.
+   */
   subscribe(topicFilter: string, listener: MessageListener, from?: ListenedTo): () => void;
-  /** Yields the messages that a stream holds, and then those that are published: streams/stream-consumers.ts. */
+  /** Yields a stream's stored messages and then new ones. See streams/stream-consumers.ts. */
   consume(topicFilter: string, options?: ConsumeOptions): AsyncGenerator<StreamMessage, void, void>;
-  /** Withdraws the subscriptions that the policy denies clients that are here. Others are asked for when they come. */
+  /**
+   * Removes the subscriptions of connected clients that the policy now denies. Offline clients are rechecked when they
+   * reconnect.
+   */
   recheckSubscriptions(): void;
   readonly stats: EngineStats;
-  /** The brokers that serve beside this one; undefined when it is alone. */
+  /** The brokers of the cluster; undefined for a standalone broker. */
   readonly cluster: ServingTogether | undefined;
   readonly clusterNumbers: ClusterNumbers | undefined;
-  /** Readings that the brokers of a cluster take of themselves; undefined when this one is alone. */
+  /** The `$SYS` statistics that the brokers of a cluster exchange; undefined for a standalone broker. */
   readonly readings: Pick<ToldReadings, 'node' | 'tell' | 'ofOthers'> | undefined;
-  /** Tells the others whether clients may come to this broker. */
+  /** Announces to peers whether this broker accepts clients. */
   takeClients(answer: 'yes' | 'no'): void;
   /**
-   * Keeps what is to be kept (cursors, sessions) and ends. Connections are closed first: a session that is
-   * still attached is treated as lost.
+   * Persists cursors and sessions, and stops the engine. Close the connections first: a session that is still attached
+   * is treated as having lost its connection.
    */
   close(): Promise<void>;
 }

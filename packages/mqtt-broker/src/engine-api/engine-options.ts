@@ -1,4 +1,4 @@
-// The options of the session engine; numbers and choices are described in limits/option-tables.ts.
+// The options of the session engine. Numeric and enumerated options are described in limits/option-tables.ts.
 
 import { type OptionsOf, resolveOptions, SESSION_OPTIONS } from '../limits/option-tables.js';
 import { resolveStorageRules, type StorageRule } from '../log/storage-rules.js';
@@ -8,18 +8,18 @@ import { MqttError } from '../protocol/errors.js';
 
 export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
   /**
-   * Separates the messages and sessions of one tenant from those of another: it is part of every shard name
-   * and every key. 1 to 64 of `[A-Za-z0-9_-]`. Default `default`.
+   * The tenant name, which is part of every shard name and key and so isolates messages and sessions. 1 to 64
+   * characters from `[A-Za-z0-9_-]`. Default `default`.
    */
   readonly tenant?: string;
   /**
-   * Topics whose messages are kept to be read again: `sensors keep=30d bytes=50GiB sensors/#`, or the same as an
-   * object (log/stream-policy.ts). Default: none, because it is a disk that pays.
+   * Topics whose messages are stored for replay: `sensors keep=30d bytes=50GiB sensors/#`, or the equivalent object
+   * (log/stream-policy.ts). Default: none, because streams use disk space.
    */
   readonly streams?: readonly (StreamPolicy | string)[];
   /**
-   * Topics whose messages lie in another storage than the others, such as `redis telemetry/#`; the first that fits
-   * counts (log/storage-rules.ts). The storages are given to startBroker(). Default: none.
+   * Rules that route topics to a named storage, such as `redis telemetry/#`. The first matching rule applies
+   * (log/storage-rules.ts). Pass the storages to startBroker(). Default: none.
    */
   readonly storageRules?: readonly (StorageRule | string)[];
 }
@@ -39,7 +39,7 @@ export const ENGINE_OPTIONS: readonly string[] = [...Object.keys(SESSION_OPTIONS
 
 const refuse = (problem: string): MqttError => new MqttError('INVALID_OPTION', problem);
 
-/** Fills in the defaults and refuses what is out of range. Errors: INVALID_OPTION. */
+/** Applies defaults and rejects out-of-range values. Errors: INVALID_OPTION. */
 export function resolveEngineOptions(given: EngineOptions, warn?: Warn): ResolvedEngineOptions {
   const { tenant = DEFAULTS.tenant, streams = DEFAULTS.streams, storageRules = DEFAULTS.storageRules } = given;
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(tenant)) throw refuse(`tenant "${tenant}": 1 to 64 of A-Z a-z 0-9 _ - are allowed`);
