@@ -56,9 +56,7 @@ export interface Reconfiguration {
 /** The buffer size of an in-process bridge connection, in each direction. */
 const LINK_BYTES = 64 * 1024;
 
-/**
- * The maximum number of refused connections that may wait for a CONNACK. Further ones are closed without a response.
- */
+/** The maximum number of refused connections awaiting a CONNACK. Further ones are closed without a response. */
 const REFUSED_AT_ONCE = 64;
 
 export class Broker implements AsyncDisposable {
@@ -75,7 +73,7 @@ export class Broker implements AsyncDisposable {
   readonly #bans: Bans | undefined;
   readonly #connections: ChurnSet<Connection>;
   readonly #listeners: Listener[] = [];
-  /** The detach functions of attachWebSocket(). */
+  /** Detach functions returned by attachWebSocket(). */
   readonly #attached = new Set<() => void>();
   readonly #sockets: OpenSockets;
   readonly #openListener: OpenListener;
@@ -86,14 +84,13 @@ export class Broker implements AsyncDisposable {
   #emptied: Promise<void> = Promise.resolve();
   #connectLimiter: ConnectLimiter;
   #rejected = 0;
-  /** The number of refused connections that are still waiting for CONNECT. They are included in `#connections`. */
+  /** Refused connections that have not sent CONNECT yet. They are included in `#connections`. */
   #turnedAway = 0;
   #onEmpty: (() => void) | undefined;
   #closing: Promise<void> | undefined;
   /** Functions that remove the abort listeners added by closeOn(). */
   readonly #forgetSignals: (() => void)[] = [];
 
-  /** Called by each connection when it has closed. */
   readonly #forget = (connection: Connection): void => {
     this.#connections.delete(connection);
     if (this.#connections.size === 0) this.#onEmpty?.();
@@ -129,7 +126,7 @@ export class Broker implements AsyncDisposable {
     this.#sys = new SysTopics({ engine, numbers, clock, logger, version: BROKER_VERSION, intervalMs });
   }
 
-  /** Opens a broker on an open engine and takes ownership of the engine. Resolves when the listeners are open. */
+  /** Opens a broker on an open engine, which it then owns. Resolves when the listeners are open. */
   static async open(engine: ObservedEngine, options: ResolvedBrokerOptions, deps: BrokerDeps<Broker>): Promise<Broker> {
     const { clock, logger = nullLogger, hooks } = deps;
     registerClusterMetrics(deps.metrics ?? nullMetrics, () => engine.clusterNumbers);
@@ -247,10 +244,7 @@ export class Broker implements AsyncDisposable {
     this.accept(transportOf(stream, peer));
   };
 
-  /**
-   * Returns the id that identifies this cluster in the `bridge-path` user property of bridged messages. Errors:
-   * MetaError.
-   */
+  /** Returns this cluster's id, as used in the `bridge-path` user property of messages. Errors: MetaError. */
   clusterId(): Promise<string> {
     return this.#connectionDeps.clusterId();
   }
@@ -455,12 +449,10 @@ export class Broker implements AsyncDisposable {
   }
 
   /**
-   * Publishes a message. At QoS 1 and 2, resolves when the message is stored for its persistent subscribers. At QoS 0,
-   * resolves immediately. After close(), no client receives the message, but it is still stored if needed while storage
-   * is open.
-   *
-   * Errors: TOPIC_NAME_INVALID, INVALID_OPTION, PACKET_TOO_LARGE, ENGINE_CLOSED (the message could not be stored after
-   * close()), StorageError. Only StorageError can cause an unhandled rejection.
+   * Publishes a message. Resolves immediately at QoS 0, otherwise when the message is stored for its persistent
+   * subscribers. After close(), no client receives it, but it is still stored if needed while storage is open. Errors:
+   * TOPIC_NAME_INVALID, INVALID_OPTION, PACKET_TOO_LARGE, ENGINE_CLOSED (not stored after close()), StorageError. Only
+   * StorageError can cause an unhandled rejection.
    */
   publish(message: ProgramMessage): Promise<void> {
     return this.#messages.publish(message);
@@ -506,10 +498,7 @@ export class Broker implements AsyncDisposable {
     }
   }
 
-  /**
-   * Closes the broker when the signal aborts, or immediately if it is already aborted. Errors during the close are
-   * logged.
-   */
+  /** Closes the broker when the signal aborts, or now if it is already aborted. Errors while closing are logged. */
   closeOn(signal: AbortSignal): void {
     const { logger } = this.#connectionDeps;
     const onAbort = (): void => {

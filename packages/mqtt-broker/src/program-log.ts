@@ -17,7 +17,7 @@ export function standardLog(): Logger {
   const line =
     (level: string): Console['warn'] =>
     (message: string, ...fields: unknown[]) => {
-      // biome-ignore lint/suspicious/noConsole: whoever wants them elsewhere gives a logger
+      // biome-ignore lint/suspicious/noConsole: this is the default logger
       console.error(`MQTT broker, ${level}: ${message}`, ...fields);
     };
   return consoleLogger({ warn: line('warning'), error: line('error') }, {});

@@ -1,7 +1,8 @@
-// Connects the engine to its cluster: it joins before clients come, and leaves when they are gone.
+// Connects the engine to its cluster. The broker joins before it accepts clients, and leaves after they have
+// disconnected.
 //
-// Start: this broker is on the list, hears the others and knows what they want, and nothing is left of those that have
-// ended. Then clients.
+// Clients are accepted once this broker is registered, can reach its peers and has their filters, and has adopted the
+// sessions of stopped brokers.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
@@ -24,7 +25,10 @@ export interface AmongOthersParts {
   readonly sessions: EngineSessions;
 }
 
-/** Delay until the log is read again. Messages of this broker on their way tell of others that lie before them. */
+/**
+ * The delay before the log is checked again. This broker's in-flight appends reveal any peer messages that precede
+ * them.
+ */
 const LOOK_AGAIN_MS = 5;
 
 export class AmongOthers {
@@ -74,7 +78,10 @@ export class AmongOthers {
     };
   }
 
-  /** Code of this process listens: the others send it what their clients publish, until the function is called. */
+  /**
+   * Announces an in-process subscription, so that peers forward matching messages. Returns a function that withdraws
+   * it.
+   */
   listen(topicFilter: string): () => void {
     const { told } = this.#parts.cluster.others;
     void told.hold(topicFilter, 'live');
@@ -89,7 +96,7 @@ export class AmongOthers {
     this.#parts.cluster.others.takeClients(answer);
   }
 
-  /** Resolves when clients may come. Errors: MetaError. */
+  /** Resolves when the broker may accept clients. Errors: MetaError. */
   async start(): Promise<void> {
     const { cluster, messages, sessions } = this.#parts;
     const { others, floors } = cluster;
@@ -112,7 +119,7 @@ export class AmongOthers {
         this.#onChange();
       },
       onLook: () => {
-        messages.shares.onRoomSomewhere(); // members there take messages again
+        messages.shares.onRoomSomewhere(); // remote members may have capacity again
         sessions.metaSilence.look();
       },
     });
@@ -128,7 +135,7 @@ export class AmongOthers {
     messages.delayed.start((clientId, packetId, at) => sessions.keepIncoming(clientId, packetId, at), duty);
   }
 
-  /** Starts reading what other brokers write to storage. Returns this broker's part in publishing delayed messages. */
+  /** Starts following the writes of peers. Returns this broker's role in publishing delayed messages. */
   #followPeers(): DelayedDuty {
     const { cluster, messages, ids } = this.#parts;
     const { others } = cluster;
@@ -142,7 +149,7 @@ export class AmongOthers {
     };
   }
 
-  /** Clients are gone, and all is kept that has to be. */
+  /** Leaves the cluster. Call it after clients have disconnected and all state is stored. */
   async close(): Promise<void> {
     this.#state = 'closed';
     this.#onChange();
@@ -150,7 +157,7 @@ export class AmongOthers {
     await this.#parts.cluster.others.close();
   }
 
-  /** Hands out what other brokers append to the shard. */
+  /** Dispatches the messages that peers append to the shard. */
   #follow(shard: number, id: ShardId): void {
     const { storage, clock, messages } = this.#parts;
     const { path, handedOut } = messages;

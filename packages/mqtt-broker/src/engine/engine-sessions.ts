@@ -1,4 +1,4 @@
-// The half of the engine that knows sessions: it keeps them, and follows clients as they come and go.
+// The session side of the engine: restores and persists sessions, and tracks connects and disconnects.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -19,13 +19,16 @@ import { SessionRegistry } from '../session-lifecycle/session-registry.js';
 import { SessionSurroundings, type SessionSurroundingsDeps } from '../session-lifecycle/session-surroundings.js';
 import type { GroupsOfCluster } from '../shared-subscriptions/group-coordinator.js';
 
-/** Sessions whose places are read together at a start. */
+/** The number of sessions whose cursors are read per batch at startup. */
 const RESTORED_TOGETHER = 1024;
-/** At an orderly end, fewer entries are left without a snapshot: the next start reads them in milliseconds. */
+/**
+ * A graceful shutdown skips the snapshot below this many entries, because the next startup replays them in
+ * milliseconds.
+ */
 const ENTRIES_WORTH_A_SNAPSHOT = 250;
 assert(ENTRIES_WORTH_A_SNAPSHOT < SESSION_OPTIONS.sessionLogEntriesMax.standard, 'the end brings a snapshot sooner');
 
-/** The sessions of one broker from its start to its end. */
+/** The sessions of one broker instance. */
 export class EngineSessions {
   readonly registry: SessionRegistry;
   readonly adoption: Adoption;
@@ -64,7 +67,7 @@ export class EngineSessions {
     return this.#surroundings.groups;
   }
 
-  /** Restores inherited sessions; their wills and timers come last, when all are back. Errors: StorageError. */
+  /** Restores inherited sessions. Wills and timers start only after all sessions are restored. Errors: StorageError. */
   async start({ inherited, sessions: recovered, places }: OpenedLog): Promise<void> {
     const { messages, sessionLog, onProgress } = this.#deps;
     const { groups, handshakes, search, unreleased } = this.#surroundings;
@@ -127,14 +130,17 @@ export class EngineSessions {
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
     const dropped = await this.#surroundings.subscriptions.restore(session, subscriptions);
     if (stored.subscriptionsAre === 'apart') {
-      session.takeUnsaved(); // they are as they were written
+      session.takeUnsaved(); // unchanged since they were stored
       if (dropped.length > 0) session.giveBackUnsaved(new Map(dropped.map((number) => [number, undefined])));
     }
     if (subscriptions.some(({ retained }) => retained === 'owed')) owedRetained.restored(session);
     this.registry.restored(session, record);
   }
 
-  /** Moves sessions that several brokers had into the log of this one, which has all sessions from here on. */
+  /**
+   * Reassigns the sessions of a former multi-broker cluster to this broker's log, because this broker now owns all
+   * sessions.
+   */
   async #takeFromMany(): Promise<void> {
     const taken: Session[] = [];
     for (const session of this.registry.values())
@@ -150,7 +156,7 @@ export class EngineSessions {
     }
   }
 
-  /** Ends all sending to clients: the first half of the end, since what is under way must end before the second. */
+  /** Stops all delivery to clients. This is the first phase of shutdown; in-flight work must finish before close(). */
   async closeLinks(): Promise<void> {
     const { store, clock, logger, messages } = this.#deps;
     const { search, groups, borrowed, exclusive, endedRecords } = this.#surroundings;
@@ -170,18 +176,18 @@ export class EngineSessions {
   async close(): Promise<void> {
     assert(this.registry.isClosed, 'what sessions hold is written down when nobody gets one any more');
     await this.#deps.sessionLog.quiet();
-    await this.#snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT); // so that the next start reads no messages
+    await this.#snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT); // so that the next startup reads no messages
     const { ahead, groups } = this.#surroundings;
     await ahead.leave(groups.owners());
     await this.#deps.messages.cursors.close();
   }
 
-  /** Withdraws what the clients that are here may not read any more; what they were sent is not called back. */
+  /** Removes the subscriptions that connected clients may no longer read. Messages already sent are not recalled. */
   recheckSubscriptions(): void {
     this.#surroundings.recheck.begin();
   }
 
-  /** KeepIncoming of delayed-publisher.ts. Errors: when it cannot be kept. */
+  /** Implements KeepIncoming of delayed-publisher.ts. Rejects if the packet id cannot be stored. */
   async keepIncoming(clientId: string, packetId: number, at: StoredAt): Promise<void> {
     const session = this.registry.get(clientId);
     if (session !== undefined) await this.#surroundings.unreleased.keep(session, packetId, at);
@@ -189,7 +195,7 @@ export class EngineSessions {
 
   async #snapshotIfDue(entriesMax?: number): Promise<void> {
     const { messages, sessionLog } = this.#deps;
-    if (messages.hasGivenUp()) return; // it would say that all messages below the ends are known
+    if (messages.hasGivenUp()) return; // a snapshot would claim that all appends are accounted for
     await sessionLog.snapshotIfDue(this.#logEnds(), () => this.#surroundings.handshakes.states(), entriesMax);
   }
 
@@ -198,7 +204,7 @@ export class EngineSessions {
     return { ends: path.settledEnds(), delayedEnd: delayedStore.end };
   }
 
-  /** Skips the search in the log where no session expects messages. */
+  /** Skips the log search over ranges that no session needs. */
   #skipUnneeded(): void {
     const { handedOut, awayPlaces } = this.#deps.messages;
     const lowest = [...handedOut.ends()];

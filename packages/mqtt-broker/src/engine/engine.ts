@@ -1,6 +1,6 @@
-// The session engine: what MQTT means, over storage and meta, without a socket.
+// The session engine: implements MQTT semantics on top of storage and metadata, independently of sockets.
 //
-// Start: message shards, retained messages, sessions; then clients. Close is the reverse.
+// Startup order: message shards, retained messages, sessions, clients. Shutdown runs in reverse.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -35,36 +35,37 @@ import { SessionLogs } from '../session-lifecycle/session-logs.js';
 import { AmongOthers } from './cluster-wiring.js';
 import { EngineSessions } from './engine-sessions.js';
 
-/** An engine that also answers people who ask what is published, and which clients get it. */
+/** An engine that also serves admin queries. */
 export interface ObservedEngine extends SessionEngine {
   readonly insight: EngineInsight;
 }
 
 export interface EngineDeps {
   readonly storage: ShardStorage;
-  /** Further storages, by the names that storageRules and streams give them. */
+  /** Additional storages, by the names used in storageRules and streams. */
   readonly storages?: Readonly<Record<string, ShardStorage>> | undefined;
   readonly meta: MetaClient;
-  /** Where the sessions are kept; `meta` by default. They share no transaction with anything else. */
+  /** The metadata store for sessions, which share no transaction with other data. Default: `meta`. */
   readonly sessions?: MetaClient;
   readonly clock: Clock;
   readonly logger?: Logger;
   /**
-   * Checks again what clients were allowed before: subscriptions when their client comes back and in
-   * recheckSubscriptions(), wills and delayed messages when they are due. Default: what was allowed stays allowed.
+   * Rechecks permissions that were granted earlier. Subscriptions are rechecked on reconnect and in
+   * recheckSubscriptions(); wills and delayed messages are rechecked when due. Default: a granted permission is never
+   * revoked.
    */
   readonly rights?: CurrentRights;
-  /** Which limits are reached. Default: a new one. */
+  /** Records which limits were reached. Default: a new report. */
   readonly reached?: LimitReport;
-  /** Whether another process may have taken over. Default: `others` decides. */
+  /** Detects whether another process may have taken over. Default: the check provided by `others`. */
   readonly ownership?: OwnershipCheck;
-  /** Memory of messages that clients have not read. Queues share its budget. Default: it is not counted. */
+  /** The memory budget for messages that clients have not read, shared with the queues. Default: not tracked. */
   readonly waiting?: WaitingMemory;
   /** Seeds the random share strategies. */
   readonly seed?: string;
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
-  /** The other brokers. This one joins them here, and leaves them in close(). Default: a cluster of one. */
+  /** The peer brokers. The engine joins them at startup and leaves in close(). Default: a single-node cluster. */
   readonly others?: OtherBrokers | undefined;
 }
 
@@ -77,7 +78,8 @@ const STAYS_ALLOWED: CurrentRights = {
 };
 
 /**
- * Opens what is stored and resolves when clients may come. Errors: StorageError, MetaError, MqttError INVALID_OPTION.
+ * Opens the stored state and resolves when the broker may accept clients. Errors: StorageError, MetaError, MqttError
+ * INVALID_OPTION.
  */
 export async function createEngine(
   options: ResolvedEngineOptions,
@@ -98,7 +100,7 @@ export async function createEngine(
   const join = () => openShardsAndJoin(options, { ...deps, others, logger, storages: Object.keys(storages) });
   const mirrors = openMirrors();
   const [{ shards, cluster }, [losses, retained, delayed]] = await Promise.all([
-    // Once this broker has joined, others wait for it with each new filter: so whatever takes long is read before.
+    // Once this broker has joined, peers wait for it on every new filter, so the slow loads run first.
     others.admitsPeers ? mirrors.then(join) : join(),
     mirrors,
   ]);
@@ -128,7 +130,7 @@ export async function createEngine(
   });
   const engine = new Engine({ messages, sessions, losses, amongOthers, insight }, options);
   try {
-    await Promise.race([amongOthers.start(), others.lost]); // off the list it would wait for ever
+    await Promise.race([amongOthers.start(), others.lost]); // start() hangs once membership is lost
   } catch (error) {
     await engine.close();
     throw error;
@@ -136,7 +138,7 @@ export async function createEngine(
   return engine;
 }
 
-/** Opens the message shards that all brokers share, and joins. Errors: StorageError, MetaError, INVALID_OPTION. */
+/** Opens the shared message shards and joins the cluster. Errors: StorageError, MetaError, INVALID_OPTION. */
 async function openShardsAndJoin(
   options: ResolvedEngineOptions,
   deps: Pick<EngineDeps, 'storage' | 'meta' | 'sessions' | 'clock' | 'onProgress'> & {
@@ -155,7 +157,7 @@ async function openShardsAndJoin(
   });
   for (;;) {
     const shards = await openMessageShards(options, { storage, otherStorages: storages, agreement: layout });
-    // another broker that starts was given a slot meanwhile
+    // Retry if another starting broker was assigned a slot in the meantime.
     if ((await others.join([layout.isUnchanged])) === undefined) continue;
     if (shards.later.length > 0)
       logger.warn(
@@ -198,7 +200,7 @@ class Engine implements ObservedEngine {
   get stats(): EngineStats {
     const { stats, path, index, cursors, retained, delayed, delayedStore, replays, queueBudget } = this.#messages;
     const { registry, groups } = this.#sessions;
-    const { foreign } = groups; // members of share groups that are counted where they are
+    const { foreign } = groups; // remote share group members, which their own brokers count
     const messagesKept = cursors.keptMessages;
     return {
       sessions: registry.size,
@@ -230,7 +232,7 @@ class Engine implements ObservedEngine {
     };
   }
 
-  /** Programs, metrics and `$SYS` topics show no cluster where no other broker can join. */
+  /** Undefined if no peer can join, so that the API, metrics and `$SYS` topics report no cluster. */
   get #shown(): AmongOthers | undefined {
     return this.#amongOthers.admitsPeers ? this.#amongOthers : undefined;
   }
@@ -285,7 +287,7 @@ class Engine implements ObservedEngine {
   }
 
   async close(): Promise<void> {
-    void this.#messages.quiet(); // wills follow what is under way: storage that is away must not hold them from here on
+    void this.#messages.quiet(); // wills queue after in-flight appends, which a storage outage must not block now
     await this.#sessions.closeLinks();
     await this.#messages.delayed.close();
     await this.#messages.quiet();

@@ -1,7 +1,7 @@
-// Reports each loss once, and remembers it for health and metrics until an operator has seen it.
+// Logs each data loss once, and exposes it to health checks and metrics until an operator confirms it.
 //
-//   - Readers meet a damaged range again and again, and perhaps piece by piece: what they meet within a second is one
-//     loss, and what is known is not told again, also after a restart.
+// Readers may hit a damaged range repeatedly and in pieces. Adjacent ranges found within one second are merged into one
+// loss. A known loss is not reported again, even after a restart.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -25,7 +25,7 @@ interface Range {
 }
 
 const GATHER_MS = 1000;
-/** Delay until the metadata is asked again to take a loss. */
+/** The retry delay for writing a loss to the metadata. */
 const AGAIN_MS = 10_000;
 
 export class LossReport {
@@ -55,12 +55,12 @@ export class LossReport {
     return report;
   }
 
-  /** Damaged ranges and sessions that no operator has confirmed. */
+  /** The number of damaged ranges and sessions that no operator has confirmed. */
   get unconfirmed(): number {
     return this.#known.filter((loss) => !isConfirmed(loss)).length + this.#met.length;
   }
 
-  /** No disk has these messages any more, and their reader goes on behind them. */
+  /** Records a range that has no intact replica. The reader resumes after the range. */
   messagesLost(range: Range): void {
     assert(range.from < range.to, 'a loss has records');
     const covers = (known: Range) => known.shard === range.shard && known.from <= range.from && range.to <= known.to;

@@ -2,7 +2,10 @@ import type { MetaClient, Operation } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { decodeLoss, encodeMessagesLoss, isConfirmed, type Loss, lossesPrefix, lossKey } from './loss.js';
 
-/** Lists and confirms what brokers found lost, from any process that reaches the meta service. */
+/**
+ * Lists and confirms the data losses that brokers have found. Works from any process that can reach the metadata
+ * service.
+ */
 export class LossStore {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
@@ -14,7 +17,7 @@ export class LossStore {
     this.#prefix = lossesPrefix(tenant);
   }
 
-  /** Losses that no operator has confirmed. Errors: MetaError. */
+  /** Returns the losses that no operator has confirmed. Errors: MetaError. */
   async list(): Promise<readonly Loss[]> {
     const { kvs } = await this.#meta.range({ prefix: this.#prefix });
     return kvs
@@ -22,14 +25,14 @@ export class LossStore {
       .filter((loss): loss is Loss => loss !== undefined && !isConfirmed(loss));
   }
 
-  /** The operation that records a loss, for a transaction of the caller. */
+  /** Returns an operation that records a loss, for use in the caller's transaction. */
   recording(loss: Exclude<Loss, { kind: 'session' }>): Operation {
     const { why, atMs } = loss;
     const value = loss.kind === 'messages' ? encodeMessagesLoss(loss) : Buffer.from(JSON.stringify({ why, atMs }));
     return { put: { key: this.#prefix + lossKey(loss), value } };
   }
 
-  /** Confirms all losses and returns them: health and metrics do not show them any more. Errors: MetaError. */
+  /** Confirms and returns all losses, which clears them from health checks and metrics. Errors: MetaError. */
   async confirm(): Promise<readonly Loss[]> {
     const losses = await this.list();
     const confirmedAtMs = this.#clock.wallTime();

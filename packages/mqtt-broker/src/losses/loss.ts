@@ -1,21 +1,21 @@
-// Losses that this broker has found. The metadata keep them until an operator has seen them.
+// Records of the data losses that a broker has found. They are stored in the metadata until an operator confirms them.
 //
 //   mqtt/<tenant>/losses/messages/<shard>:<first offset>   {"to":1234,"atMs":1764000000000,"confirmedAtMs":…}
 //   mqtt/<tenant>/losses/sessions/<client id>              {"why":"…","atMs":…,"record":"<base64>"}
 //   mqtt/<tenant>/losses/metadata                          {"why":"…","atMs":…}
 //
-// A range of messages stays when it is confirmed, so that later readers of the range do not report it anew. A session
-// that is confirmed goes, with its record.
+// A confirmed message range stays stored, so that later readers do not report it again. A confirmed session loss is
+// deleted, including its record.
 
 export type Loss =
   | {
       readonly kind: 'messages';
       readonly shard: string;
-      /** Offsets from here up to, and without, `to`. */
+      /** The first lost offset. `to` is exclusive. */
       readonly from: number;
       readonly to: number;
       readonly atMs: number;
-      /** Absent where the records were damaged. */
+      /** Absent if the cause is damaged records. */
       readonly why?: string | undefined;
       readonly confirmedAtMs?: number | undefined;
     }
@@ -41,7 +41,9 @@ export function encodeSessionLoss(why: string, atMs: number, record: Buffer): Bu
   return Buffer.from(JSON.stringify({ why, atMs, record: record.toString('base64') }));
 }
 
-/** `key` is without the prefix; undefined for what a later version wrote. */
+/**
+ * Decodes a loss. `key` excludes the prefix. Returns undefined for an unknown format, such as that of a later version.
+ */
 export function decodeLoss(key: string, value: Buffer): Loss | undefined {
   try {
     const fields: unknown = JSON.parse(value.toString());

@@ -9,9 +9,8 @@ import {
 import type { LossReport } from './loss-report.js';
 
 /**
- * Reads a page of a shard, and passes over records that are lost for good: a broker that does not start costs more, and
- * so does an unreadable message in the way of others. `isLost`: the records up to `next` are lost. Errors:
- * StorageError.
+ * Reads a page of a shard and skips permanently lost records, so that they block neither startup nor later messages. If
+ * `isLost` is set, the records before `next` are lost. Errors: StorageError.
  */
 export async function readRecords(
   { storage, losses }: { readonly storage: ShardStorage; readonly losses: Pick<LossReport, 'messagesLost'> },
@@ -24,6 +23,6 @@ export async function readRecords(
     const next = error instanceof StorageError ? error.goOnAt : undefined;
     if (next === undefined || next <= options.from) throw error;
     losses.messagesLost({ shard, from: options.from, to: next });
-    return { records: [], next: next as Offset, isLost: true }; // of the same shard
+    return { records: [], next: next as Offset, isLost: true }; // an offset in the same shard
   }
 }

@@ -1,12 +1,12 @@
-// The id by which brokers of other clusters tell which messages have passed this one. It is drawn once, and kept in the
-// metadata.
+// The cluster id, which lets bridges detect messages that have already passed through this cluster. It is generated
+// once and stored in the metadata.
 
 import { randomUUID } from 'node:crypto';
 import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 
 const KEY = 'mqtt/bridges-id';
 
-/** Returns a function that asks the metadata until it has the id. Errors: MetaError. */
+/** Returns a function that reads the id from the metadata and caches it. Errors: MetaError. */
 export function clusterIdIn(meta: MetaClient): () => Promise<string> {
   let known: string | undefined;
   return async () => {
@@ -20,5 +20,5 @@ async function read(meta: MetaClient): Promise<string> {
   if (found !== undefined) return found.value.toString();
   const put = { put: { key: KEY, value: Buffer.from(randomUUID().slice(0, 8)) } };
   await meta.transact({ when: [unchanged(KEY, undefined)], then: [put] });
-  return await read(meta); // another node may have been faster
+  return await read(meta); // another node may have written it first
 }

@@ -1,13 +1,13 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 
-/** Keys in one answer: the node that gives it has other things to do. */
+/** Keys per response, limited so that one request does not block the serving node. */
 const PAGE = 1000;
 
 /**
- * Reads all keys below a prefix, by key without the prefix and in the order of keys. `revision` is that of the first
- * page: later pages may have changed since, and a watch from the next revision on reports all these changes. Pages of
- * the first revision would each cost a walk over all keys, and end where that is compacted.
+ * Reads all entries under a prefix, in key order and with the prefix removed. `revision` is the revision of the first
+ * page. Later pages may be newer, and a watch from `revision + 1` reports all such changes. Pages are not pinned to the
+ * first revision, because each would then scan all keys and would fail once that revision is compacted.
  */
 export async function entriesBelow(
   meta: MetaClient,

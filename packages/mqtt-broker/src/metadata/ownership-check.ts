@@ -1,17 +1,16 @@
-// Checks whether another process may be the broker by now.
+// Detects whether another process may have replaced this broker.
 //
-// Storage refuses the appends of a broker that was replaced, however long it stood still. A message that no durable
-// session wants is not appended, though, and would be acknowledged to a client whose message the new broker never sees.
-// So while it is not certain that there is no other one, such messages are stored as well, and the append decides. So
-// it does for a client that comes back to a session of which nothing has to be written: it may have gone on, or ended,
-// with the new broker.
+// Storage rejects the appends of a replaced broker, however long it was stalled. But a message without persistent
+// subscribers is not appended, so it would be acknowledged even though the new broker never sees it. Therefore, while
+// ownership is uncertain, such messages are also stored, and the append acts as a fencing check. The same applies when
+// a client resumes a session that needs no write, because the session may have continued or ended on the new broker.
 //
-// The monotonic clock stands still while the machine is suspended. So the wall clock is asked as well, whether time is
-// over. One that was set ahead says so, too: then such messages are stored until the metadata has answered once more.
+// The monotonic clock stops while the machine is suspended, so the deadline is also checked against the wall clock. A
+// forward jump of the wall clock also makes ownership uncertain, until the next response from the metadata service.
 
 import type { Clock } from '@robustmq/stdx/clock';
 
-/** The shortest time between two reads of the wall clock: under load there are many messages in a millisecond. */
+/** The minimum interval between wall-clock reads, because many messages arrive per millisecond under load. */
 const WALL_EVERY_MS = 1;
 
 export class OwnershipCheck {
@@ -20,12 +19,13 @@ export class OwnershipCheck {
   readonly #certainUntilWallMs: () => number;
   #readWallFromMs = Number.NEGATIVE_INFINITY;
   #isOverByWall = false;
-  /** The answer of the last refresh(): reading it for every message costs less than reading the clock. */
+  /** The result of the last refresh(), cached because reading the clock for every message is too expensive. */
   isCertain = true;
 
   /**
-   * Times until which no other process can be the broker, by `clock.now()` and by `clock.wallTime()`. Without the
-   * second argument there never is another one; without the third a suspended machine is not noticed.
+   * The callbacks return the time until which ownership is certain, in `clock.now()` and `clock.wallTime()`
+   * respectively. Without `certainUntilMs`, ownership is always certain. Without `certainUntilWallMs`, a suspend is not
+   * detected.
    */
   constructor(clock: Clock, certainUntilMs?: () => number, certainUntilWallMs = () => Number.POSITIVE_INFINITY) {
     this.#clock = clock;
@@ -34,8 +34,8 @@ export class OwnershipCheck {
   }
 
   /**
-   * Updates `isCertain`. To be called after messages were read and before they are served: this process may have stood
-   * still in between.
+   * Updates `isCertain`. Call it after reading messages and before processing them, because the process may have
+   * stalled in between.
    */
   refresh(): void {
     if (this.#certainUntilMs === undefined) return;

@@ -1,8 +1,9 @@
-// Reports the keys below a prefix of the metadata, and all their changes. The listener keeps what it needs of them.
+// Reports the keys under a metadata prefix and all changes to them. The listener caches the values that it needs.
 //
-//   - Between two looks nothing is missed: a watch goes on where the range before it ended.
-//   - When meta cannot be reached, what was known last stays, and it is tried again for as long as the broker runs.
-//   - One change costs one, however much there is.
+//   - No change is missed, because each watch starts right after the revision of the preceding range read.
+//   - While the metadata service is unreachable, the last known state stays in effect and the read is retried
+//     indefinitely.
+//   - The cost of a change is independent of the number of keys.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -16,13 +17,13 @@ export interface WatchedPrefixDeps {
   readonly meta: MetaClient;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Called at first with all there is, and then with what has changed. */
+  /** Called first with all entries, and then with each set of changes. */
   readonly onChange: (changes: Changes, from: ChangesFrom) => void;
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
 }
 
-/** A read finds what may have been there for long; a watch tells what was just written. */
+/** Entries from a `read` may be old. Entries from a `watch` were just written. */
 export type ChangesFrom = 'read' | 'watch';
 
 /** Changed values by key, without the prefix; undefined for a key that was deleted. */
@@ -40,7 +41,7 @@ export class WatchedPrefix {
     this.#deps = deps;
   }
 
-  /** Resolves when everything is read. Errors: MetaError. */
+  /** Resolves after the initial read. Errors: MetaError. */
   static async open(prefix: string, deps: WatchedPrefixDeps): Promise<WatchedPrefix> {
     const watched = new WatchedPrefix(prefix, deps);
     const revision = await watched.#read(deps.onProgress);
@@ -96,7 +97,7 @@ export class WatchedPrefix {
     if (this.#abort.signal.aborted) return;
     this.#retry = this.#deps.clock.setTimer(RETRY_MS, () => {
       this.#read().then(
-        (revision) => this.#follow(revision + 1), // nothing between is missed
+        (revision) => this.#follow(revision + 1), // so that no change is missed
         () => this.#again(),
       );
     });

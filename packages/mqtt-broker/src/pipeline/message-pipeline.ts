@@ -1,4 +1,4 @@
-// The half of the engine that knows messages: their way in, the log, and their way out.
+// The message side of the engine: wires together the publish path, the log and delivery.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
@@ -63,10 +63,7 @@ export interface EngineMessagesDeps {
 
 export type EngineMessages = ReturnType<typeof createMessages>;
 
-/**
- * Creates the parts of the engine that handle messages. Each part is made of those before it: the log, the ways out,
- * the ways in.
- */
+/** Creates the message-handling components in dependency order: the log, delivery, then the publish path. */
 export function createMessages(deps: EngineMessagesDeps) {
   const log = createLog(deps);
   const delivery = createDelivery(deps, log);
@@ -79,7 +76,7 @@ export function createMessages(deps: EngineMessagesDeps) {
     ...delivery,
     live,
     onHandedOut: (message, at) => {
-      if (at.shard < shards.spread) return; // no stream
+      if (at.shard < shards.spread) return; // not a stream shard
       replays.onStored(message, at);
       consumers.onGrown(at.shard);
     },
@@ -95,19 +92,22 @@ export function createMessages(deps: EngineMessagesDeps) {
     repeated: new RepeatedPublish({ ...deps, path }),
     delayedStore,
     delayed,
-    /** A session has room or a connection again. */
+    /** Resumes delivery to a session that has reconnected or has capacity again. */
     onRoom: (session: Session) => {
       retainedReader.resume(session);
       shares.onRoom(session);
       replays.resume(session);
     },
-    /** Resolves when what is published or retained now is stored, or will not be. */
+    /** Resolves when all current publishes and retained writes have been stored or have failed. */
     settled: () => Promise.all([path.log.settled(), retained.settled()]),
-    /** Resolves when every append that was begun has ended. */
+    /** Resolves when all in-flight appends have finished. */
     quiet: () => Promise.all([path.log.quiet(), retained.quiet(), delayedStore.quiet()]),
-    /** Whether the next start has to read what became of an append: all that this broker has of that is to stay. */
+    /**
+     * Whether an append was abandoned with an unknown outcome. If so, the related state must be preserved for the next
+     * startup to resolve.
+     */
     hasGivenUp: () => path.log.hasGivenUp || delayedStore.hasGivenUp,
-    /** Ends all sending of messages to clients. */
+    /** Stops all delivery to clients. */
     close: () => {
       for (const part of [live, path, shares, replays, consumers, large, queueBudget]) part.close();
     },
@@ -129,7 +129,7 @@ function createLog(deps: EngineMessagesDeps) {
   };
 }
 
-/** Creates the parts that find the receivers of a message and send it to them. */
+/** Creates the components that match a message to its subscribers and deliver it. */
 function createDelivery(deps: EngineMessagesDeps, log: ReturnType<typeof createLog>) {
   const { options, clock, logger, shards, retained } = deps;
   const { ids, streams, retired } = shards;

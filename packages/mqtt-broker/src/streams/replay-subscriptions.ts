@@ -1,15 +1,16 @@
-// Replays: subscriptions that first read a stream's history, and then go on with what is published.
+// Manages replay subscriptions, which read a stream's history and then continue with new messages.
 //
-//   $replay/<start>/<topic filter>      replay-start.ts has the starts
+//   $replay/<start>/<topic filter>      replay-start.ts defines <start>
 //
 // Invariants:
-//   - A replay reads its stream's shard (replay.ts). While it has read everything, a message is handed to it
-//     in the turn in which it is stored; while it has not, or its client has no room, it is read later.
-//   - A client is sent as much as its Receive Maximum and its socket take: QoS 0 as well waits in the log instead of
-//     being dropped.
-//   - The places of durable sessions are kept like those of share groups: from before SUBACK on.
-//   - After a change of its configuration a bridge gets its backlog first: ranges, the oldest first, then what its plain
-//     subscriptions have queued, then its other replays.
+//   - A replay reads its stream's shard (replay.ts). A replay that is caught up receives a message in the event-loop
+//     iteration in which it is stored. If the replay lags or its client has no capacity, the message is read from the
+//     log later.
+//   - Delivery is limited by the client's Receive Maximum and by its socket. Even QoS 0 messages wait in the log
+//     instead of being dropped.
+//   - The cursors of persistent sessions are stored like those of share groups, and are first written before SUBACK.
+//   - After a configuration change, a bridge receives its backlog in this order: bounded replays (ranges), oldest
+//     first; the messages queued for its plain subscriptions; its other replays.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -45,11 +46,11 @@ export interface ReplaySubscriptionsDeps {
   readonly stats: DeliveryStats;
   readonly tenant: string;
   readonly streams: StreamShards;
-  /** All message shards, those of streams included. */
+  /** All message shards, including stream shards. */
   readonly ids: readonly ShardId[];
-  /** The end of what was handed out of a shard. */
+  /** Returns the offset up to which a shard has been dispatched. */
   readonly endOf: (shard: number) => number;
-  /** The end of the shard as far as this broker has heard. */
+  /** Returns the highest log end offset of the shard that this broker has seen. */
   readonly knownEndOf: (shard: number) => number;
   readonly cursors: CursorCommitter;
 }
@@ -73,12 +74,15 @@ export class ReplaySubscriptions {
     this.#deps = deps;
   }
 
-  /** Replay subscriptions there are. */
+  /** The number of replay subscriptions. */
   get size(): number {
     return this.#size;
   }
 
-  /** The shard that a replay reads, or has read under `record`; undefined where no stream has all of its filter. */
+  /**
+   * Returns the shard that a replay reads, or to which `record` is pinned. Returns undefined if no stream covers the
+   * whole filter.
+   */
   shardOf(
     { clientId }: Session,
     { filter, start }: Pick<ReplayRequest, 'filter' | 'start'>,
@@ -90,8 +94,8 @@ export class ReplaySubscriptions {
   }
 
   /**
-   * Pins a bridge's replays of an earlier version to their shards, where the upgrade has changed their streams too.
-   * Its cursor names all shards of its time, and is 0 in all but its own. Errors: StorageError.
+   * Pins a bridge's replays from an earlier version to their shards, in case the upgrade also changed the streams. Such
+   * a replay's cursor lists all shards that existed then, and is 0 in all but its own. Errors: StorageError.
    */
   async pinned(clientId: string, records: readonly SubscriptionRecord[]): Promise<readonly SubscriptionRecord[]> {
     return isBridge(clientId) ? await Promise.all(records.map((record) => this.#pin(clientId, record))) : records;
@@ -119,9 +123,9 @@ export class ReplaySubscriptions {
   }
 
   /**
-   * Begins, or begins anew, at `start`; `resume` goes on where a subscription to this filter is, or where the session
-   * was before a restart. Resolves when its place is kept. Errors: StorageError, STREAM_NOT_KEPT. One that was to go on
-   * looks for its place again when its client is there.
+   * Starts or restarts a replay at `start`. With `resume`, continues from the existing subscription to this filter, or
+   * from the cursor stored before a restart. Resolves when the cursor is stored. If a resume fails, the cursor lookup
+   * is retried when the client is connected. Errors: StorageError, STREAM_NOT_KEPT.
    */
   async begin(session: Session, request: ReplayRequest, how: 'anew' | 'resume'): Promise<void> {
     const { record, filter, start } = request;
@@ -146,12 +150,12 @@ export class ReplaySubscriptions {
       replay.findPosition = () => this.#findPosition(replay, start, how);
       throw error;
     } finally {
-      if (how === 'resume') this.#pump(replay); // its client may be here by now
+      if (how === 'resume') this.#pump(replay); // the client may have connected by now
     }
     if (how === 'anew') await this.#keepPlace(replay, known);
   }
 
-  /** Goes on with the replay of this record. Errors: StorageError. */
+  /** Continues the replay that belongs to this record. Errors: StorageError. */
   async #goOn(known: Replay, record: SubscriptionRecord): Promise<void> {
     let before = known.before;
     while (before !== undefined && before.record !== record) before = before.before;
@@ -160,7 +164,7 @@ export class ReplaySubscriptions {
       this.#pump(known);
       return;
     }
-    // The replay could not begin anew. Going on with it would send all of the stream again, with each attempt.
+    // The restart failed, so restore the previous replay. Otherwise every attempt would resend the whole stream.
     this.#drop(known);
     this.#enter(before);
     this.#pump(before);
@@ -168,28 +172,28 @@ export class ReplaySubscriptions {
   }
 
   /**
-   * Writes the place of a replay before SUBACK: a start would not know where a replay without a place has begun.
-   * `last`: the replay whose place it was. Errors: StorageError.
+   * Stores a replay's cursor before SUBACK, because the start position could not be recovered after a restart
+   * otherwise. `last` is the replay that owned the cursor before. Errors: StorageError.
    */
   async #keepPlace(replay: Replay, last: Replay | undefined): Promise<void> {
     const { cursors } = this.#deps;
-    if (last !== undefined) await cursors.commit(last); // what is being written of it comes first
+    if (last !== undefined) await cursors.commit(last); // finish its pending commit first
     if (replay.session.lifetime !== 'durable' || replay.state !== 'open') return;
     await cursors.commitWhole(replay);
     if (replay.state === 'open' && cursors.committedOf(replay) === undefined)
       throw new StorageError('UNAVAILABLE', 'the place of a replay could not be stored');
   }
 
-  /** SUBACK is in the outbox. */
+  /** Starts delivery. Called once SUBACK is in the outbox. */
   granted(session: Session, record: SubscriptionRecord): void {
     const replay = this.#bySession.get(session)?.get(record.topicFilter);
-    if (replay?.record !== record) return; // a newer one waits for its own
+    if (replay?.record !== record) return; // a newer replay awaits its own SUBACK
     replay.before = undefined;
     this.#pump(replay);
   }
 
   /**
-   * When the oldest message was published that waits for a replay of the session, or is under way; undefined if none
+   * Returns the publish time of the oldest queued or in-flight message of the session's replays, or undefined if none
    * was found. Errors: StorageError.
    */
   async oldestWaiting(session: Session): Promise<number | undefined> {
@@ -206,19 +210,19 @@ export class ReplaySubscriptions {
     return earliest(await Promise.all(found));
   }
 
-  /** The client has room, or is back. */
+  /** Resumes delivery when the client reconnects or has capacity again. */
   resume(session: Session): void {
     if (this.#size === 0) return;
     for (const replay of this.#bySession.get(session)?.values() ?? []) this.#pump(replay);
   }
 
-  /** The client is gone: its places are worth keeping now. */
+  /** Commits the session's replay cursors. Called when the client disconnects. */
   async commit(session: Session): Promise<void> {
     if (this.#size === 0) return;
     for (const replay of this.#bySession.get(session)?.values() ?? []) await this.#deps.cursors.commit(replay);
   }
 
-  /** The session goes on elsewhere, and finds its places there. */
+  /** Releases the replays of a migrating session. The new broker reads their cursors from storage. */
   release(session: Session): void {
     for (const replay of [...(this.#bySession.get(session)?.values() ?? [])]) {
       this.#drop(replay);
@@ -226,7 +230,7 @@ export class ReplaySubscriptions {
     }
   }
 
-  /** The subscription is over. */
+  /** Removes a replay and deletes its cursor. */
   end(session: Session, topicFilter: string): void {
     const replay = this.#bySession.get(session)?.get(topicFilter);
     if (replay === undefined) return;
@@ -237,11 +241,11 @@ export class ReplaySubscriptions {
     });
   }
 
-  /** A message is handed out: a replay that is at its place gets it. */
+  /** Delivers a newly dispatched message to the replays that are caught up. */
   onStored(message: OutgoingMessage, { shard, offset }: StoredAt): void {
     const replays = this.#byShard.get(shard);
     if (replays === undefined) return;
-    // storage took too long
+    // The message may have expired while it was being stored.
     const isOver = message.expiresAtMs !== undefined && message.isExpiredAt(this.#deps.clock.wallTime());
     for (const replay of replays) {
       const { position, reader } = replay;
@@ -250,8 +254,8 @@ export class ReplaySubscriptions {
         continue;
       }
       if (position !== offset || reader?.isReading || replay.before !== undefined || this.#isDeferred(replay)) {
-        // The replay is behind, and will read the message. It does not know of new messages if only records without
-        // receivers lie in between.
+        // The replay lags and will read the message from the log. Wake its reader, which is idle if the gap contains
+        // only records without receivers.
         if (position !== undefined && position < offset && !reader?.isUnderWay) this.#pump(replay);
         continue;
       }
@@ -287,7 +291,7 @@ export class ReplaySubscriptions {
     const { session, shard, record } = replay;
     replay.state = 'open';
     replay.cursorState = 'kept';
-    replay.committedAt = undefined; // the place in storage may be that of another one
+    replay.committedAt = undefined; // the stored cursor may belong to another replay
     const ofSession = this.#bySession.get(session) ?? new Map<string, Replay>();
     assert(!ofSession.has(record.topicFilter), 'a subscription has one replay: another would get each message again');
     this.#bySession.set(session, ofSession.set(record.topicFilter, replay));
@@ -301,7 +305,7 @@ export class ReplaySubscriptions {
     assert(replay.state === 'open', 'a replay ends once');
     replay.state = 'ended';
     replay.reader?.cancelRetry();
-    replay.cursorState = 'forgotten'; // one that begins anew has the same place in storage
+    replay.cursorState = 'forgotten'; // a restarted replay reuses the stored cursor
     const ofSession = this.#bySession.get(session);
     if (ofSession?.delete(record.topicFilter) && ofSession.size === 0) this.#bySession.delete(session);
     const ofShard = this.#byShard.get(shard);
@@ -311,7 +315,10 @@ export class ReplaySubscriptions {
     if (replay.until !== undefined) this.#onRangesChanged(session);
   }
 
-  /** Resumes what was deferred for a range. Not in this turn: the range may be in the middle of a page. */
+  /**
+   * Resumes deliveries that were deferred for a range. Runs in a later event-loop iteration, because the range may be
+   * in the middle of a page.
+   */
   #onRangesChanged(session: Session): void {
     this.#deps.clock.setImmediate(() => {
       if (session.durable !== undefined) session.durable.isDeferred = this.#unreadRanges(session).length > 0;
@@ -324,11 +331,11 @@ export class ReplaySubscriptions {
     return [...(this.#bySession.get(session)?.values() ?? [])].filter(({ isUnreadRange }) => isUnreadRange);
   }
 
-  /** Whether a bridge has older messages to get than those of this replay. */
+  /** Returns whether the bridge must receive older messages before this replay continues. */
   #isDeferred({ session, record, shard, until }: Replay): boolean {
     if (record.shard === undefined) return false;
     if (until === undefined) return session.durable?.isDeferred === true || session.hasEarlierBacklog;
-    // a newer stream has a higher shard
+    // A newer stream has a higher shard number.
     return this.#unreadRanges(session).some((other) => (other.shard - shard || (other.until ?? 0) - until) < 0);
   }
 
@@ -339,7 +346,7 @@ export class ReplaySubscriptions {
     replay.position = position;
     replay.findPosition = undefined;
     if (replay.until === undefined) return;
-    replay.until = Math.min(replay.until, this.#deps.knownEndOf(replay.shard)); // the shard may have lost its end
+    replay.until = Math.min(replay.until, this.#deps.knownEndOf(replay.shard)); // the log may be truncated
     this.#onRangesChanged(replay.session);
   }
 
@@ -354,7 +361,7 @@ export class ReplaySubscriptions {
         const position = await findReplayStart({ kind: 'offset', offset: kept.offset }, { storage, shard: id, end });
         replay.position = position;
         if (position < kept.offset)
-          await cursors.commitWhole(replay); // the shard has lost its end: the place must not lie behind it
+          await cursors.commitWhole(replay); // the log was truncated: the cursor must not exceed its end
         else cursors.restored(replay, replay.cursors());
         return position;
       }
@@ -387,7 +394,7 @@ export class ReplaySubscriptions {
     });
   }
 
-  /** The next range to read; undefined while the replay has read everything, and while its client has no room. */
+  /** Returns the next range to read, or undefined if the replay is caught up or its client has no capacity. */
   #next(replay: Replay): UnreadRange | undefined {
     const { position, shard, state } = replay;
     if (state === 'ended' || position === undefined || !canTake(replay)) return undefined;
@@ -418,7 +425,10 @@ export class ReplaySubscriptions {
     return new OutgoingMessage({ ...message, qos: 1 }, this.#deps.clock.wallTime(), 'own');
   }
 
-  /** The message with its number in the stream; made once for all replays that get it together. */
+  /**
+   * Returns the message with its stream offset attached. The result is cached for the other replays that receive the
+   * same message.
+   */
   #numbered(message: OutgoingMessage, offset: number): OutgoingMessage {
     if (this.#lastNumbered?.of === message) return this.#lastNumbered.numbered;
     const numbered = numberedMessage(message, offset, this.#deps.clock.wallTime());
@@ -427,7 +437,10 @@ export class ReplaySubscriptions {
   }
 }
 
-/** A page is worth reading only for who takes something of it. One that may not begin after all sends nothing yet. */
+/**
+ * Returns whether the client can accept a message, so that reading a page is worthwhile. A restarted replay sends
+ * nothing until it is confirmed.
+ */
 function canTake({ session, terms, before }: Replay): boolean {
   if (before !== undefined) return false;
   if (terms.qos > 0) return session.delivery.roomForAssignments > 0;

@@ -1,11 +1,11 @@
-// One replay subscription of one session: how far it has come in its stream, and what the client has not acknowledged.
+// The state of one replay subscription: its position in the stream and its unacknowledged messages.
 //
 // Invariants:
-//   - The reader goes through the stream's shard in the order of offsets, from where it began to where new messages
-//     appear and on: nothing is left out between history and what is live, and nothing comes twice.
-//   - The committed cursor is the lowest of what is unacknowledged and the position: a broker that was killed goes on
-//     there, and repeats what was acknowledged since the last commit; it leaves nothing out. A message of QoS 2 counts as
-//     acknowledged when the session log has it (durable-inflight.ts).
+//   - The reader traverses the stream's shard in offset order, with no gap and no duplicate between history and live
+//     messages.
+//   - The committed cursor is the minimum of the position and all unacknowledged offsets. After a crash the replay
+//     resumes there, so it repeats messages acknowledged since the last commit but skips none. A QoS 2 message counts
+//     as acknowledged once it is in the session log (durable-inflight.ts).
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Assignment, AssignmentOwner, SubscriptionTerms } from '../delivery/session-delivery.js';
@@ -20,18 +20,18 @@ import type { SubscriptionRecord } from '../session/subscription-record.js';
 export interface ReplayFields {
   readonly session: Session;
   readonly record: SubscriptionRecord;
-  /** The filter behind `$replay/<start>/`. */
+  /** The filter after `$replay/<start>/`. */
   readonly filter: string;
   readonly shard: number;
-  /** Message shards in all. */
+  /** The total number of message shards. */
   readonly shards: number;
   readonly consumer: string;
   readonly onProgress: (replay: Replay) => void;
-  /** Offsets of messages that the session sends again by itself, or has sent: of this replay, or of a share group. */
+  /** Offsets of messages that the session itself resends or has resent, for this replay or for a share group. */
   readonly sentAgain: ReadonlySet<number>;
-  /** Whether messages of QoS 0 are acknowledged as well. */
+  /** Whether QoS 0 messages are upgraded to QoS 1, so that they are acknowledged. */
   readonly isAcknowledged: boolean;
-  /** The first offset that a range does not read; undefined for a replay without an end. */
+  /** The exclusive end offset of a bounded replay (a range); undefined if the replay is unbounded. */
   readonly until: number | undefined;
 }
 
@@ -44,20 +44,17 @@ export class Replay implements AssignmentOwner, CursorOwner {
   cursorState: CursorOwner['cursorState'] = 'kept';
   committedAt: CursorOwner['committedAt'];
   record: SubscriptionRecord;
-  /** The next offset to deliver; undefined until it is known where the replay begins. */
+  /** The next offset to deliver; undefined until the start position is resolved. */
   position: number | undefined;
   until: number | undefined;
-  /** Settles when the first search for the position has ended. */
+  /** Settles when the first position lookup has finished. */
   positioned: Promise<void> | undefined;
-  /** Finds that where storage did not answer before. Errors: StorageError. */
+  /** Retries the position lookup; set after the lookup has failed. Errors: StorageError. */
   findPosition: (() => Promise<void>) | undefined;
   state: 'open' | 'ended' = 'open';
-  /**
-   * The client's former replay, until it hears that the new one has begun: the former one goes on where the new one
-   * cannot be kept.
-   */
+  /** The replay that this one replaces, until SUBACK is sent. It is restored if the new replay cannot be stored. */
   before: Replay | undefined;
-  /** Made at the first read. */
+  /** Created on the first read. */
   reader: ShardReader | undefined;
   readonly #shards: number;
   readonly #onProgress: (replay: Replay) => void;
@@ -77,7 +74,7 @@ export class Replay implements AssignmentOwner, CursorOwner {
     this.#sentAgain = sentAgain;
   }
 
-  /** Whether this is a range with messages that it has not sent. */
+  /** Whether this is a bounded replay with unsent messages. */
   get isUnreadRange(): boolean {
     return this.until !== undefined && (this.position ?? -1) < this.until;
   }
@@ -89,7 +86,7 @@ export class Replay implements AssignmentOwner, CursorOwner {
     return topicMatches(this.filter, message.topicName);
   }
 
-  /** Whether only this replay can have handed out the message. */
+  /** Returns whether only this replay can have dispatched the message. */
   #isTheOnlyOne(message: OutgoingMessage): boolean {
     return this.session.groupTermsFor(message) === undefined && this.session.replaysOf(message) === 1;
   }
@@ -100,7 +97,7 @@ export class Replay implements AssignmentOwner, CursorOwner {
   }
 
   /**
-   * The assignment of a message. It stays with its client over a break of the connection, and is sent again with its
+   * Assigns a message to the client. The assignment survives a reconnect, and the message is resent with the same
    * packet id. [MQTT-4.4.0-1]
    */
   assignment(message: OutgoingMessage, offset: number): Assignment {
@@ -110,7 +107,7 @@ export class Replay implements AssignmentOwner, CursorOwner {
     return { owner: this, message, terms: this.terms, at: { shard: this.shard, offset }, onDetach: 'keep' };
   }
 
-  /** The client could not take it after all. */
+  /** Cancels an assignment that the client could not accept. */
   takeBack({ at }: Assignment): void {
     if (at !== undefined) this.#unacknowledged.delete(at.offset);
   }
@@ -126,14 +123,14 @@ export class Replay implements AssignmentOwner, CursorOwner {
   }
 
   returned(): void {
-    // Nothing to do: the session has ended, and with it the reader.
+    // Nothing to do: the session and its reader have ended.
   }
 
   needed(): number[] {
     return this.cursors();
   }
 
-  /** Places in other shards are none of its business, and never change. */
+  /** Returns one cursor per shard. The cursors of other shards are always 0. */
   cursors(): number[] {
     const cursors = new Array<number>(this.#shards).fill(0);
     let lowest = this.position ?? 0;
@@ -143,6 +140,6 @@ export class Replay implements AssignmentOwner, CursorOwner {
   }
 
   committed(): void {
-    // Above the cursor only unacknowledged messages are remembered, so there is nothing to forget.
+    // Nothing to do: only unacknowledged messages are tracked above the cursor.
   }
 }

@@ -1,10 +1,10 @@
-// Code in this process that reads a stream: its history, and then what is published.
+// In-process stream consumers, which read a stream's history and then follow new messages.
 //
 //   for await (const message of broker.consume('sensors/#', { from: 'earliest', signal })) …
 //
-//   - A consumer reads page by page and holds one page: it takes as much memory however slow it is, and slows nobody.
-//   - `position` of a message is its number in the stream. From the position of the last message that was handled, plus
-//     one, a consumer goes on where it was, in this process or the next.
+//   - A consumer buffers one page at a time, so a slow consumer uses no extra memory and delays no other client.
+//   - A message's `position` is its offset in the stream. To resume, even in another process, start at the last handled
+//     position plus one.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -20,13 +20,13 @@ import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
 
 export interface ConsumeOptions {
   /**
-   * The first message: the oldest that is kept, the next that is published, or that of a time or a position. A position
-   * that retention has taken is the oldest message. Default `latest`.
+   * Where to start: the oldest stored message, the next published message, a time or a position. A position that
+   * retention has deleted resolves to the oldest message. Default `latest`.
    */
   readonly from?: 'earliest' | 'latest' | Date | { readonly position: number };
-  /** `now`: the loop ends behind what the stream has when it begins. Default: it waits for more. */
+  /** `now`: stop at the end of the stream as of the start of the loop. Default: wait for new messages. */
   readonly until?: 'now';
-  /** Ends the loop: the iterator throws its reason. */
+  /** Aborts the loop. The iterator throws the abort reason. */
   readonly signal?: AbortSignal;
 }
 
@@ -36,11 +36,11 @@ export interface StreamMessage {
   readonly qos: QoS;
   readonly retain: boolean;
   readonly properties: MessageProperties | undefined;
-  /** The client that published it; empty for this process and the broker itself. */
+  /** The publisher's client id; empty for messages from this process or the broker itself. */
   readonly publisherId: string;
-  /** Milliseconds since 1970 UTC. */
+  /** Unix time in milliseconds. */
   readonly publishedAtMs: number;
-  /** The number of the message in the stream. */
+  /** The message's offset in the stream. */
   readonly position: number;
 }
 
@@ -50,9 +50,9 @@ export interface StreamConsumersDeps {
   readonly reader: MessageReader;
   readonly streams: StreamShards;
   readonly ids: readonly ShardId[];
-  /** The end of what was handed out of a shard. */
+  /** Returns the offset up to which a shard has been dispatched. */
   readonly endOf: (shard: number) => number;
-  /** The end of the shard as far as this broker has heard. */
+  /** Returns the highest log end offset of the shard that this broker has seen. */
   readonly knownEndOf: (shard: number) => number;
 }
 
@@ -61,7 +61,7 @@ const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 
 export class StreamConsumers {
   readonly #deps: StreamConsumersDeps;
-  /** By shard, what to call when it grows: these consumers have read all of it. */
+  /** Wake-up callbacks of the consumers that are caught up, by shard. */
   readonly #waiting = new Map<number, Set<() => void>>();
   #state: 'open' | 'closed' = 'open';
 
@@ -70,9 +70,9 @@ export class StreamConsumers {
   }
 
   /**
-   * Messages of the filter in the order of the stream, from a place on and without end. Errors, from the first step:
-   * TOPIC_FILTER_INVALID, STREAM_NOT_KEPT where no stream keeps all of the filter, StorageError; the reason of the
-   * signal. Ends when the broker closes.
+   * Yields the matching messages in stream order, starting at `from`. Ends when the broker closes. Errors, thrown
+   * during iteration: TOPIC_FILTER_INVALID, STREAM_NOT_KEPT if no stream covers the whole filter, StorageError, the
+   * signal's abort reason.
    */
   async *consume(
     topicFilter: string,
@@ -96,7 +96,7 @@ export class StreamConsumers {
       }
       const page = await reader.read(shard, { from: position, maxRecords: PAGE_RECORDS, consumer: 'consume()' });
       for (const { offset, message } of page.messages) {
-        if (offset >= Math.min(end, last)) break; // kept, and not handed out yet
+        if (offset >= Math.min(end, last)) break; // stored but not dispatched yet
         if (!topicMatches(topicFilter, message.topicName) || message.isExpiredAt(clock.wallTime())) continue;
         const { topicName, payload, qos, retain, properties, publisherId, publishedAtMs } = message;
         yield { topicName, payload, qos, retain, properties, publisherId, publishedAtMs, position: offset };
@@ -107,7 +107,7 @@ export class StreamConsumers {
     }
   }
 
-  /** The shard of a stream has grown. */
+  /** Wakes the consumers that are waiting for this shard to grow. */
   onGrown(shard: number): void {
     const waiting = this.#waiting.get(shard);
     if (waiting === undefined) return;
@@ -115,7 +115,7 @@ export class StreamConsumers {
     for (const wake of waiting) wake();
   }
 
-  /** Loops end. */
+  /** Ends all consumer loops. */
   close(): void {
     this.#state = 'closed';
     for (const shard of [...this.#waiting.keys()]) this.onGrown(shard);

@@ -1,5 +1,5 @@
-// How much of something there is in a minute, on average over the last 1, 5 and 15 minutes: exponentially weighted, as
-// Mosquitto has it below `$SYS/broker/load` (mosquitto(8), Broker status).
+// Per-minute rates as exponentially weighted averages over 1, 5 and 15 minutes, like Mosquitto's `$SYS/broker/load`
+// topics (mosquitto(8), Broker status).
 
 import { assert } from '@robustmq/stdx/assert';
 
@@ -21,7 +21,7 @@ export class LoadAverages {
     this.#atMs = nowMs;
   }
 
-  /** The averages by `<name>/<span>`, with two digits. `totals` are what there was since the start. */
+  /** Returns the averages by `<name>/<span>`, with two decimals. `totals` are cumulative counts since startup. */
   readings(totals: Readonly<Record<string, number>>, nowMs: number): Record<string, string> {
     const passedMs = nowMs - this.#atMs;
     assert(passedMs >= 0, 'averages are asked for by one monotonic clock');

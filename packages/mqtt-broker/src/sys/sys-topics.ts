@@ -1,5 +1,5 @@
-// `$SYS` topics with the names and units of Mosquitto (mosquitto(8), Broker status), for tools that watch a broker over
-// MQTT.
+// Publishes `$SYS` topics with Mosquitto's names and units (mosquitto(8), Broker status), for tools that monitor a
+// broker over MQTT.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -23,8 +23,8 @@ export interface SysTopicsDeps {
 }
 
 /**
- * Publishes all topics at start, retained for who subscribes later, and at the interval those that read differently, as
- * Mosquitto does: of the some two hundred topics of three nodes hardly any changes while no client does anything.
+ * Publishes all topics as retained messages at startup, and then only the changed ones at each interval, as Mosquitto
+ * does. Three nodes have about 200 topics, and few of them change while clients are idle.
  */
 export class SysTopics {
   readonly #deps: SysTopicsDeps;
@@ -62,7 +62,8 @@ export class SysTopics {
     for (const [prefix, readings] of below)
       for (const [name, value] of Object.entries(readings)) topics.set(`${prefix}/${name}`, String(value));
     for (const [topicName, text] of topics) if (this.#shown.get(topicName) !== text) this.#publish(topicName, text);
-    for (const topicName of this.#shown.keys()) if (!topics.has(topicName)) this.#publish(topicName, ''); // a node is gone
+    // a node has left
+    for (const topicName of this.#shown.keys()) if (!topics.has(topicName)) this.#publish(topicName, '');
     this.#timer = this.#deps.clock.setTimer(this.#deps.intervalMs, () => this.#round());
   }
 
@@ -122,21 +123,21 @@ export class SysTopics {
     return { ...readings, ...Object.fromEntries(averages) };
   }
 
-  /** An empty text removes the topic. */
+  /** Publishes a retained value. An empty string deletes the topic. */
   #publish(topicName: string, text: string): void {
     if (text === '') this.#shown.delete(topicName);
     else this.#shown.set(topicName, text);
     const message = { topicName, payload: Buffer.from(text), qos: 0, retain: true } as const;
     this.#deps.engine.publish(message).catch((error: unknown) => {
-      this.#shown.delete(topicName); // the next round does it again
+      this.#shown.delete(topicName); // retried in the next round
       this.#deps.logger.warn({ topicName, error: errorMessage(error) }, 'a $SYS topic could not be published');
     });
   }
 }
 
 /**
- * The readings of all brokers. Each broker publishes them all: readings go from one broker to another, and topics do
- * not.
+ * Returns the cluster totals and the statistics of each broker. Every broker publishes all of them, because peers
+ * exchange statistics but do not forward `$SYS` messages.
  */
 function ofCluster(own: Readings, told: ClusterReadings): readonly (readonly [string, Readings])[] {
   told.tell(own);

@@ -1,5 +1,5 @@
-// A client whose socket another process holds, without that process: its bytes go through the frames of both ends, and
-// the frames arrive in pieces of any length.
+// Simulates, in one process, a client whose socket is owned by a listener process. Its bytes pass through the IPC
+// framing of both ends, and frames arrive in chunks of any length.
 
 import { Duplex } from 'node:stream';
 import { HeldClient } from '../processes/held-client.js';
@@ -9,15 +9,15 @@ import { LinkedTransport } from '../processes/linked-transport.js';
 import type { ClientTransport } from '../transport/transport.js';
 
 export interface HeldElsewhereOptions {
-  /** Runs a delivery in a later turn. */
+  /** Runs a delivery in a later event-loop iteration. */
   readonly later: (deliver: () => void) => void;
-  /** The length of the next piece in which frames arrive. Default: all that was written together. */
+  /** Returns the length of the next chunk. Default: one chunk per write. */
   readonly pieceBytes?: () => number;
 }
 
 const NUMBER = 1;
 
-/** Returns what the broker gets for a client that connected to the other process. */
+/** Returns the broker-side transport for a client of the simulated listener process. */
 export function heldElsewhere(
   client: ClientTransport,
   { later, pieceBytes = () => Number.POSITIVE_INFINITY }: HeldElsewhereOptions,
@@ -48,7 +48,7 @@ export function heldElsewhere(
   return linked;
 }
 
-/** Two ends of a stream: what is written to one is read at the other, in a later turn. */
+/** Creates two connected streams. Data written to one is read from the other in a later event-loop iteration. */
 function streams(later: HeldElsewhereOptions['later'], pieceBytes: () => number): readonly [Duplex, Duplex] {
   const end = (other: () => Duplex): Duplex =>
     new Duplex({

@@ -1,5 +1,5 @@
-// Storage and meta as a killed process leaves them: after kill() nothing more reaches them, and nobody hears
-// what became of the calls that were under way.
+// Storage and metadata wrappers that simulate a process crash. After kill(), no call reaches the wrapped store and
+// in-flight calls never settle.
 
 import { type MetaClient, MetaError, type WatchBatch } from '@robustmq/meta-raft/client';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -31,20 +31,20 @@ export class KillableStorage extends ShardStorage {
   readonly capabilities: Capabilities;
   readonly #inner: ShardStorage;
   #life: 'alive' | 'killed' = 'alive';
-  /** The next appends fail with this code, and are not stored. */
+  /** While set, appends fail with this code and store nothing. */
   failAppends: 'DISK_FULL' | 'UNAVAILABLE' | undefined;
 
-  /** Appends begin when it has resolved. */
+  /** Appends wait for this promise before they start. */
   appendsWaitFor: Promise<void> | undefined;
 
-  /** Appends to message shards are done at once, and answered when it has resolved. */
+  /** Appends to message shards are stored immediately, but their responses wait for this promise. */
   answersWaitFor: Promise<void> | undefined;
 
-  /** Shards whose name holds `readsHeldOf` are read when it has resolved. */
+  /** Reads of shards whose name contains `readsHeldOf` wait for this promise. */
   readsWaitFor: Promise<void> | undefined;
   readsHeldOf = '/messages/';
 
-  /** It is told that shards have grown when it has resolved. */
+  /** Log end notifications wait for this promise. */
   endsWaitFor: Promise<void> | undefined;
 
   constructor(inner: ShardStorage) {
@@ -57,7 +57,7 @@ export class KillableStorage extends ShardStorage {
     this.#life = 'killed';
   }
 
-  /** A disk takes a moment: an append is there a turn later, and its caller hears of it another turn later. */
+  /** Runs a call. Never settles if kill() is called before the call completes. */
   async #pass<T>(call: () => Promise<T>): Promise<T> {
     if (this.#life === 'killed') return never();
     try {
@@ -77,7 +77,7 @@ export class KillableStorage extends ShardStorage {
     return await this.#pass(async () => {
       if (this.appendsWaitFor !== undefined) await this.appendsWaitFor;
       const appended = this.#inner.append(shard, records, options);
-      appended.catch(() => {}); // whoever waits for it hears of it a turn later
+      appended.catch(() => {}); // the caller receives the error one iteration later
       await turn();
       if (this.answersWaitFor !== undefined && shard.includes('/messages/')) await this.answersWaitFor;
       return await appended;
@@ -143,17 +143,20 @@ export class KillableStorage extends ShardStorage {
 export class KillableMeta implements MetaClient {
   readonly #inner: MetaClient;
   #life: 'alive' | 'killed' = 'alive';
-  /** `refused`: transactions do nothing and fail; `lost`: they happen and fail all the same, `late`: in applyLate(). */
+  /**
+   * The outcome of transactions. `refused`: they fail without effect. `lost`: they are applied but report a failure.
+   * `late`: they report a failure, and applyLate() applies them.
+   */
   answers: 'given' | 'refused' | 'lost' | 'late' = 'given';
   readonly #late: (() => Promise<unknown>)[] = [];
 
-  /** `lost`: every call fails, and no lease runs out, because nobody can end one. */
+  /** `lost`: simulates quorum loss. Every call fails, and no lease expires. */
   majority: 'there' | 'lost' = 'there';
 
-  /** Calls without a majority fail when it has resolved, unless there is one by then. */
+  /** Without a quorum, calls await this function and then fail, unless the quorum is restored by then. */
   patience = async (): Promise<void> => {};
 
-  /** Single keys are read when it has resolved. */
+  /** get() waits for this promise. */
   readsWaitFor: Promise<void> | undefined;
 
   constructor(inner: MetaClient) {
@@ -199,7 +202,7 @@ export class KillableMeta implements MetaClient {
     return await this.#pass(() => this.#inner.keepLeaseAlive(...given));
   };
   revokeLease: MetaClient['revokeLease'] = (...given) => this.#pass(() => this.#inner.revokeLease(...given));
-  /** In their order. */
+  /** Applies the `late` transactions in order. */
   async applyLate(): Promise<void> {
     for (const apply of this.#late.splice(0)) await apply();
   }

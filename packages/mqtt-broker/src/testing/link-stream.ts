@@ -1,7 +1,7 @@
 import { Duplex } from 'node:stream';
 import type { MemoryLink } from './memory-transport.js';
 
-/** The client's end of a link as a stream of Node. */
+/** Wraps the client end of a MemoryLink in a Node.js stream. */
 export class LinkStream extends Duplex {
   readonly #link: MemoryLink;
   #reading: 'flowing' | 'full' = 'flowing';
@@ -24,7 +24,7 @@ export class LinkStream extends Duplex {
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, written: () => void): void {
-    this.#link.send(Buffer.from(chunk)); // the broker may keep it, and the client writes into its own again
+    this.#link.send(Buffer.from(chunk)); // copied because the client may reuse its buffer
     written();
   }
 

@@ -1,34 +1,34 @@
-// Two ends of a connection without a network: what one writes the other reads, in a later turn.
+// An in-memory connection. Data written at one end is read at the other in a later event-loop iteration.
 
 import type { ClientTransport, PeerAddress, TransportReceiver } from '../transport/transport.js';
 
 export const MEMORY_PEER: PeerAddress = { address: 'memory', port: 0, scope: 'loopback' };
 
-/** The client's end, for tests that speak bytes. */
+/** The client end, for tests that send raw bytes. */
 export interface MemoryLink {
   /** The server's end, for `Broker.accept()`. */
   readonly transport: ClientTransport;
   /** Sends bytes to the server, in one chunk. */
   send(bytes: Buffer): void;
-  /** Hears bytes of the server, those included that came before. */
+  /** Sets the listener for bytes from the server. It also receives the bytes that arrived earlier. */
   onBytes(listener: (bytes: Buffer) => void): void;
-  /** Stops and restarts reading: what the server writes then stays with it. */
+  /** Pauses reading until thaw() is called. The server's writes stay buffered on its side. */
   freeze(): void;
   thaw(): void;
-  /** While frozen: reads what the server wrote first, at least so many bytes where there are as many. */
+  /** Reads at least `bytes` buffered bytes, if available, while frozen. */
   readSome(bytes: number): void;
-  /** Closes the client's half: FIN. */
+  /** Half-closes the connection, like a TCP FIN. */
   end(): void;
-  /** The connection breaks: RST. */
+  /** Aborts the connection, like a TCP RST. */
   cut(): void;
-  /** Whether the server has closed its half, and whether all is gone. */
+  /** `ended`: the server has half-closed the connection. `closed`: the connection is fully closed. */
   readonly serverState: 'open' | 'ended' | 'closed';
   readonly closed: Promise<void>;
 }
 
 export interface MemoryLinkOptions {
   readonly peer?: PeerAddress;
-  /** Runs a delivery in a later turn. Default: setImmediate of the process. */
+  /** Runs a delivery in a later event-loop iteration, for example with setImmediate. */
   readonly later: (deliver: () => void) => void;
 }
 
@@ -105,7 +105,7 @@ class MemoryTransport implements ClientTransport {
     this.#pump();
   }
 
-  /** Hands what the server wrote to the client, in order, when the client reads. */
+  /** Delivers the server's writes to the client in order, unless the client is frozen. */
   deliver(): void {
     const { listener } = this;
     if (this.clientReads === 'frozen' || this.state === 'closed') return;
@@ -115,7 +115,7 @@ class MemoryTransport implements ClientTransport {
     this.pendingBytes = 0;
     for (const bytes of outbound) listener(bytes);
     if (pending > 0) this.#receiver?.onDrain();
-    if (this.state === 'ended') this.close('ended by the server'); // the client answers with its own end
+    if (this.state === 'ended') this.close('ended by the server'); // the client closes its side in response
   }
 
   deliverSome(bytes: number): void {
@@ -148,7 +148,7 @@ class MemoryTransport implements ClientTransport {
         if (chunk === undefined) break;
         receiver.onBytes(chunk);
       }
-      if (this.#inbound.length > 0 || this.#inboundEnd !== 'ended') return; // as a socket of Node, also while paused
+      if (this.#inbound.length > 0 || this.#inboundEnd !== 'ended') return; // like a Node.js socket, even if paused
       this.#inboundEnd = 'reported';
       receiver.onEnd();
       if (this.state === 'ended') this.close('ended by the client');
@@ -159,7 +159,7 @@ class MemoryTransport implements ClientTransport {
 class ClientEnd implements MemoryLink {
   readonly transport: MemoryTransport;
   readonly closed: Promise<void>;
-  /** What came before anybody listened. */
+  /** Bytes received before a listener was set. */
   #early: Buffer[] = [];
 
   constructor(transport: MemoryTransport) {

@@ -1,19 +1,19 @@
-// What networks do to single packets, on the connection of one test client.
+// Injects faults into individual packets on a test client's connection.
 //
-//   client.faults.next('to-broker', 'puback', 'drop');     the broker never sees the next PUBACK
-//   client.faults.next('to-client', 'publish', 'hold');    the next PUBLISH comes when release() says so
+//   client.faults.next('to-broker', 'puback', 'drop');     the broker never receives the next PUBACK
+//   client.faults.next('to-client', 'publish', 'hold');    the next PUBLISH is delayed until release()
 //
-// TCP does none of this to a connection that stays: faults stand for a client that loses what it had, or for a proxy.
+// A live TCP connection has none of these faults. They simulate a client that loses state, or a proxy.
 
 import { PacketType } from '../protocol/packets.js';
 
 export type Direction = 'to-broker' | 'to-client';
 
 /**
- *   drop       it never arrives
- *   duplicate  it arrives twice
- *   hold       it arrives when release() is called, behind what came meanwhile
- *   cut        it never arrives, and the connection breaks
+ *   - `drop`: the packet never arrives.
+ *   - `duplicate`: the packet arrives twice.
+ *   - `hold`: the packet arrives when release() is called, after any packets sent in the meantime.
+ *   - `cut`: the packet never arrives, and the connection is aborted.
  */
 export type PacketFault = 'drop' | 'duplicate' | 'hold' | 'cut';
 
@@ -34,14 +34,14 @@ export class PacketFaults {
   readonly #deps: PacketFaultsDeps;
   #rules: Rule[] = [];
   #held: { readonly direction: Direction; readonly packet: Buffer }[] = [];
-  /** Bytes of a packet that has not come whole, by direction. */
+  /** The bytes of an incomplete packet, by direction. */
   readonly #rest: Record<Direction, Buffer> = { 'to-broker': Buffer.alloc(0), 'to-client': Buffer.alloc(0) };
 
   constructor(deps: PacketFaultsDeps) {
     this.#deps = deps;
   }
 
-  /** Does this to the next packet of the type; rules for the same type are used up in their order. */
+  /** Applies the fault to the next packet of this type. Rules for the same type are consumed in order. */
   next(direction: Direction, type: PacketName, fault: PacketFault): this {
     this.#rules.push({ direction, type, fault });
     return this;
@@ -52,7 +52,9 @@ export class PacketFaults {
     for (const { direction, packet } of this.#held.splice(0)) this.#deps.deliver[direction](packet);
   }
 
-  /** Bytes on their way. What a client sends while no rule waits for it may be anything. */
+  /**
+   * Forwards bytes and applies the rules. While no rule is pending for the client's bytes, they need not be valid MQTT.
+   */
   pass(direction: Direction, bytes: Buffer): void {
     if (direction === 'to-broker' && this.#rules.every((rule) => rule.direction !== direction)) {
       this.#deps.deliver[direction](bytes);
@@ -82,7 +84,7 @@ export class PacketFaults {
   }
 }
 
-/** Undefined while the fixed header is not whole. */
+/** Returns the total packet length, or undefined if the fixed header is incomplete. */
 function packetLength(bytes: Buffer): number | undefined {
   let value = 0;
   for (let at = 1; at < Math.min(bytes.length, 5); at++) {

@@ -1,4 +1,4 @@
-// A whole broker in one test: real sessions, real packets, no network, and time that stands still until told.
+// A complete broker for tests, with real sessions and packets, in-memory connections and a manual clock.
 
 import type { Duplex } from 'node:stream';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -19,22 +19,22 @@ import { type MemoryLink, memoryLink } from './memory-transport.js';
 import { type ConnectFields, type Received, TestClient } from './test-client.js';
 
 export interface TestBrokerOptions extends BrokerOptions {
-  /** Default: memory, kept across restart(). */
+  /** Default: in memory. Survives restart(). */
   readonly meta?: MetaClient;
-  /** Default: memory, kept across restart(). */
+  /** Default: in memory. Survives restart(). */
   readonly storage?: ShardStorage;
-  /** Beside it, for storage rules; kept across restart() as well. */
+  /** Additional storages for storage rules. They survive restart(). */
   readonly storages?: Readonly<Record<string, ShardStorage>>;
-  /** Default: one of its own. Brokers that speak to each other share one. */
+  /** Default: a new clock. Brokers that communicate with each other must share one. */
   readonly clock?: ManualClock;
   readonly hooks?: BrokerHooks;
   readonly logger?: Logger;
 }
 
-/** With what survives kill(). */
+/** The options, including the metadata store that survives kill(). */
 type KeptOptions = TestBrokerOptions & { readonly meta: MetaClient };
 
-/** Not public: the tests of this package replace `start` to run a second time beside other brokers. */
+/** Internal. This package's tests replace `start` to run a second time in a cluster. */
 export const starter: {
   start(options: BrokerOptions, deps: StartBrokerDeps & { readonly clock: ManualClock }): Promise<Broker>;
 } = { start: startBroker };
@@ -44,14 +44,14 @@ const TURNS_MAX = 10_000;
 
 export class TestBroker implements AsyncDisposable {
   readonly clock: ManualClock;
-  /** What survives kill(). */
+  /** The underlying storage, which survives kill(). */
   readonly storage: ShardStorage;
   readonly #options: KeptOptions;
   #running: Running;
-  /** Connections made since the broker was started. */
+  /** Connections opened since the broker last started. */
   #links: MemoryLink[] = [];
   #clientIds = 0;
-  /** Deliveries of links that are under way. */
+  /** The number of in-flight deliveries on all connections. */
   #underWay = 0;
   readonly #later = (deliver: () => void): void => {
     this.#underWay++;
@@ -85,7 +85,7 @@ export class TestBroker implements AsyncDisposable {
     return this.#running.broker;
   }
 
-  /** A connection on which nothing was sent yet. */
+  /** Opens a connection without sending CONNECT. */
   open(options: { readonly version?: ProtocolVersion; readonly peer?: PeerAddress } = {}): TestClient {
     return new TestClient(this.openLink(options.peer), options.version ?? 5);
   }
@@ -99,14 +99,16 @@ export class TestBroker implements AsyncDisposable {
   }
 
   /**
-   * Opens a connection as a stream, for clients that take one: `new MqttClient(() => broker.openStream(), {
-   * reconnectPeriod: 0 })` of MQTT.js speaks to this broker without a port.
+   * Opens a connection as a stream. For example, `new MqttClient(() => broker.openStream(), { reconnectPeriod: 0 })`
+   * connects MQTT.js to this broker without a port.
    */
   openStream(peer?: PeerAddress): Duplex {
     return new LinkStream(this.openLink(peer));
   }
 
-  /** A client that was let in. Default: MQTT 5, a clean session, a client id of its own. */
+  /**
+   * Connects a client, and throws if the broker refuses it. Default: MQTT 5, a clean session and a unique client id.
+   */
   async connect(
     options: ConnectFields & { readonly version?: ProtocolVersion } = {},
   ): Promise<TestClient & { readonly connack: Received<'connack'> }> {
@@ -117,7 +119,7 @@ export class TestBroker implements AsyncDisposable {
     return Object.assign(client, { connack });
   }
 
-  /** Resolves when everything that was sent has been handled and answered. */
+  /** Resolves when all sent packets have been processed and their responses delivered. */
   async idle(): Promise<void> {
     for (let quiet = 0, turns = 0; quiet < QUIET_TURNS; turns++) {
       if (turns > TURNS_MAX) throw new RangeError(`the broker was still busy after ${TURNS_MAX} turns`);
@@ -127,15 +129,15 @@ export class TestBroker implements AsyncDisposable {
   }
 
   /**
-   * Lets time pass: keep-alive, session expiry, will delay and message expiry all see it. `clock.advance()` jumps
-   * without waiting for what comes of it.
+   * Advances the clock and waits for the effects on keep-alive, session expiry, will delay and message expiry.
+   * `clock.advance()` does not wait for them.
    */
   async advance(duration: Duration): Promise<void> {
     await this.clock.advanceAndSettle(duration);
     await this.idle();
   }
 
-  /** Closes the broker in order and starts it again on the same storage and meta. */
+  /** Shuts the broker down gracefully and restarts it on the same storage and metadata. */
   async restart(): Promise<void> {
     await this.close();
     this.#links = [];
@@ -143,26 +145,26 @@ export class TestBroker implements AsyncDisposable {
   }
 
   /**
-   * Ends the broker as `kill -9` does, and starts it again on what had reached storage and meta by then: clients are
-   * cut off, and what was under way is lost.
+   * Simulates `kill -9` and restarts the broker on the data stored so far. Connections are aborted and in-flight work
+   * is lost.
    */
   async kill(): Promise<void> {
     for (const storage of this.#running.storages) storage.kill();
     this.#running.meta.kill();
     for (const link of this.#links) link.cut();
     this.#links = [];
-    // gives back its timers; nothing of it reaches storage or meta, and it never ends
+    // Releases the timers. This close() cannot reach storage or metadata, and never resolves.
     void this.#running.broker.close();
     await this.idle();
     this.#running = await open(this.#options, this);
   }
 
-  /** From now on appends fail with this code and keep nothing; undefined ends it. */
+  /** Makes appends fail with this code and store nothing. Pass undefined to restore them. */
   failAppends(code: 'DISK_FULL' | 'UNAVAILABLE' | undefined): void {
     for (const storage of this.#running.storages) storage.failAppends = code;
   }
 
-  /** From now on appends wait, until the function that is returned is called. */
+  /** Blocks appends until the returned function is called. */
   holdAppends(): () => void {
     let release = () => {};
     const held = new Promise<void>((resolve) => {
@@ -175,7 +177,7 @@ export class TestBroker implements AsyncDisposable {
   async close(): Promise<void> {
     const closed = this.broker.close();
     await this.idle();
-    await this.clock.advanceAndSettle(this.#options.limits?.lingerMs ?? 10_000); // clients that read nothing
+    await this.clock.advanceAndSettle(this.#options.limits?.lingerMs ?? 10_000); // for clients that do not read
     await closed;
   }
 
@@ -184,7 +186,7 @@ export class TestBroker implements AsyncDisposable {
   }
 }
 
-/** A broker with what it holds of storage and meta. */
+/** A broker with its storage and metadata wrappers. */
 interface Running {
   readonly broker: Broker;
   readonly storages: readonly KillableStorage[];

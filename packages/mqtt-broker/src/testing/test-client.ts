@@ -1,4 +1,4 @@
-// A client that speaks packets and believes nothing: what a test wants to send it sends, also what is wrong.
+// A packet-level MQTT client for tests. It sends whatever the test specifies, including invalid packets.
 
 import { ClientFrameDecoder } from '../protocol/client-frame-decoder.js';
 import {
@@ -59,10 +59,10 @@ type Outcome = { readonly kind: 'packet'; readonly packet: ReceivedPacket } | { 
 export class TestClient {
   readonly version: ProtocolVersion;
   readonly link: MemoryLink;
-  /** What happens to single packets on their way. */
+  /** Fault injection for individual packets. */
   readonly faults: PacketFaults;
   readonly #decoder: ClientFrameDecoder;
-  /** Packets that have come and were not taken yet, in order. */
+  /** Received packets that have not been consumed yet, in order. */
   readonly #received: ReceivedPacket[] = [];
   #waiting: ((outcome: Outcome) => void)[] = [];
   #closed: 'no' | 'yes' = 'no';
@@ -87,12 +87,12 @@ export class TestClient {
     });
   }
 
-  /** Packets that have come and were not taken by receive(). */
+  /** Received packets that receive() has not consumed yet. */
   get pending(): readonly ReceivedPacket[] {
     return this.#received;
   }
 
-  /** Takes all pending packets. */
+  /** Removes and returns all pending packets. */
   take(): ReceivedPacket[] {
     return this.#received.splice(0);
   }
@@ -106,7 +106,7 @@ export class TestClient {
     return this.#closed === 'no';
   }
 
-  /** The next packet, which must be of the type. Throws when another comes, or the connection closes. */
+  /** Returns the next packet. Throws if it has another type or the connection closes. */
   async receive<Type extends ReceivedPacket['type']>(type: Type): Promise<Received<Type>> {
     const outcome = await this.#next();
     if (outcome.kind === 'closed') throw new UnexpectedPacket(`expected ${type}, but the connection was closed`);
@@ -136,13 +136,13 @@ export class TestClient {
     );
   }
 
-  /** Sends CONNECT and returns the answer. */
+  /** Sends CONNECT and returns the CONNACK. */
   connect(fields: ConnectFields = {}): Promise<Received<'connack'>> {
     this.sendConnect(fields);
     return this.receive('connack');
   }
 
-  /** Sends PUBLISH; at QoS 1 and 2 with the packet id given, or the next one. Returns the packet id. */
+  /** Sends PUBLISH and returns its packet id. At QoS 1 and 2, allocates an id if none is given. */
   publish(fields: PublishFields): number {
     const { payload, qos = 0 } = fields;
     const packetId = qos === 0 ? 0 : (fields.packetId ?? this.nextPacketId());
@@ -152,7 +152,7 @@ export class TestClient {
     return packetId;
   }
 
-  /** Subscribes to filters, all with the same options, and returns the answer. */
+  /** Subscribes to the filters, all with the same options, and returns the SUBACK. */
   async subscribe(
     topicFilters: string | readonly string[],
     options: Partial<Omit<SubscriptionRequest, 'topicFilter'>> & { readonly properties?: Properties } = {},
@@ -220,7 +220,7 @@ export class TestClient {
   }
 }
 
-/** What a test did not expect; its message is the failure. */
+/** Thrown when a test client does not receive the expected packet. */
 export class UnexpectedPacket extends Error {
   override readonly name = 'UnexpectedPacket';
 }

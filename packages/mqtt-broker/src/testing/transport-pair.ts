@@ -1,9 +1,9 @@
-// Two brokers in one process: what one end writes the other reads, in a later turn.
+// An in-memory connection between two brokers in one process. Writes are delivered in a later event-loop iteration.
 
 import type { ClientTransport, TransportReceiver } from '../transport/transport.js';
 import { MEMORY_PEER } from './memory-transport.js';
 
-/** Both ends of a connection. `isCut`: while it says so, what is written waits. */
+/** Returns both ends of a connection. */
 export function transportPair(later: (deliver: () => void) => void): readonly [ClientTransport, ClientTransport] {
   const one = new TransportEnd(later);
   const other = new TransportEnd(later);
@@ -21,7 +21,7 @@ class TransportEnd implements ClientTransport {
   readonly #later: (deliver: () => void) => void;
   #receiver: TransportReceiver | undefined;
   #state: 'open' | 'closed' = 'open';
-  /** What came before anybody listened. */
+  /** Bytes received before open() was called. */
   #early: Buffer[] = [];
 
   constructor(later: (deliver: () => void) => void) {

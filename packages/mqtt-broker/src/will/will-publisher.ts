@@ -1,19 +1,18 @@
-// Wills: published once when their connection is lost, at the latest when the session ends. [MQTT-3.1.2-8]
+// Publishes each will once, after its connection is lost and at the latest when the session ends. [MQTT-3.1.2-8]
 //
 // Invariants:
-//   - A will is kept in the session's record from CONNECT until it is published, discarded or given up: one whose
-//     broker ended before that, in whatever way, comes due when a broker starts. A session does not end before
-//     (session-registry.ts). When its client comes back while storage does not take the will, the record has it beside
-//     that of the new connection; of a session that the client begins anew it goes with this broker.
-//   - It is published with a producer of its own, so that a broker killed between publishing it and noting so does
-//     not publish it again to durable sessions; everybody else lost the connection. The session is part of the
-//     producer's name, because an epoch may be lower than in an earlier one where a clock went back; the epoch is,
-//     because a will that waits must not be fenced by the next one of its session. The producer's own epoch is 0:
-//     a session's epoch is made of the wall clock, and a journal node of version 0.1.0 takes 32 bits.
-//   - The right to publish is asked again when it comes due: it may have gone since CONNECT.
-//   - No client is kept away by its own will: its turn ends when storage has had PATIENCE_MS, and the will goes on
-//     alone.
-//   - One that had to wait is not retained over what the topic got since: that may be of its client, which is back.
+//   - A will is stored in the session record from CONNECT until it is published, discarded or abandoned. If the broker
+//     stops or crashes first, the will becomes due at the next startup. The session does not end before then
+//     (session-registry.ts). If the client reconnects while storage is rejecting the will, the record holds both the
+//     old and the new will. If the client starts a new session instead, the old will is lost when this broker stops.
+//   - Each will has its own producer id, so that a crash right after publishing cannot deliver it twice to persistent
+//     sessions; other subscribers do not survive the crash. The id includes the session's creation time, because epochs
+//     can decrease between sessions if a clock moves back. It also includes the will's epoch, so that the session's
+//     next will does not fence a pending one. The producer epoch is 0, because session epochs derive from the wall
+//     clock and a version 0.1.0 journal node accepts only 32 bits.
+//   - The publish permission is rechecked when the will is due, because it may have been revoked since CONNECT.
+//   - A will blocks its client's reconnect for at most PATIENCE_MS. After that, publishing continues in the background.
+//   - A will that was delayed does not overwrite a newer retained message, which may come from the reconnected client.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -40,30 +39,38 @@ export interface WillPublisherDeps {
   readonly retained: RetainedStore;
   readonly rights: CurrentRights;
   readonly stats: DeliveryStats;
-  /** A will of this client is on its way to storage, until the promise settles. */
+  /** Called when a will's append starts. `stored` settles when the append completes. */
   readonly onSent?: (clientId: string, stored: Promise<void>) => void;
 }
 
-/** A will that storage does not take is tried again for a minute; a longer outage outlives its use. */
+/** A will that storage rejects is retried for a minute. After a longer outage it is no longer useful. */
 const RETRY_MS = 5000;
 const RETRIES_MAX = 12;
-/** Late wills of a client that comes and goes while storage is away: the oldest go. */
+/**
+ * The maximum number of unpublished wills stored for a client that keeps reconnecting during a storage outage. The
+ * oldest is evicted first.
+ */
 const LATE_WILLS_MAX = 8;
 
-/** Enough for a disk. What takes longer may take any time, also for a will that only follows what waits for storage. */
+/**
+ * Long enough for a disk write. A slower append may take arbitrarily long, as may a will that is queued after such an
+ * append.
+ */
 const PATIENCE_MS = 250;
 assert(PATIENCE_MS < RETRY_MS, 'nobody waits for a will that is tried again');
 
-/** `gone`: published, given up, or there was none. `waits`: storage has not taken it yet; the session keeps it. */
+/**
+ * `gone`: published, abandoned, or there was no will. `waits`: not appended yet, so the session still holds the will.
+ */
 export type WillFate = 'gone' | 'waits';
 
 interface DueWill {
   readonly session: Session;
   readonly record: WillRecord;
   readonly producer: Producer;
-  /** When the will came due; 0 when nobody knows. */
+  /** When the will became due; 0 if unknown. */
   readonly sinceMs: number;
-  /** Called when the will is gone after it had to wait. */
+  /** Called when a will in the `waits` state is finally published or abandoned. */
   readonly onGone: () => void;
 }
 
@@ -71,7 +78,7 @@ export class WillPublisher {
   readonly #deps: WillPublisherDeps;
   readonly #refusals: LimitedLog;
   readonly #retries = new Set<Timer>();
-  /** The fates of wills that have come due: each is sent once, however often its session loses a connection or ends. */
+  /** The state of each due will. Ensures that a will is sent once, however often its session disconnects or ends. */
   readonly #fates = new WeakMap<WillRecord, WillFate>();
   #state: 'open' | 'closed' = 'open';
 
@@ -81,8 +88,9 @@ export class WillPublisher {
   }
 
   /**
-   * The connection is lost: publishes now, or when its delay has passed [MQTT-3.1.3-9]. `elapsedMs` of the
-   * delay have passed already. Resolves when a will that was due was tried; `onGone` hears of what is gone later.
+   * Publishes the will of a lost connection, immediately or after its delay [MQTT-3.1.3-9]. `elapsedMs` of the delay
+   * have already passed. If the will is due now, resolves after the first attempt. `onGone` is called if the will
+   * completes later.
    */
   async connectionLost(session: Session, elapsedMs: number, onGone: () => void): Promise<void> {
     const delaySeconds = session.will?.will.properties?.willDelayInterval ?? 0;
@@ -105,13 +113,13 @@ export class WillPublisher {
     });
   }
 
-  /** The client is back, or said good-bye: what was due later is not any more. */
+  /** Cancels the will delay timer, because the client has reconnected or sent DISCONNECT. */
   cancelDelay(session: Session): void {
     session.willTimer?.cancel();
     session.willTimer = undefined;
   }
 
-  /** Ends repetitions: from now on a will is tried once when it is due. The next start does the rest. */
+  /** Stops retrying. From now on a due will gets one attempt, and the next startup publishes the rest. */
   close(): void {
     this.#state = 'closed';
     for (const timer of this.#retries) timer.cancel();
@@ -123,7 +131,7 @@ export class WillPublisher {
     session.will = undefined;
   }
 
-  /** Puts the will of a new connection in the place of the last one, which is kept if storage has not taken it yet. */
+  /** Sets the will of a new connection. The previous will moves to `lateWills` if it is due but not appended yet. */
   replace(session: Session, next: WillRecord | undefined): void {
     const last = session.will;
     assert(!last || !next || next.epoch > last.epoch, 'a will is told from the last one of its client by its epoch');
@@ -139,18 +147,12 @@ export class WillPublisher {
       );
   }
 
-  /**
-   * Keeps a will that is due and that storage has not taken yet, beside that of the next connection, because another
-   * broker gets the session.
-   */
+  /** Moves a will that is due but not appended yet to `lateWills`, before the session migrates to another broker. */
   keepDue(session: Session): void {
     if (session.will !== undefined && this.#fates.get(session.will) === 'waits') this.replace(session, undefined);
   }
 
-  /**
-   * Publishes wills that another broker could not publish, or this one before it was started again. `onGone` is called
-   * for each.
-   */
+  /** Publishes the wills that a peer or a previous broker instance could not publish. `onGone` is called for each. */
   resumeLate(session: Session, onGone: () => void): void {
     for (const record of session.lateWills ?? []) {
       assert(record !== session.will, 'a late will is of an earlier connection');
@@ -158,13 +160,16 @@ export class WillPublisher {
     }
   }
 
-  /** Publishes the will if there is one. One that waits is tried again, and `onGone` hears when that has ended. */
+  /**
+   * Publishes the session's will, if any. After a result of `waits`, attempts continue and `onGone` is called when they
+   * end.
+   */
   async publish(session: Session, onGone: () => void): Promise<WillFate> {
     this.cancelDelay(session);
     const record = session.will;
     if (record === undefined) return 'gone';
     const fate = this.#fates.get(record);
-    if (fate === 'gone') session.will = undefined; // it went while a CONNECT was under way that was then refused
+    if (fate === 'gone') session.will = undefined; // completed during a CONNECT that was then refused
     return fate ?? (await this.#begin({ session, record, sinceMs: this.#deps.clock.wallTime(), onGone }));
   }
 
@@ -173,13 +178,13 @@ export class WillPublisher {
     assert(!this.#fates.has(record), 'a will comes due once');
     this.#fates.set(record, 'waits');
     const { clientId, born } = session;
-    // one producer for all tries of this will, and for no other will
+    // The producer id is unique to this will and the same for all attempts.
     const id = `mqtt/${this.#deps.tenant}/will/${clientId}/${born}/${record.epoch}`;
     const due = { ...given, producer: { id, epoch: 0, sequence: 0 } };
     return this.#mayPublish(due) ? await this.#inTime(due) : this.#settle(due);
   }
 
-  /** Resolves when the will is gone or storage has had its time: no client is kept away by its own will. */
+  /** Resolves after the first attempt or after PATIENCE_MS, so that a will cannot block its client's reconnect. */
   #inTime(due: DueWill): Promise<WillFate> {
     const attempt = this.#send(due, RETRIES_MAX);
     return new Promise((resolve) => {
@@ -194,7 +199,7 @@ export class WillPublisher {
     });
   }
 
-  /** Whether its client may still publish it: the right may have gone since CONNECT. */
+  /** Rechecks the publish permission, which may have been revoked since CONNECT. */
   #mayPublish({ session: { clientId }, record: { will, username } }: DueWill): boolean {
     if (this.#deps.rights.mayPublish({ clientId, username, due: 'will' }, will) === 'allow') return true;
     this.#deps.stats.drop('revoked', { client: clientId, topic: will.topicName });
@@ -208,7 +213,7 @@ export class WillPublisher {
     const { will } = due.record;
     const { publishPath, logger, retained, clock } = this.#deps;
     try {
-      // others may have retained on its topic
+      // Clients of other brokers may have retained a message on the topic.
       if (will.retain && clock.wallTime() > due.sinceMs) await retained.settledSoon();
       const stored = publishPath.publishWill(this.#messageOf(due), due.producer);
       this.#deps.onSent?.(clientId, stored);
@@ -225,7 +230,7 @@ export class WillPublisher {
     return this.#settle(due);
   }
 
-  /** Tries again later: storage takes it once, however often it is tried. */
+  /** Schedules a retry. Storage deduplicates the attempts. */
   #sendLater(due: DueWill, retries: number): void {
     assert(retries >= 0 && retries < RETRIES_MAX, 'a will is tried so often and no more');
     if (this.#state === 'closed') return;
@@ -239,7 +244,7 @@ export class WillPublisher {
   #settle({ session, record }: DueWill): WillFate {
     assert(this.#fates.get(record) === 'waits', 'a will ends once');
     this.#fates.set(record, 'gone');
-    if (session.will === record) session.will = undefined; // otherwise it is that of a later connection
+    if (session.will === record) session.will = undefined; // otherwise a later connection set it
     const late = session.lateWills?.filter((one) => one !== record);
     session.lateWills = late?.length === 0 ? undefined : late;
     return 'gone';
@@ -248,8 +253,8 @@ export class WillPublisher {
   #messageOf({ session: { clientId: publisherId }, record: { will }, sinceMs }: DueWill): Message {
     const { topicName, payload, qos, properties: given } = will;
     const nowMs = this.#deps.clock.wallTime();
-    const hasWaited = nowMs > sinceMs; // one that has not is the newest, also where the clock went back
-    // it may be of the client itself, which is back
+    const hasWaited = nowMs > sinceMs; // if not, it is the newest even if the clock moved back
+    // A newer retained message may come from the reconnected client.
     const retain = will.retain && !(hasWaited && this.#deps.retained.isChangedSince(topicName, sinceMs));
     const { messageExpiryInterval, willDelayInterval: _, ...properties } = given ?? {};
     const expiresAtMs = messageExpiryInterval === undefined ? undefined : nowMs + messageExpiryInterval * 1000;
@@ -257,7 +262,7 @@ export class WillPublisher {
   }
 }
 
-/** Copies a will. In CONNECT it is a view of all that was read from the socket, and would keep that in memory. */
+/** Copies a will's buffers. They are views of the socket's read buffer and would otherwise keep all of it in memory. */
 function ownWill(will: Will): Will {
   const { payload, properties } = will;
   const correlationData = properties?.correlationData && ownCopy(properties.correlationData);
