@@ -16,7 +16,7 @@ const settled = async () => {
   for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve));
 };
 
-/** `late`: changes below this prefix are heard of when the promise has resolved. */
+/** `late` delays the watch events under a prefix until the promise resolves. */
 async function join(
   node: number,
   late?: { readonly prefix: string; readonly until: Promise<void> },
@@ -106,7 +106,7 @@ describe('a broker that has ended', () => {
     await meta.put(BROKER_KEYS.epochs + epoch, life);
     await settled();
     expect(heard).toEqual(['lost']);
-    expect(ended.ended).toEqual([]); // it takes nothing over from itself
+    expect(ended.ended).toEqual([]); // a broker does not adopt its own sessions
     open();
     await ended.leave();
   });

@@ -4,9 +4,9 @@ import { decodeNews, encodeNews, ToldFilters } from './filter-announcer.js';
 import { FilterTable } from './filter-table.js';
 import type { PeerBroker } from './peer-broker.js';
 
-const peer = (name: string) => ({ name }) as unknown as PeerBroker; // the table compares peers, and asks them nothing
+const peer = (name: string) => ({ name }) as unknown as PeerBroker; // only compared by identity
 
-/** Every look takes a millisecond, so that little is done in a turn. */
+/** Returns a clock that advances 1 ms per read, so that each event-loop iteration does little work. */
 function slowClock(): Clock {
   const clock = new ManualClock();
   const { now } = clock;
@@ -65,7 +65,7 @@ it('forgets a broker in portions, and keeps what others tell meanwhile', async (
   for (const filter of filters) table.add(next, 'live', filter);
   table.add(other, 'shared', '9/+');
   await dismissed;
-  table.admit(last); // in the place that is free now
+  table.admit(last); // reuses the freed slot
   expect(table.match('a/0')).toEqual({ live: [next], any: [next], isKept: false, isShared: false });
   expect(table.match('9/x')).toEqual({ live: [next], any: [next], isKept: true, isShared: true });
   for (const filter of filters) table.remove(next, 'live', filter);
@@ -81,7 +81,7 @@ it('a filter is told with its first subscription and taken back with its last; w
         sent.push(JSON.stringify(decodeNews(content)));
         if (onSettled) settle.push(onSettled);
       },
-    } as unknown as PeerBroker, // what the filters need of one
+    } as unknown as PeerBroker, // a partial stub
   ]);
   const first = told.hold('a', 'kept');
   const second = told.hold('a', 'kept');

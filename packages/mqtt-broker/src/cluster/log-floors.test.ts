@@ -17,7 +17,7 @@ it('a floor that was raised without an answer is lowered for a session that come
   await floors.lowerTo([20, 40]);
   expect(await stands()).toBe('[20,30]');
   await floors.publish([50, 50]);
-  expect(await stands()).toBe('[50,50]'); // the next trimming
+  expect(await stands()).toBe('[50,50]'); // the next trim
 });
 
 it('a session that is being taken over when a trimming begins keeps its place in the log', async () => {
@@ -26,8 +26,8 @@ it('a session that is being taken over when a trimming begins keeps its place in
   const floors = new LogFloors({ meta, tenant: 'default', others });
   const stands = async () => (await meta.get('mqtt/default/floors/7'))?.value.toString();
   const isLowered = floors.lowerTo([20]);
-  floors.beginTrim(); // asks the sessions that are here
-  await isLowered; // now it is among them
+  floors.beginTrim(); // scans the local sessions
+  await isLowered; // the session is now local
   await floors.agree([90], () => true);
   expect(await stands()).toBe('[20]');
   floors.beginTrim();

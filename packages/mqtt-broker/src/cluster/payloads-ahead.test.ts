@@ -14,7 +14,7 @@ function start() {
   reader.bytesMax = FRAME_BYTES_MAX;
   const types: number[] = [];
   const came: string[] = [];
-  /** Lets all sent frames arrive at the other broker, and its answers here. */
+  /** Delivers all sent frames to the peer, and its responses back. */
   const arrive = () => {
     for (let bytes = sent.shift(); bytes !== undefined; bytes = sent.shift())
       for (const frame of reader.read(bytes)) {
@@ -46,7 +46,7 @@ it('A small payload does not wait for a large one, and each frame gets its own',
   expect(sent.map(({ length }) => length)).toEqual([14, 14]);
   arrive();
   expect(came).toEqual(['headl and 9437184 bytes', 'heads and 2097152 bytes']);
-  expect(payloads.withoutPayload(frameOf(small))).toBeUndefined(); // it was used
+  expect(payloads.withoutPayload(frameOf(small))).toBeUndefined(); // already consumed
 });
 
 it('A payload that is there waits for its message as long as its publisher waits for a slower broker', async () => {
@@ -57,7 +57,7 @@ it('A payload that is there waits for its message as long as its publisher waits
   await all[0];
   for (const { clock } of [fast, slow]) clock.advance(20_000);
   await all[1];
-  for (const { clock } of [fast, slow]) clock.advance(9_000); // it is stored
+  for (const { clock } of [fast, slow]) clock.advance(9_000); // time to store the message
   for (const { payloads } of [fast, slow]) expect(payloads.withoutPayload(frameOf(payload))?.length).toBe(14);
 });
 

@@ -1,4 +1,4 @@
-// Two peers that speak with each other over connections that break: what is numbered arrives once, in order.
+// Tests two peers over failing connections. Numbered frames must arrive exactly once and in order.
 
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { type Clock, ManualClock } from '@robustmq/stdx/clock';
@@ -24,17 +24,17 @@ async function settle(): Promise<void> {
 }
 
 const MIB = 1024 * 1024;
-/** What a slow network passes at once. */
+/** Bytes that the slow network transfers per step. */
 const PIECE_BYTES = 1_000;
 
-/** The older one is 1; the younger one dials it. */
+/** Creates two peers. The older one is node 1; the younger one connects to it. */
 function pair(ofOlder: Partial<PeerBrokerDeps> = {}, ofYounger: Partial<PeerBrokerDeps> = {}) {
   const received: string[] = [];
   const dropped: number[] = [];
   const transports: ClientTransport[] = [];
   let network: 'open' | 'closed' | 'one way' | 'held up' | 'slow' = 'open';
   const heldUp: (() => void)[] = [];
-  /** What a slow network has not taken. */
+  /** Bytes that the slow network has not transferred yet. */
   let unsentBytes = 0;
   let writes = 0;
   const common = { clock, logger: nullLogger, troubles: new LimitedLog(clock, nullLogger), secret: 'x' };
@@ -82,7 +82,7 @@ function pair(ofOlder: Partial<PeerBrokerDeps> = {}, ofYounger: Partial<PeerBrok
     transports.push(own, theirs);
     answerGreeting(theirs, () => older.inForce, olderDeps).then(
       (greeted) => older.attach(greeted),
-      () => {}, // it broke
+      () => {}, // the connection failed
     );
     return own;
   };
@@ -238,7 +238,7 @@ it('QoS 0 that a silence has held up is dropped, and what must not be lost is no
   send('at its beginning');
   older.send(FrameType.filter, Buffer.from('filter'));
   await pass();
-  send('at its end'); // behind answers to newer beats
+  send('at its end'); // after the responses to newer heartbeats
   await settle();
   clock.advance(1);
   network('open');
@@ -252,7 +252,7 @@ it('QoS 0 that a silence has held up is dropped, and what must not be lost is no
 
 it('messages beyond what may wait are dropped, and counted', async () => {
   const { younger, dropped } = pair();
-  const frame = encodeFrame(FrameType.stored, Buffer.alloc(3_995)); // 4,000 with its head
+  const frame = encodeFrame(FrameType.stored, Buffer.alloc(3_995)); // 4,000 with the header
   let settled = 0;
   for (let n = 0; n < 5; n++) younger.sendMessage(frame, () => settled++);
   expect([dropped.length, younger.unconfirmedBytes]).toEqual([2, 12_000]);
@@ -276,7 +276,7 @@ it('a message that is larger than what may wait takes no room from others, and a
   await settle();
   expect([younger.unconfirmedBytes, outcomes.length]).toEqual([0, 5]);
   const frame = encodeFrame(FrameType.stored, Buffer.alloc(5_995));
-  for (let n = 0; n < 3; n++) younger.sendMessage(frame, () => {}); // the large one has gone, and its room with it
+  for (let n = 0; n < 3; n++) younger.sendMessage(frame, () => {}); // the allowance for the large frame is gone
   expect([dropped.length, younger.unconfirmedBytes]).toEqual([2, 12_000]);
 });
 
@@ -340,12 +340,12 @@ it('QoS 0 is not dropped because of what is sent again after a break', async () 
   await settle();
   cut();
   await settle();
-  network('open'); // nothing of it arrives any more
+  network('open'); // the rest of the data is lost
   network('slow');
   for (let i = 0; i < 4; i++) {
     await clock.advanceAndSettle(250);
     await settle();
-    passPiece(); // of the greeting
+    passPiece(); // the handshake
   }
   await settle();
   expect(unsentBytes()).toBeGreaterThan(5 * MIB);
@@ -415,7 +415,7 @@ describe('A publisher that sends more than another broker takes', () => {
     const { publisher, held } = heldPublisher();
     network('slow');
     for (let n = 0; n <= 32; n++) {
-      older.sendMessage(encodeFrame(FrameType.stored, Buffer.alloc(PIECE_BYTES - 5)), () => {}); // with its head
+      older.sendMessage(encodeFrame(FrameType.stored, Buffer.alloc(PIECE_BYTES - 5)), () => {}); // with the header
       older.holdIfBehind(publisher);
     }
     for (let i = 0; i < 12; i++) {
@@ -552,7 +552,7 @@ it('a name that is not known here is said once, with what to do, also of a young
   const said: unknown[] = [];
   const logger = { ...nullLogger, warn: (...line: readonly unknown[]) => void said.push(line) };
   const dial = async () => {
-    await settle(); // it is here by then
+    await settle(); // it has arrived by then
     throw Object.assign(new Error('getaddrinfo ENOTFOUND pc2'), { code: 'ENOTFOUND' });
   };
   pair({ network: { dial }, troubles: new LimitedLog(clock, logger, { level: 'warn' }) });

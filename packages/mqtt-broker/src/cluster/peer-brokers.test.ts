@@ -10,7 +10,7 @@ const listed = (epoch: number, state: BrokerState): ListedBroker => {
   return { node: epoch, epoch, state, address: `node${epoch}:1229`, unheard: new Map() };
 };
 
-/** Whom nobody answers. */
+/** Creates a PeerBrokers whose peers never respond. */
 function peersOf(clock: ManualClock, onLook: (unheard: ReadonlyMap<number, Unheard>) => void = nothing): PeerBrokers {
   return new PeerBrokers({
     ...{ clock, logger: nullLogger, secret: 'x', self: { cluster: 'c', node: 1, epoch: 1 }, tickets: { highest: 0 } },
@@ -31,7 +31,7 @@ it('a broker that is joining has a minute, and is silent 15 s after it serves', 
   peers.follow([listed(2, 'joining'), listed(3, 'joining')]);
   await clock.advanceAndSettle(40_000);
   expect([...found]).toEqual([]);
-  expect(peers.hearsNobody).toBe(true); // this one may be cut off all the same
+  expect(peers.hearsNobody).toBe(true); // this broker may still be partitioned
   peers.follow([listed(2, 'serving'), listed(3, 'joining')]);
   await clock.advanceAndSettle(14_000);
   expect([...found]).toEqual([]);

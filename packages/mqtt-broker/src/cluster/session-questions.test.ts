@@ -3,7 +3,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { type BrokerFrame, FrameType } from './broker-frames.js';
 import { SessionQuestions } from './session-questions.js';
 
-/** Another broker: what it is told, as objects. */
+/** Creates a fake peer that records the parsed frames it receives. */
 const peer = (epoch: number) => {
   const heard: { readonly id: number; readonly taken?: boolean }[] = [];
   const send = (_: number, content: Buffer) => heard.push(JSON.parse(content.toString()));
@@ -21,7 +21,7 @@ const questions = new SessionQuestions({
   ends: () => [],
 });
 const ask = () => questions.ask({ clientId: 'dev', cleanStart: false, username: undefined }, questions.drawTicket());
-/** What this one answers to the last question. */
+/** Sends the peer's reply to the last query. */
 const reply = ({ heard }: (typeof peers)[number], fields: object) =>
   questions.onFrame(
     {
@@ -52,9 +52,9 @@ it('A session that cannot be read is given back, and its CONNECT waits no longer
 
 it('A session that another broker has ended began below the next one of its client', async () => {
   const asked = ask();
-  const highest = tickets.highest + 5_000; // by a clock that is ahead
+  const highest = tickets.highest + 5_000; // from a clock that runs ahead
   reply(peers[0], { is: 'none', highest });
-  reply(peers[1], { is: 'none' }); // of a version before
+  reply(peers[1], { is: 'none' }); // from an earlier version
   await asked;
   expect(tickets.highest).toBe(highest);
 });

@@ -5,7 +5,7 @@ import type { ListedBroker } from './broker-list.js';
 import { LogFloors } from './log-floors.js';
 
 const listed = (...states: readonly (readonly [number, ListedBroker['state']])[]) =>
-  states.map(([epoch, state]) => ({ epoch, state }) as ListedBroker); // nothing else is asked
+  states.map(([epoch, state]) => ({ epoch, state }) as ListedBroker); // no other field is read
 
 it.each([
   ['is joining', listed([7, 'serving'], [8, 'joining']), [30], []],

@@ -16,7 +16,7 @@ it('what is confirmed is given back while others wait', async () => {
     return new WeakRef(frame);
   });
   unconfirmed.confirm(3);
-  await new Promise((resolve) => setImmediate(resolve)); // in this turn a WeakRef holds what it was made for
+  await new Promise((resolve) => setImmediate(resolve)); // a WeakRef pins its target for one iteration
   collect();
   expect(frames.map((frame) => frame.deref()?.length)).toEqual([undefined, undefined, undefined, 10_000]);
   expect([...unconfirmed.values()].map(([first]) => first)).toEqual([3]);

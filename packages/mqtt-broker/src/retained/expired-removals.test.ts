@@ -3,7 +3,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { ExpiredRemovals } from './expired-removals.js';
 
 let clock: ManualClock;
-/** Where the shard ends, and how much of it is in the mirror. */
+/** The log end, and the offset that the mirror has reached. */
 let end: number;
 let mirroredTo: number;
 let attempts: (readonly string[])[];
@@ -31,7 +31,7 @@ beforeEach(() => {
 
 const settled = () => new Promise<void>((resolve) => setImmediate(resolve));
 
-/** As it comes back from the shard. */
+/** Simulates the mirror applying records from the shard. */
 async function mirror(to: number, ...changed: readonly string[]): Promise<void> {
   mirroredTo = to;
   for (const topicName of changed) removals.forget(topicName);

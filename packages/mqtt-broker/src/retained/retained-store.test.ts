@@ -16,7 +16,7 @@ beforeEach(() => {
 });
 afterEach(() => storage.close());
 
-/** As a broker finds it that begins now. */
+/** Opens the store as a starting broker would. */
 const open = (own: ShardStorage = storage) =>
   RetainedStore.open({
     ...{ storage: own, clock, logger: nullLogger },
@@ -25,7 +25,7 @@ const open = (own: ShardStorage = storage) =>
     losses: { messagesLost: () => {} },
   });
 
-/** Published now on `t` at QoS 2, by a client that may send it again. */
+/** Returns a QoS 2 message on `t`, published now, which its client may retransmit. */
 function published(store: RetainedStore, payload: string): Message {
   const fields = { topicName: 't', qos: 2, retain: true, publisherId: 'p', properties: undefined } as const;
   return { ...fields, payload: Buffer.from(payload), publishedAtMs: store.timeOfNext(fields), expiresAtMs: undefined };

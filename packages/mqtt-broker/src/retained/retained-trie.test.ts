@@ -80,7 +80,7 @@ describe('RetainedTrie', () => {
     );
     const wide = new RetainedTrie<number>();
     for (let i = 999; i >= 0; i--) wide.set(`${i}/x`, i);
-    wide.set('999/y', 1000); // behind all names that are sorted first
+    wide.set('999/y', 1000); // after the first sorted batch
     const only = { filter: '+/y', after: undefined, limit: 1, isWanted: () => true };
     expect(await firstTopics(wide.root, only, portions)).toEqual([1000]);
   });
@@ -92,7 +92,7 @@ describe('RetainedTrie', () => {
     const byValues = pages(trie.match('a/#'), { valuesMax: 10, visitsMax: 100_000 });
     expect(byValues.flat()).toHaveLength(1000);
     expect(Math.max(...byValues.map((page) => page.length))).toBe(10);
-    // Nothing matches, and still the work of one page ends.
+    // The work per page is bounded even if nothing matches.
     const byVisits = pages(trie.match('+/+/z'), { valuesMax: 10, visitsMax: 100 });
     expect(byVisits.flat()).toHaveLength(0);
     expect(byVisits.length).toBeGreaterThan(20);

@@ -49,7 +49,7 @@ it('lends a client no more than it takes, and has back what its broker does not 
     isHeard: true,
     send: (type: number, content: Buffer) => type === FrameType.lent && sent.push(content),
     sendFleeting: (frame: Buffer) => fleeting.push(frame),
-  } as unknown as PeerBroker; // what members need of one
+  } as unknown as PeerBroker; // a partial stub
   const events: string[] = [];
   const offer = (payload: string, qos: QoS = 1): Assignment => ({
     message: new OutgoingMessage(
@@ -71,19 +71,19 @@ it('lends a client no more than it takes, and has back what its broker does not 
 
   const broker = new MembersElsewhere(peer, 1000);
   const member = broker.open('c', 'durable');
-  expect(member.take(offer('early'))).toBe('refused'); // it has no connection
+  expect(member.take(offer('early'))).toBe('refused'); // offline
   member.connected(2);
   expect(['1', '2', '3'].map((payload) => member.take(offer(payload)))).toEqual(['taken', 'taken', 'refused']);
-  expect(member.take(offer('0', 0))).toBe('taken'); // nobody waits for it
+  expect(member.take(offer('0', 0))).toBe('taken'); // QoS 0 needs no window
   expect(fleeting).toHaveLength(1);
   const lent = sent.map(decodeLent);
   expect(lent[0]).toMatchObject({ clientId: 'c', at: { shard: 3, offset: 2 ** 40 }, terms: offer('1').terms });
   expect(new StoredMessage(lent[0]?.stored ?? Buffer.alloc(0)).payload.toString()).toBe('1');
 
   broker.onOutcome(lent[0]?.number ?? 0, 'declined');
-  expect([member.take(offer('1')), member.take(offer('4'))]).toEqual(['refused', 'taken']); // it may not read a/1
+  expect([member.take(offer('1')), member.take(offer('4'))]).toEqual(['refused', 'taken']); // a/1 is denied
   broker.onOutcome(lent[1]?.number ?? 0, 'done');
-  broker.onOutcome(lent[1]?.number ?? 0, 'done'); // once
+  broker.onOutcome(lent[1]?.number ?? 0, 'done'); // a duplicate is ignored
   broker.end();
   expect(events).toEqual(['returned 1', `settled ${2 ** 40}`, 'returned 4']);
   expect([member.canTakeMessage, member.inflightCount, member.heldBytes]).toEqual([false, 0, 0]);

@@ -10,7 +10,7 @@ import { ShareDispatcher } from './share-dispatcher.js';
 
 const GROUPS = 1000;
 
-/** Counts how often anybody asks whether it has room. */
+/** Counts how often its capacity is checked. */
 class Worker implements GroupMember {
   readonly lifetime = 'transient';
   readonly isConnected = true;
@@ -38,7 +38,7 @@ class Worker implements GroupMember {
   }
 }
 
-/** As many groups as there are workers, or all groups with one worker; a message waits for each. */
+/** Creates one group per worker, or all groups for a single worker. Each group has one queued message. */
 function waitingGroups(workers: readonly Worker[]) {
   const clock = new ManualClock();
   const index = new SubscriptionIndex<never, GroupMember>({
@@ -52,7 +52,7 @@ function waitingGroups(workers: readonly Worker[]) {
   } as never);
   for (let i = 0; i < GROUPS; i++) {
     const name = { group: 'g', filter: `jobs/${i}` };
-    const session = workers[i % workers.length] as Worker; // there is one
+    const session = workers[i % workers.length] as Worker; // in range
     index.addShared(name, { session, qos: 1, retainAsPublished: false, subscriptionIdentifier: undefined });
     const message = { topicName: name.filter, publisherId: 'p', qos: 1, heldBytes: 1, own: () => {} };
     for (const group of index.match(name.filter).groups) shares.dispatch(message as never, group, undefined);
@@ -67,7 +67,7 @@ it('An acknowledgement concerns the groups of its client, however many others ha
   const asked = () => workers.reduce((sum, worker) => sum + worker.asked, 0);
   shares.onRoom(new Worker('in no group'));
   expect(asked()).toBe(0);
-  const seventh = workers[7] as Worker; // of GROUPS
+  const seventh = workers[7] as Worker; // below GROUPS
   seventh.room = 1;
   shares.onRoom(seventh);
   expect(seventh.taken).toEqual(['jobs/7']);
