@@ -9,7 +9,7 @@ const DRAIN = { delayMs: 5_000, overMs: 10_000 };
 let clock: ManualClock;
 let connections: Set<Connection>;
 let beganMs: number;
-/** Clients that were told to go, with the time since the beginning, in milliseconds. */
+/** Disconnected clients, with the milliseconds elapsed since the start. */
 let left: { readonly atMs: number; readonly told: unknown; readonly why: string | undefined }[];
 let listenersClosedMs: number | undefined;
 let othersTake: OthersTake;
@@ -108,7 +108,7 @@ describe('A broker that is emptied', () => {
     come(1_000);
     othersTake = 'unheard';
     const emptied = empty({ delayMs });
-    clock.advance(1_000); // as long as it stood still nobody was heard
+    clock.advance(1_000); // no peer was reachable during the stall
     await pass(2_600);
     await emptied;
     expect(left.length).toBe(0);
@@ -126,7 +126,7 @@ describe('A broker that is emptied', () => {
 });
 
 it('A broker that has more clients than others sends so many of them away, evenly', async () => {
-  come(1, '$bridge/cloud'); // stays: it would come back
+  come(1, '$bridge/cloud'); // skipped: it would reconnect
   come(999);
   const sent = sendSomeAway({ clock, connections, othersTake: () => othersTake }, { count: 500, overMs: 10_000 });
   await pass(2_450);

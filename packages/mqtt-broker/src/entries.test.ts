@@ -190,7 +190,7 @@ it('A quoted topic is read back unchanged, and without a warning', () => {
   );
 });
 
-// The grammars of the versions without a tokenizer. Each returns undefined for a line that those refuse.
+// The grammars of the versions without a tokenizer. Each returns undefined for a line that it rejects.
 describe('A line that earlier versions accept keeps its meaning:', () => {
   const rest = text(...PIECES, ...WORDS);
   const isPlain = (filter: string) => parseTopicFilter(filter, { bytesMax: 999, levelsMax: 99 }).kind === 'plain';

@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: placeholders of rules are plain text
 
-// Whatever people write into a rule, a file or the metadata: it is read for what it is, or refused with an error of
-// ours, and in a time that grows with its length.
+// Any input in a rule, a file or the metadata is either parsed correctly or rejected with a RobustMQ error, in
+// linear time.
 
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
@@ -20,7 +20,7 @@ import { covers } from './protocol/topic-filter.js';
 
 const RUNS = { seed: 1, numRuns: 2000 };
 
-/** The words that rules are made of, between others. */
+/** Rule keywords mixed with other tokens. */
 const word = fc.oneof(
   fc.constantFrom(
     'allow',
@@ -57,7 +57,7 @@ const line = fc
   .array(word, { maxLength: 7 })
   .chain((words) => fc.constantFrom(' ', '  ', '/', '\t', '').map((gap) => words.join(gap)));
 
-/** What reads one line, and throws nothing but errors of ours. */
+/** Single-line parsers, which must throw only RobustMQ errors. */
 const READERS: Readonly<Record<string, (line: string) => unknown>> = {
   'an access rule': parseAclRule,
   'a rewrite rule': (text) => TopicRewrite.of([text])?.topicName('a/b/c', { clientId: 'c', username: 'ann' }),
@@ -81,7 +81,7 @@ describe.each(Object.entries(READERS))('The text of %s', (_name, read) => {
     );
   });
 
-  // With time that grows with the square of the length each of these takes half a minute.
+  // A quadratic parser would take half a minute for each of these inputs.
   it.each([
     ['placeholders that do not end', `allow all ${'${'.repeat(100_000)}`],
     ['blanks', `both a${' '.repeat(200_000)}b`],
