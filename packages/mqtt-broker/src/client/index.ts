@@ -1,4 +1,4 @@
-// Parts for programs that speak MQTT as clients: the load generator, bridges, tests. Bytes only, no socket.
+// Codec for MQTT clients such as the load generator, bridges and tests. It handles bytes only and opens no sockets.
 export { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-path.js';
 export type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-sessions.js';
 export { ClientFrameDecoder } from '../protocol/client-frame-decoder.js';

@@ -1,12 +1,12 @@
 import { hash32 } from '@robustmq/stdx/hash32';
 import { TopicSample } from './topic-sample.js';
 
-/** 512 KiB: right within one in a hundred up to ten million texts. */
+/** 512 KiB, which is accurate to 1% for up to ten million topics. */
 const BITS = 2 ** 22;
 
-/** About how many different topics there were, without keeping any name (linear counting). */
+/** Estimates the number of distinct topics without storing their names (linear counting). */
 export class DistinctCount {
-  /** Made for the first value. */
+  /** Allocated on the first add(). */
   #bits: Uint32Array | undefined;
   #set = 0;
   readonly sample = new TopicSample();

@@ -1,9 +1,10 @@
-// Remembers events of clients and their messages, for people who ask later why a message did not arrive. New events
-// replace the oldest.
+// A bounded log of client and message events, used to find out why a message did not arrive. New events evict the
+// oldest.
 //
-//   - All kinds share the capacity, and the kind that takes most of it makes room: a storm of one kind hides no other.
-//   - Equal events of a client, topic and reason within ten seconds are one event with a number, so that a flood costs
-//     a look-up.
+//   - All kinds share the capacity. The kind that uses the most is evicted first, so a flood of one kind cannot hide
+//     the others.
+//   - Events with the same client, topic and reason within ten seconds are merged and counted, so a repeat costs only a
+//     lookup.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -16,13 +17,13 @@ import { Traces } from './traces.js';
 export const EVENT_KINDS = ['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit'] as const;
 export type EventKind = (typeof EVENT_KINDS)[number];
 
-/** Of all kinds together. */
+/** Limits for all kinds combined. */
 const EVENTS_MAX = 20_000;
 const BYTES_MAX = 6 * MiB;
 const TOGETHER_MS = 10_000;
-/** Bytes that an event takes beside its texts. */
+/** Memory overhead of an event, excluding its strings. */
 const EVENT_BYTES = 200;
-/** Client ids and topics may have 65,535 bytes. */
+/** Longer strings are truncated. Client ids and topics can have 65,535 bytes. */
 const TEXT_LENGTH_MAX = 1024;
 
 export interface EventFields {
@@ -30,18 +31,18 @@ export interface EventFields {
   readonly user?: string | undefined;
   readonly address?: string | undefined;
   readonly topic?: string | undefined;
-  /** The request of the client, where the reason does not say it: `publish`, `subscribe`. */
+  /** The client's request (`publish`, `subscribe`), if the reason does not name it. */
   readonly action?: string | undefined;
-  /** A function is called for the first of several equal events only. */
+  /** If this is a function, it is called only for the first of several merged events. */
   readonly reason: string | (() => string);
 }
 
 export interface BrokerEvent extends EventFields {
-  /** Rises with each event of this broker. */
+  /** Sequence number, increasing with each event of this broker. */
   readonly number: number;
   readonly kind: EventKind;
   readonly reason: string;
-  /** When the event happened first and last, in milliseconds since 1970. */
+  /** Times of the first and last occurrence, in epoch milliseconds. */
   readonly atMs: number;
   readonly lastMs: number;
   readonly count: number;
@@ -50,15 +51,18 @@ export interface BrokerEvent extends EventFields {
 type Written = { -readonly [Field in keyof BrokerEvent]: BrokerEvent[Field] };
 
 interface Ring {
-  /** The oldest first, from `head` on. */
+  /** Oldest first, starting at `head`. */
   events: Written[];
   head: number;
   bytes: number;
-  /** The last time of the events that were discarded. */
+  /** The latest `lastMs` of any evicted event. */
   discardedMs: number;
-  /** The latest event of each client. Floods repeat it and reconnect storms have no other, so neither needs a key. */
+  /**
+   * The latest event of each client. This avoids building a key during floods (the event repeats) and reconnect storms
+   * (one event per client).
+   */
   readonly latest: Map<string | undefined, Written>;
-  /** By `keyOf()`, the events that a different event of the same client has followed. */
+  /** Events that were followed by a different event of the same client, indexed by `keyOf()`. */
   readonly earlier: Map<string, Written>;
 }
 
@@ -75,7 +79,7 @@ export interface EventQuery {
 
 /** The events of one broker. */
 export class EventLog {
-  /** An event is an entry of each trace that it concerns. */
+  /** Each event is also added to the traces that match it. */
   readonly traces: Traces;
   readonly #time: RecordTime;
   readonly #rings = new Map<EventKind, Ring>();
@@ -124,7 +128,10 @@ export class EventLog {
     while (this.#count > EVENTS_MAX || this.#bytes > BYTES_MAX) this.#forgetOldest(this.#largest(ring));
   }
 
-  /** The time since which no event of this kind, or of any kind, is missing: the start, or the last discarded one. */
+  /**
+   * Returns the time since which the log is complete for this kind, or for all kinds: the start time, or the time of
+   * the last evicted event.
+   */
   completeSinceMs(kind?: EventKind): number {
     const discarded = Array.from(this.#rings, ([one, ring]) => ((kind ?? one) === one ? ring.discardedMs : 0));
     return Math.max(this.#startMs, ...discarded) - this.#time.behindMs();
@@ -142,7 +149,7 @@ export class EventLog {
     this.traces.note({ clientId: client, username: user, peer: { address: host } }, { way: 'broker', topic, say });
   }
 
-  /** The newest first. */
+  /** Returns the matching events, newest first. */
   find({ client, topic, kind, limit, beforeMs = Number.POSITIVE_INFINITY, sinceMs = 0 }: EventQuery): BrokerEvent[] {
     const found = new Foremost<BrokerEvent>(limit, newestFirst);
     const behindMs = this.#time.behindMs();
@@ -178,7 +185,7 @@ export class EventLog {
     if (ring.earlier.get(key) === oldest) ring.earlier.delete(key);
     if (ring.latest.get(oldest.client) === oldest) ring.latest.delete(oldest.client);
     if (2 * ring.head < ring.events.length) return;
-    ring.events = ring.events.slice(ring.head); // all at once, now and then
+    ring.events = ring.events.slice(ring.head); // compact occasionally, in bulk
     ring.head = 0;
   }
 }
@@ -196,7 +203,10 @@ function replaceLatest(ring: Ring, latest: Written, fields: EventFields): Writte
 
 const textOf = (reason: EventFields['reason']): string => (typeof reason === 'function' ? reason() : reason);
 
-/** `topic` may be a filter; that of a refused subscription is one, too, and concerns each topic that it matches. */
+/**
+ * Returns whether the event matches `topic`. Either side may be a filter, since the event of a rejected subscription
+ * has one.
+ */
 function isOf(event: BrokerEvent, topic: string | undefined): boolean {
   if (topic === undefined || event.topic === topic) return true;
   return event.topic !== undefined && (isMatch(topic, event.topic) || isMatch(event.topic, topic));
@@ -210,7 +220,10 @@ function isAlike(one: EventFields, other: EventFields): boolean {
   return one.action !== undefined || one.reason === other.reason;
 }
 
-/** A reason that is worked out follows from the others. */
+/**
+ * Returns the merge key. The action replaces the reason if present, because the reason then follows from the other
+ * fields.
+ */
 function keyOf({ client, address = '', topic = '', action = '', reason }: EventFields): string {
   return `${cut(client) ?? address}\0${cut(topic)}\0${action || cut(textOf(reason))}`;
 }
@@ -220,5 +233,6 @@ function cut(text: string | undefined): string | undefined {
 }
 
 function bytesOf({ client = '', user = '', topic = '', reason }: BrokerEvent): number {
-  return EVENT_BYTES + 2 * (client.length + user.length + topic.length) + reason.length; // the key has them again
+  // doubled: the key repeats them
+  return EVENT_BYTES + 2 * (client.length + user.length + topic.length) + reason.length;
 }

@@ -1,9 +1,9 @@
-/** Keeps the first items, in their order, of any number that are offered one by one. */
+/** Selects the first `max` items in sort order from any number of items offered one at a time (top-k). */
 export class Foremost<Item> {
   readonly #max: number;
   readonly #order: (one: Item, other: Item) => number;
   #found: Item[] = [];
-  /** What comes behind this item is none of the first. */
+  /** The cutoff. An item that sorts after it cannot be in the result. */
   #last: Item | undefined;
 
   constructor(max: number, order: (one: Item, other: Item) => number) {

@@ -1,9 +1,11 @@
-// Counts the messages that clients publish to this broker, by topic, while somebody looks.
+// Counts the messages published to this broker by topic, while a viewer is watching.
 //
-//   - A message is counted where its publisher is connected: once in a cluster, and none travels for it.
-//   - Counting begins with look(), and ends a minute after the last one. Without it a message costs one comparison.
-//   - Everything has a bound. Topics beyond it are counted for their first two levels, and of more messages than are
-//     looked at one in so many stands for all.
+//   - A message is counted only on its publisher's broker, so it is counted once per cluster and is never forwarded for
+//     counting.
+//   - Counting starts with look() and stops a minute after the last call. While it is off, a message costs one
+//     comparison.
+//   - All state is bounded. Topics over the limit are aggregated under their first two levels, and high message rates
+//     are sampled.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -14,56 +16,59 @@ import { DistinctCount } from './distinct-count.js';
 import { RecentMessages } from './recent-messages.js';
 import { TopicCount, TopicNode } from './topic-node.js';
 
-/** The counting ends when nobody has looked for this long. */
+/** Counting stops when look() has not been called for this long. */
 const LOOKS_FOR_MS = 60_000;
-/** How often what was counted is added to the branches above. */
+/** Interval at which counts are propagated to parent branches. */
 const ROUND_MS = 250;
 const TOPICS_MAX = 20_000;
 const BYTES_MAX = 32 * MiB;
-/** Branches that stand for topics beyond the two bounds. */
+/** Extra branches that aggregate the topics over the two limits above. */
 const MORE_BRANCHES_MAX = 1_000;
-/** Bytes that a topic takes beside its name and its value. */
+/** Memory overhead of a topic, excluding its name and value. */
 const TOPIC_BYTES = 800;
-/** Looked at in a second. */
+/** Messages sampled per second. */
 const MESSAGES_MAX = 20_000;
-/** Bytes that are kept of each value, and of the value of a topic that somebody has open. */
+/** Bytes stored per value, for ordinary topics and for topics that a viewer has open. */
 const VALUE_BYTES_MAX = 1024;
 const OPEN_VALUE_BYTES_MAX = MiB;
-/** While the tree takes less than this, larger values are stored whole too, ready for somebody who opens the topic. */
+/**
+ * While the tree is smaller than this, larger values are also stored in full, so that they are available when a viewer
+ * opens the topic.
+ */
 const SMALL_TREE = { bytes: BYTES_MAX / 4, valueBytesMax: 64 * 1024 } as const;
-/** Topics that are open at one time; of one more the value is cut. */
+/** Maximum number of open topics. The values of further topics are truncated. */
 const OPEN_MAX = 8;
-/** A viewer asks several times a second: a topic that nobody has asked for this long makes room for another. */
+/** Viewers poll several times a second, so an open topic that is not polled for this long can be evicted. */
 const IDLE_MS = 3_000;
 
 /**
- * Finds the node of a message's topic again without a search. Kept as long as the receivers of the topic stay equal.
+ * Caches the tree node of a topic to avoid a lookup per message. The cache lasts until the topic's subscribers change.
  */
 export interface CountedTopic {
   counted?: TopicPlace | undefined;
 }
 
-/** Where the messages of a topic are counted. */
+/** The node and counters for the messages of a topic. */
 interface TopicPlace {
   readonly by: Counting;
   readonly node: TopicNode;
   readonly counts: TopicCount;
-  /** `branch`: the topic has no place of its own. */
+  /** `branch` if the topic is aggregated under a branch because it has no node of its own. */
   readonly kind: 'topic' | 'branch';
 }
 
-/** The counts since the first look; dropped when nobody looks any more. */
+/** The counts since the first look(). Discarded when no viewer remains. */
 export interface Counting {
   readonly root: TopicNode;
   readonly sinceMs: number;
-  /** Rises with each change of the tree. */
+  /** Incremented on each change of the tree. */
   round: number;
   bytes: number;
   topics: number;
   moreBranches: number;
-  /** Topics that have no place of their own. */
+  /** Topics that have no node of their own. */
   readonly uncounted: DistinctCount;
-  /** One of this many messages is looked at. */
+  /** Sampling ratio: one in this many messages is inspected. */
   oneOf: number;
 }
 
@@ -73,24 +78,24 @@ interface OpenTopic {
   readonly recent: RecentMessages;
 }
 
-/** The live tree of one broker. */
+/** The live topic tree of one broker. */
 export class LiveTopics {
-  /** Whether messages are to be given to count(). */
+  /** Whether callers must pass messages to count(). */
   isOn = false;
   readonly #clock: Clock;
   #counting: Counting | undefined;
   #lookedMs = 0;
   #timer: Timer | undefined;
-  /** Topics with messages that are not yet in the branches above. */
+  /** Topics whose counts have not been propagated to their parent branches yet. */
   #touched: TopicNode[] = [];
-  /** Topics whose newest message is still to be copied. */
+  /** Topics whose newest message has not been copied yet. */
   #unread: TopicCount[] = [];
   readonly #keepValues = (): void => this.#keepNewest();
   #passed = 0;
   #seenInRound = 0;
-  /** Open topics and filters: their messages are kept for a moment, and the values of topics whole. */
+  /** Open topics and filters. Their recent messages are buffered, and the values of open topics are stored in full. */
   readonly #open = new Map<string, OpenTopic>();
-  /** Undefined where none is. */
+  /** Undefined if no topic is followed. */
   #followed: ReadonlySet<string> | undefined;
   #onFollowed: (message: Message) => void = () => {};
 
@@ -99,8 +104,8 @@ export class LiveTopics {
   }
 
   /**
-   * Calls back for each message that is published here to one of these topics, also while nobody looks. Takes the place
-   * of the call before.
+   * Calls `onMessage` for each message published to one of these topics on this broker, even without a viewer. Replaces
+   * the previous registration.
    */
   follow(topicNames: ReadonlySet<string>, onMessage: (message: Message) => void): void {
     this.#followed = topicNames.size > 0 ? topicNames : undefined;
@@ -108,7 +113,7 @@ export class LiveTopics {
     this.isOn = this.#counting !== undefined || this.#followed !== undefined;
   }
 
-  /** Called when somebody looks at the topics: counts for a minute from now. `begun` when nobody looked before. */
+  /** Starts counting, or extends it to a minute from now. The state is `begun` if counting was off. */
   look(): { readonly counting: Counting; readonly state: 'begun' | 'goes on' } {
     this.#lookedMs = this.#clock.now();
     if (this.#counting !== undefined) {
@@ -127,8 +132,8 @@ export class LiveTopics {
   }
 
   /**
-   * Keeps the next messages of a topic, or of all topics of a filter, for a minute. Undefined while as many are open as
-   * may be.
+   * Buffers the next messages of a topic or filter for a minute. Returns undefined if the limit of open topics is
+   * reached.
    */
   open(topicName: string): RecentMessages | undefined {
     const nowMs = this.#clock.now();
@@ -144,12 +149,12 @@ export class LiveTopics {
   }
 
   /**
-   * A message that was published here. `kept` stays equal for its topic as a rule. Many messages may come in one turn:
-   * each is only counted, and what is shown of a topic is worked out once for all of them.
+   * Counts a message published on this broker. `kept` is normally the same object for all messages of a topic. The
+   * displayed value is copied once per topic and event-loop iteration, not per message.
    */
   count(message: Message, kept: CountedTopic): void {
     if (this.#followed?.has(message.topicName)) this.#onFollowed(message);
-    // most messages of a busy broker end here, before anything is read of them
+    // On a busy broker most messages are skipped here by sampling.
     const counting = this.#counting;
     if (counting === undefined || ++this.#passed < counting.oneOf) return;
     this.#passed = 0;
@@ -169,7 +174,7 @@ export class LiveTopics {
     counts.newest = message;
   }
 
-  /** Shows a retained message at once, before anything is published to its topic. */
+  /** Adds a retained message, so that its topic is visible before anything is published to it. */
   addRetained(message: Message): void {
     const counting = this.#counting;
     if (counting === undefined || message.topicName.startsWith('$')) return;
@@ -181,7 +186,7 @@ export class LiveTopics {
     for (const one of node.upwards()) one.changed = counting.round;
   }
 
-  /** Messages end with their turn: copies what is shown of them. */
+  /** Copies the newest message of each topic, because a message is valid only during its event-loop iteration. */
   #keepNewest(): void {
     const counting = this.#counting;
     if (counting === undefined || this.#unread.length === 0) return;
@@ -212,7 +217,7 @@ export class LiveTopics {
         recent.add(message, this.#clock.wallTime(), count);
   }
 
-  /** The topic itself, or the branch that stands for it. */
+  /** Returns the topic's node, or the branch that aggregates the topic if the tree is full. */
   #placeOf(topicName: string, counting: Counting): TopicPlace {
     const levels = topicName.split('/');
     const isFull = counting.topics >= TOPICS_MAX || counting.bytes >= BYTES_MAX;
@@ -246,7 +251,7 @@ export class LiveTopics {
     });
   }
 
-  /** Adds what was counted to the rates of topics, and to those of the branches above them. */
+  /** Adds the pending counts to the rates of the topics and their parent branches. */
   #addUp(): void {
     const counting = this.#counting;
     assert(counting, 'what was counted is added up while somebody looks');
@@ -264,7 +269,7 @@ export class LiveTopics {
       node.pending = 0;
       node.changed = counting.round;
       if (parent === undefined) continue;
-      if (parent.pending === 0) touched.push(parent); // it follows in this loop
+      if (parent.pending === 0) touched.push(parent); // visited later in this loop
       parent.pending += pending;
     }
   }
@@ -276,7 +281,7 @@ export class LiveTopics {
     this.#counting.oneOf = Math.max(1, Math.ceil(perSecond / MESSAGES_MAX));
   }
 
-  /** Ends the counting, and follows no topic any more. */
+  /** Stops counting and following topics. */
   close(): void {
     this.#followed = undefined;
     this.#end();

@@ -1,27 +1,30 @@
-// Messages a second, without a list of their times.
+// Estimates message rates without storing a timestamp per message.
 
-/** Length of a period. The rate is that of the present period and the one before. */
+/** Length of a period. The rate covers the current and the previous period. */
 const PERIOD_MS = 10_000;
 
 const NEVER = -1;
-/** A period has too few messages to count where they are this far apart: their interval gives the rate. */
+/** Messages this far apart are too few to count per period, so the rate is derived from their interval. */
 const SPARSE = { gapMs: 2_500, timesInPeriod: 4 } as const;
-/** A publisher is silent after this many of its intervals without a message, and after five minutes at the latest. */
+/** A publisher is considered idle after this many of its intervals without a message, or after five minutes at most. */
 const SILENT = { gaps: 3, ms: 300_000 } as const;
 
-/** The rate of `count` messages every `gapMs`, the last of them `idleMs` ago. 0 once they have stopped. */
+/**
+ * Returns the rate of `count` messages every `gapMs`, the last of them `idleMs` ago. Returns 0 if the publisher is
+ * idle.
+ */
 export function intervalRate(count: number, gapMs: number, idleMs: number): number {
   return idleMs > Math.min(SILENT.gaps * gapMs, SILENT.ms) ? 0 : (count * 1000) / Math.max(gapMs, idleMs, 1);
 }
 
-/** Messages a second of one topic, branch or client. */
+/** Messages per second of one topic, branch or client. */
 export class Rate {
   #period = 0;
   #now = 0;
   #before = 0;
   /**
-   * When something was added last, and the time before that: rates of less than one in a period are known by them.
-   * Whole numbers take less memory than others, and there are many rates.
+   * Time of the last add() and the interval before it, used for sparse messages. Both are integers, which use less
+   * memory than floats.
    */
   #lastMs = NEVER;
   #gapMs = NEVER;
@@ -37,7 +40,7 @@ export class Rate {
     this.#lastMs = nowMs;
   }
 
-  /** `sinceMs`: when the counting began. */
+  /** Returns messages per second. `sinceMs` is the time at which counting started. */
   perSecond(nowMs: number, sinceMs: number): number {
     this.#turnTo(nowMs);
     const count = this.#now + this.#before;

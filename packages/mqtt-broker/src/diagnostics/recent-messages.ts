@@ -1,14 +1,13 @@
-// The messages of a topic, or of a filter, that somebody has open: for viewers who ask for the new ones several times a
-// second.
+// Buffers the recent messages of an open topic or filter for viewers, which poll several times a second.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Message } from '../protocol/message.js';
 import { type LastMessage, withoutData } from './topic-node.js';
 
-/** Kept of one second: a person reads no more. */
+/** Messages stored per second. A person cannot read more. */
 const A_SECOND_MAX = 100;
-/** Bytes of all kept payloads; one message is kept whatever its size. */
+/** Limit on the total size of stored payloads. At least one message is always stored. */
 const BYTES_MAX = MiB;
 
 export interface RecentMessage extends LastMessage {
@@ -16,11 +15,11 @@ export interface RecentMessage extends LastMessage {
 }
 
 export interface NewMessages {
-  /** The oldest first. */
+  /** Oldest first. */
   readonly messages: readonly RecentMessage[];
-  /** Ask for what comes behind this number next. */
+  /** The sequence number to pass in the next poll. */
   readonly number: number;
-  /** How many more messages came, and were not kept. */
+  /** The number of further messages that arrived but were not stored. */
   readonly more: number;
 }
 
@@ -37,7 +36,7 @@ export class RecentMessages {
   #second = 0;
   #inSecond = 0;
 
-  /** `count`: the number of messages for which this one stands. */
+  /** Adds a message that represents `count` messages in the sample. */
   add(message: Message, atMs: number, count: number): void {
     this.#number += count;
     const second = Math.floor(atMs / 1000);
@@ -45,7 +44,7 @@ export class RecentMessages {
     this.#second = second;
     if (++this.#inSecond > A_SECOND_MAX) return;
     const { topicName, qos, retain, publisherId, properties } = message;
-    const payload = Buffer.from(message.payload.subarray(0, BYTES_MAX)); // the message ends with its turn
+    const payload = Buffer.from(message.payload.subarray(0, BYTES_MAX)); // copied: the payload is transient
     const kept = { topicName, payload, payloadBytes: message.payload.length, qos, retain, publisherId, atMs };
     this.#kept.push({ number: this.#number, message: { ...kept, properties: withoutData(properties) } });
     this.#bytes += payload.length;
@@ -56,9 +55,9 @@ export class RecentMessages {
     }
   }
 
-  /** Messages behind a number; without one, those from now on. */
+  /** Returns the messages after sequence number `number`, which defaults to the current one. */
   behind(number = this.#number): NewMessages {
-    const from = number > this.#number ? 0 : number; // it was counted before the topic was closed and opened again
+    const from = number > this.#number ? 0 : number; // stale if the topic was reopened
     const messages = this.#kept.filter((one) => one.number > from).map(({ message }) => message);
     return { messages, number: this.#number, more: Math.max(0, this.#number - from - messages.length) };
   }

@@ -1,30 +1,32 @@
-// A level of the tree of topics that somebody looks at.
+// The nodes and counters of the live topic tree.
 
 import type { Message } from '../protocol/message.js';
 import type { MessageProperties, QoS } from '../protocol/packets.js';
 import { Rate } from './rate.js';
 
-/** Publishers of one topic that are told apart; the others are counted together. */
+/** Publishers counted individually per topic. Further publishers share one counter. */
 const PUBLISHERS_MAX = 16;
 
 /** The last message of a topic. */
 export interface LastMessage {
-  /** The beginning of the payload. */
+  /** The payload, possibly truncated. */
   readonly payload: Buffer;
   readonly payloadBytes: number;
   readonly qos: QoS;
   readonly retain: boolean;
-  /** Undefined for a message that was retained from before: its publisher is not known. */
+  /** Undefined for a previously retained message, whose publisher is unknown. */
   readonly publisherId: string | undefined;
   readonly atMs: number;
   readonly properties: MessageProperties | undefined;
 }
 
-/** Counts what one client publishes to one topic; undefined stands for all clients that are not told apart. */
+/**
+ * Counts the messages of one publisher on one topic. An undefined publisher represents all publishers over the limit.
+ */
 export class PublisherCount {
   readonly publisher: string | undefined;
   readonly rate = new Rate();
-  /** Counted, and not yet in the rate. */
+  /** Messages not yet added to the rate. */
   pending = 0;
 
   constructor(publisher: string | undefined) {
@@ -34,12 +36,12 @@ export class PublisherCount {
 
 /** Counts the messages of one topic. */
 export class TopicCount {
-  /** By client id; that of the broker itself and of programs around it is empty. */
+  /** One counter per client id. The id is empty for the broker itself and for an embedding application. */
   publishers: readonly PublisherCount[] = [];
-  /** The newest message, until the end of its turn: then keep() copies what is shown of it. */
+  /** The newest message. It is held until the end of the event-loop iteration, when keep() copies it. */
   newest: Message | undefined;
   #last: Omit<LastMessage, 'payload'> | undefined;
-  /** A character for each byte: a text takes a third of the memory of a small buffer. */
+  /** The payload as a latin1 string, which uses a third of the memory of a small buffer. */
   #value = '';
   #publisher: PublisherCount | undefined;
 
@@ -47,17 +49,17 @@ export class TopicCount {
     return this.#last && { ...this.#last, payload: Buffer.from(this.#value, 'latin1') };
   }
 
-  /** Of the last message. */
+  /** The QoS of the last message. */
   get qos(): QoS {
     return this.#last?.qos ?? 0;
   }
 
-  /** Of the last message. */
+  /** The payload size of the last message. */
   get payloadBytes(): number {
     return this.#last?.payloadBytes ?? 0;
   }
 
-  /** Returns how many bytes more it takes now. */
+  /** Stores a copy of the message as the last value. Returns the change in stored bytes. */
   keep(message: Message, { atMs, bytesMax }: { readonly atMs: number; readonly bytesMax: number }): number {
     const { payload, qos, retain, publisherId } = message;
     const { length: payloadBytes } = payload;
@@ -68,7 +70,7 @@ export class TopicCount {
   }
 
   count(publisherId: string, messages: number): void {
-    // most topics have one publisher, and others often send several messages at once
+    // Cache the last publisher: most topics have only one, and publishers often send in bursts.
     if (this.#publisher?.publisher !== publisherId) this.#publisher = this.#find(publisherId);
     this.#publisher.pending += messages;
   }
@@ -83,7 +85,7 @@ export class TopicCount {
     return added;
   }
 
-  /** Adds what was counted to the rates. */
+  /** Adds the pending counts to the rates. */
   addUp(nowMs: number): void {
     for (const one of this.publishers) {
       if (one.pending > 0) one.rate.add(one.pending, nowMs);
@@ -91,41 +93,40 @@ export class TopicCount {
     }
   }
 
-  /** Messages a second. */
   perSecond(nowMs: number, sinceMs: number): number {
     return this.publishers.reduce((sum, { rate }) => sum + rate.perSecond(nowMs, sinceMs), 0);
   }
 }
 
-/** The data would keep all that was read from the socket with it. */
+/** Removes the correlation data, which would keep the whole socket read buffer in memory. */
 export function withoutData(properties: MessageProperties | undefined): MessageProperties | undefined {
   if (properties?.correlationData === undefined) return properties;
   const { correlationData: _, ...others } = properties;
   return others;
 }
 
-/** Most nodes are topics without others below them. */
+/** Shared by all leaf nodes, which are the majority. */
 const NO_CHILDREN: ReadonlyMap<string, TopicNode> = new Map();
 
 export class TopicNode {
   readonly path: string;
   readonly parent: TopicNode | undefined;
   children: ReadonlyMap<string, TopicNode> = NO_CHILDREN;
-  /** The counts of this very topic; undefined for a mere branch. */
+  /** The counts of this topic itself. Undefined if the node is only a branch. */
   own: TopicCount | undefined;
-  /** The counts of topics below that have no place of their own. */
+  /** The aggregated counts of descendant topics that have no node of their own. */
   others: TopicCount | undefined;
-  /** The rate of all topics at and below this name. */
+  /** The rate of all topics in this subtree. */
   readonly rate = new Rate();
-  /** How many topics there are at and below this name. */
+  /** The number of topics in this subtree. */
   topics = 0;
-  /** How many of them were retained before anybody looked. */
+  /** The number of those topics that were added from retained messages. */
   retained = 0;
-  /** Some of them, and how many there were when these were chosen. */
+  /** A sample of those topics, and the topic count at the time of sampling. */
   sample: { readonly of: number; readonly hashes: readonly number[] } | undefined;
-  /** Counted, and not yet added to the branches above. */
+  /** Messages not yet propagated to the parent branches. */
   pending = 0;
-  /** The round in which this node or one below it changed last. Rounds only grow. */
+  /** The round in which this subtree last changed. Rounds increase monotonically. */
   changed = 0;
 
   constructor(level: string, parent: TopicNode | undefined) {
@@ -136,11 +137,11 @@ export class TopicNode {
   addChild(level: string): TopicNode {
     const child = new TopicNode(level, this);
     if (this.children === NO_CHILDREN) this.children = new Map([[level, child]]);
-    else (this.children as Map<string, TopicNode>).set(level, child); // made here
+    else (this.children as Map<string, TopicNode>).set(level, child); // created above
     return child;
   }
 
-  /** This node and all above it, but for the root. */
+  /** Yields this node and its ancestors, excluding the root. */
   *upwards(): Generator<TopicNode> {
     for (let node: TopicNode = this; node.parent !== undefined; node = node.parent) yield node;
   }

@@ -1,4 +1,4 @@
-// Answers from the tree of topics: rows of its branches, one topic, and the publishers.
+// Queries on the live topic tree: the rows of a branch, a single topic, and the publishers.
 
 import type { QoS } from '../protocol/packets.js';
 import { topicMatches } from '../protocol/topic-filter.js';
@@ -7,28 +7,28 @@ import type { Counting } from './live-topics.js';
 import type { TopicCount, TopicNode } from './topic-node.js';
 
 export interface RowsQuery {
-  /** Branches whose next level is wanted; undefined is the first level. */
+  /** Branches whose children are requested. Undefined means the top level. */
   readonly open: readonly (string | undefined)[];
-  /** Words, or a filter: topics that match, in place of the levels of branches. */
+  /** Search words or a topic filter. If set, matching topics are returned instead of the children of branches. */
   readonly matching?: string | undefined;
   readonly sort: 'name' | 'rate';
-  /** Rows of one branch, or of all that match. */
+  /** Maximum rows per branch or search. */
   readonly limit: number;
-  /** Rows of all branches together; the first ones come first. */
+  /** Maximum rows in total. Earlier branches take priority. */
   readonly limitAll?: number | undefined;
-  /** Rows behind this path, where they are sorted by name. */
+  /** Only rows after this path, when sorted by name. */
   readonly after?: string | undefined;
   /** Only topics that have changed since this round. */
   readonly since?: number | undefined;
-  /** Whether to tell samples of the topics (topic-sample.ts), for a comparison with those of other brokers. */
+  /** Whether to include topic samples (topic-sample.ts) for comparison with other brokers. */
   readonly isSampled?: boolean | undefined;
 }
 
 const byName = (one: TopicNode, other: TopicNode): number => (one.path < other.path ? -1 : 1);
 
-/** The first rows of one branch, or of a search, in their order. Any number of topics may be offered one by one. */
+/** Selects the first rows of a branch or search, in sort order, from topics offered one at a time. */
 export class FirstRows {
-  /** How many topics fit the question. */
+  /** The number of topics that match the query. */
   total = 0;
   readonly #query: RowsQuery;
   readonly #matches: (path: string) => boolean;
@@ -44,13 +44,13 @@ export class FirstRows {
 
   offer(node: TopicNode): void {
     const { after, matching } = this.#query;
-    if (matching !== undefined && node.own === undefined) return; // no topic of its own
+    if (matching !== undefined && node.own === undefined) return; // a branch, not a topic
     if ((after !== undefined && node.path <= after) || !this.#matches(node.path)) return;
     this.total++;
     this.#found.offer(node);
   }
 
-  /** Only rows that have changed, where the question says since when. */
+  /** Returns the selected rows, limited to those changed after `since` if the query sets it. */
   changed(): TopicNode[] {
     const { since = -1 } = this.#query;
     return this.#found.items.filter(({ changed }) => changed > since);
@@ -63,7 +63,7 @@ export function nodeAt(root: TopicNode, path: string): TopicNode | undefined {
   return node;
 }
 
-/** Finds topics with all of the words in their name, or that match the filter. */
+/** Returns a predicate for topics that match the filter or contain all the search words. */
 function matcherOf(matching: string): (path: string) => boolean {
   if (matching === '#') return () => true;
   if (/(^|\/)[+#](\/|$)/.test(matching)) return (path) => topicMatches(matching, path);
@@ -74,7 +74,7 @@ function matcherOf(matching: string): (path: string) => boolean {
   };
 }
 
-/** All topics at and below a branch, and branches that stand for topics without a place of their own. */
+/** Yields all topics in a subtree, and the branches that aggregate topics over the limit. */
 export function* topicsBelow(branch: TopicNode): Generator<TopicNode> {
   const left = [branch];
   for (let node = left.pop(); node !== undefined; node = left.pop()) {
@@ -87,24 +87,26 @@ interface BusyTopic {
   readonly path: string;
   readonly rate: number;
   readonly qos: QoS;
-  /** The length of its last message. */
+  /** The payload size of the last message. */
   readonly payloadBytes: number;
 }
 
 interface BusyPublisher {
-  /** A client id, or with `count` the prefix of several, followed by an ellipsis. */
+  /** A client id or, if `count` is set, the common prefix of several ids followed by an ellipsis. */
   readonly publisher: string;
   readonly rate: number;
   readonly count?: number;
 }
 
 export interface PublishersReport {
-  /** The busiest topics, for questions about their receivers. */
+  /** The busiest topics, used to look up their subscribers. */
   readonly topics: readonly BusyTopic[];
-  /** The busiest publishers, with their rates in all topics. */
+  /** The busiest publishers, with their rates across all topics. */
   readonly publishers: readonly BusyPublisher[];
   readonly more: { readonly count: number; readonly rate: number };
-  /** Rates of publishers in the busiest groups; undefined stands for all publishers who are not among the busiest. */
+  /**
+   * Rates per publisher in the busiest groups. An undefined publisher represents all those not listed in `publishers`.
+   */
   readonly published: readonly {
     readonly group: string;
     readonly publisher: string | undefined;
@@ -112,13 +114,13 @@ export interface PublishersReport {
   }[];
 }
 
-/** Publishers and groups that a report names. */
+/** Maximum number of publishers, and of groups, in a report. */
 const NAMED_MAX = 50;
-/** `site07` of `site07-device-12`, and `meter` of `meter12`. */
+/** Matches `site07` in `site07-device-12` and `meter` in `meter12`. */
 const PREFIX = /^[^-_:./ ]+(?=[-_:./ ])|^\D+(?=\d)/;
 const byRate = <Item extends { readonly rate: number }>(one: Item, other: Item): number => other.rate - one.rate;
 
-/** Gathers who publishes, from topics that are offered one by one. */
+/** Aggregates publisher rates from topics offered one at a time. */
 export class Publishers {
   readonly #counting: Counting;
   readonly #query: FlowQuery;
@@ -142,14 +144,14 @@ export class Publishers {
     if (rate > 0) this.#topics.offer({ path, rate, qos: own.qos, payloadBytes: own.payloadBytes });
   }
 
-  /** Returns the rate of all publishers. */
+  /** Adds the rates of a topic's publishers and returns their sum. */
   #add(path: string, { publishers }: TopicCount, nowMs: number): number {
     const groupName = this.#query.groupOf(path);
     const group = this.#groups.get(groupName) ?? { rate: 0, publishers: new Map<string | undefined, number>() };
     let all = 0;
     for (const { publisher, rate } of publishers) {
       const one = rate.perSecond(nowMs, this.#counting.sinceMs);
-      if (one === 0) continue; // silent
+      if (one === 0) continue; // idle
       all += one;
       this.#rates.set(publisher, (this.#rates.get(publisher) ?? 0) + one);
       group.publishers.set(publisher, (group.publishers.get(publisher) ?? 0) + one);
@@ -181,7 +183,7 @@ export class Publishers {
     };
   }
 
-  /** Merges publishers below a rate whose ids have the same prefix. Returns the size of each fleet, by its name. */
+  /** Merges publishers below `rateMax` that share an id prefix into fleets. Returns the size of each fleet by name. */
   #mergeFleets(rateMax: number): ReadonlyMap<string, number> {
     const members = new Map<string, string[]>();
     for (const [publisher, rate] of this.#rates) {
@@ -222,7 +224,7 @@ const sumOf = (items: readonly { readonly rate: number }[]): number => items.red
 
 export interface FlowQuery {
   readonly filter: string;
-  /** What the topics are gathered to in the picture. */
+  /** Maps a topic to its group in the flow diagram. */
   readonly groupOf: (path: string) => string;
   readonly topicsMax: number;
   /** Whether many small publishers are merged by the prefix of their ids. */

@@ -1,13 +1,13 @@
-// Some of many topics, chosen by their hashes: those with the smallest. Brokers that know the same topics choose the
-// same ones, so that their samples tell how many topics they know together, though no broker sends all names.
+// A sample of the topics with the smallest hashes (k minimum values). All brokers select the same topics from the same
+// set, so the number of distinct topics in a cluster can be estimated without sending all names.
 
 import { hash32 } from '@robustmq/stdx/hash32';
 
-/** Exact up to so many topics; beyond it the number of topics that several brokers know is right within a tenth. */
+/** The cluster-wide topic count is exact up to this size, and accurate to about 10% above it. */
 const SAMPLE_MAX = 64;
 
 export class TopicSample {
-  /** The smallest first. */
+  /** In ascending order. */
   readonly hashes: number[] = [];
 
   add(topicName: string): void {
@@ -22,7 +22,7 @@ export class TopicSample {
   }
 }
 
-/** Names that differ in their last letter only have hashes that lie together; these do not. */
+/** Scrambles a hash, because names that differ only in their last character have similar hashes. */
 function mixed(hash: number): number {
   let bits = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35);

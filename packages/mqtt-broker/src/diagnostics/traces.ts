@@ -1,7 +1,7 @@
-// Writes down each packet of one client, user, address or topic, while somebody looks for a fault.
+// Records every packet of one client, user, address or topic for troubleshooting.
 //
-//   - Without a trace a packet costs one comparison.
-//   - A trace may begin before its client connects, and ends by itself.
+//   - While no trace is running, a packet costs one comparison.
+//   - A trace can start before its client connects, and expires automatically.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -9,10 +9,10 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Message } from '../protocol/message.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 
-/** All traces of this broker together. */
+/** Limits for all traces of this broker combined. */
 const ENTRIES_MAX = 10_000;
 const BYTES_MAX = 16 * MiB;
-/** Bytes that an entry takes beside its texts. */
+/** Memory overhead of an entry, excluding its strings. */
 const ENTRY_BYTES = 150;
 const TRACES_MAX = 8;
 const PAYLOAD_BYTES_MAX = 1024;
@@ -20,23 +20,23 @@ const PAYLOAD_BYTES_MAX = 1024;
 export interface TraceOptions {
   readonly id: string;
   readonly of: 'client' | 'user' | 'address' | 'topic';
-  /** A client id, a user name, the beginning of an address, or a topic filter. */
+  /** A client id, a user name, an address without its port, or a topic filter. */
   readonly value: string;
   readonly payloads: boolean;
   readonly forMs: number;
 }
 
 export interface TraceEntry {
-  /** Rises with each entry of this broker. */
+  /** Sequence number, increasing with each entry of this broker. */
   readonly number: number;
   readonly trace: string;
   readonly atMs: number;
-  /** `in`: from the client. `out`: to the client. `broker`: what the broker did. */
+  /** `in`: from the client. `out`: to the client. `broker`: an action of the broker. */
   readonly way: 'in' | 'out' | 'broker';
   readonly client: string;
   readonly say: string;
   readonly topic?: string | undefined;
-  /** The beginning of the payload, where the trace asks for payloads. */
+  /** The truncated payload, if the trace records payloads. */
   readonly payload?: Buffer | undefined;
 }
 
@@ -60,7 +60,7 @@ interface Running extends TraceOptions {
 
 /** The traces of one broker. */
 export class Traces {
-  /** Whether packets are to be noted. */
+  /** Whether callers must report packets. */
   isOn = false;
   readonly #clock: Clock;
   readonly #running = new Map<string, Running>();
@@ -76,7 +76,7 @@ export class Traces {
     return Array.from(this.#running.values(), ({ timer: _, ...options }) => options);
   }
 
-  /** `full`: as many go on as may. */
+  /** Starts a trace. Returns `full` if the limit of running traces is reached. */
   begin(options: TraceOptions): 'begun' | 'full' {
     if (this.#running.size >= TRACES_MAX && !this.#running.has(options.id)) return 'full';
     this.end(options.id);
@@ -86,7 +86,7 @@ export class Traces {
     return 'begun';
   }
 
-  /** Ends a trace. Its entries stay until others need their place. */
+  /** Stops a trace. Its entries remain until newer entries evict them. */
   end(id: string): void {
     this.#running.get(id)?.timer.cancel();
     this.#running.delete(id);
@@ -97,7 +97,7 @@ export class Traces {
     for (const id of [...this.#running.keys()]) this.end(id);
   }
 
-  /** The entries of a trace behind a number, the oldest first. */
+  /** Returns the entries of a trace after sequence number `behind`, oldest first. */
   entriesOf(id: string, { behind, limit }: { readonly behind: number; readonly limit: number }): readonly TraceEntry[] {
     const found: TraceEntry[] = [];
     for (const entry of this.#entries) {
@@ -121,7 +121,7 @@ export class Traces {
     }
   }
 
-  /** A PUBLISH, which both sides send. */
+  /** Records a PUBLISH in either direction. */
   publish(
     client: TracedClient,
     way: 'in' | 'out',
@@ -137,7 +137,7 @@ export class Traces {
     this.#entries.push(entry);
     this.#bytes += bytesOf(entry);
     if (this.#entries.length <= ENTRIES_MAX && this.#bytes <= BYTES_MAX) return;
-    const gone = this.#entries.splice(0, Math.ceil(this.#entries.length / 10)); // seldom, and not with each entry
+    const gone = this.#entries.splice(0, Math.ceil(this.#entries.length / 10)); // evict in batches
     for (const one of gone) this.#bytes -= bytesOf(one);
     assert(this.#bytes >= 0, 'what is forgotten was counted');
   }

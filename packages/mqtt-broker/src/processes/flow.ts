@@ -1,18 +1,18 @@
-// The bytes that may be under way between the server and a listener process. Each end reports in steps what it has
-// passed on: a client that keeps up costs one report for many messages.
+// Flow control limits for the bytes in flight between the server and a listener process. Each side acknowledges bytes
+// in batches, so one report covers many messages.
 
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 
-/** The listener process reports so many bytes that have left to a client, and fewer when the client was behind. */
+/** The listener process reports sent bytes in steps of this size, or in smaller steps for a slow client. */
 export const LEFT_STEP_BYTES = 16 * KiB;
-/** A client with more bytes under way is behind: it gets nothing more until they have left. */
+/** A client with more bytes in flight is under backpressure and receives nothing more until they are sent. */
 export const CLIENT_BYTES_MAX = 256 * KiB;
-/** With more bytes under way to all clients of a process, each of them is behind from LEFT_STEP_BYTES on. */
+/** Above this total for all clients of a process, backpressure starts at LEFT_STEP_BYTES per client. */
 export const ALL_CLIENTS_BYTES_MAX = 32 * MiB;
 
-/** A client is not read while the server has not taken more than this of what it has sent. */
+/** Reading from a client pauses while the server has more than this many of its bytes left to consume. */
 export const UNREAD_BYTES_MAX = 64 * KiB;
-/** The server reports so many bytes that it has taken from a client. */
+/** The server reports the bytes consumed from a client in steps of this size. */
 export const READ_STEP_BYTES = 32 * KiB;
-/** No client is read while so much waits for the server. */
+/** Reading from all clients pauses while more than this is queued for the server. */
 export const ALL_UNREAD_BYTES_MAX = 4 * MiB;

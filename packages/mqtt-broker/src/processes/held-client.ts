@@ -3,21 +3,21 @@ import { LEFT_STEP_BYTES, UNREAD_BYTES_MAX } from './flow.js';
 import type { Link } from './link.js';
 import { FrameKind } from './link-frames.js';
 
-/** A client whose socket this listener process holds: passes on what comes for it and from it. */
+/** A client connection in a listener process. Relays bytes between the client's socket and the server. */
 export class HeldClient implements TransportReceiver {
   readonly #transport: ClientTransport;
   readonly #link: Link;
   readonly #number: number;
   readonly #onGone: (number: number) => void;
-  /** Bytes from the client that the server has not taken yet. */
+  /** Bytes from the client that the server has not consumed yet. */
   #unread = 0;
   #gathered: Buffer[] = [];
-  /** Bytes for the client that were not reported to have left. */
+  /** Bytes for the client that have not been reported as sent. */
   #unreported = 0;
-  /** `behind`: the kernel has not taken all bytes, and this client waits until it has. */
+  /** `behind`: the kernel has not accepted all bytes, and the socket has yet to drain. */
   #state: 'keeps up' | 'behind' = 'keeps up';
   #isPaused = false;
-  /** Whether all clients are paused, because the server does not read. */
+  /** Whether all clients are paused because the server is not reading. */
   #isHeld = false;
 
   constructor(
@@ -30,7 +30,7 @@ export class HeldClient implements TransportReceiver {
     this.#onGone = deps.onGone;
   }
 
-  /** Called for a frame of the server. The bytes leave with flush(): a client gets all of a turn in one write. */
+  /** Buffers bytes from the server until flush(), so that the output of one event-loop iteration takes one write. */
   write(bytes: Buffer): void {
     this.#gathered.push(bytes);
   }
@@ -46,7 +46,7 @@ export class HeldClient implements TransportReceiver {
     if (this.#unreported >= LEFT_STEP_BYTES && this.#state === 'keeps up') this.#report();
   }
 
-  /** Called for a frame of the server that has no bytes. Each of them flushes. */
+  /** Handles a frame from the server that carries no client bytes. Flushes first. */
   onOrder(kind: FrameKind, value: number): void {
     this.flush();
     const transport = this.#transport;
@@ -61,13 +61,13 @@ export class HeldClient implements TransportReceiver {
     else if (kind === FrameKind.leave) transport.end();
   }
 
-  /** Stops reading while the server does not read, and goes on when it does. */
+  /** Pauses or resumes reading on backpressure from the server. */
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld;
     this.#readOrPause();
   }
 
-  /** Reports a part of what has left to a client that is behind: the server sees whether the client reads. */
+  /** Reports partial progress of a slow client, so that the server can see whether the client is still reading. */
   reportProgress(): void {
     if (this.#state === 'behind') this.#reportLeft(this.#transport.unsentBytes);
   }
@@ -88,7 +88,7 @@ export class HeldClient implements TransportReceiver {
 
   onDrain(): void {
     if (this.#transport.pendingBytes > 0) {
-      this.#transport.reportDrain?.(); // more has come meanwhile, perhaps too little for the transport to say so itself
+      this.#transport.reportDrain?.(); // newer bytes may be too few to trigger another drain event
       return;
     }
     this.#state = 'keeps up';
@@ -120,7 +120,7 @@ export class HeldClient implements TransportReceiver {
   }
 
   #readOrPause(): void {
-    // Half of it lies above what the server takes before it reports.
+    // Resume at half the limit. That is not less than the server's reporting step, so a report always arrives.
     const isPaused = this.#isHeld || this.#unread > (this.#isPaused ? UNREAD_BYTES_MAX / 2 : UNREAD_BYTES_MAX);
     if (isPaused === this.#isPaused) return;
     this.#isPaused = isPaused;

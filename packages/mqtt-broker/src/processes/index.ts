@@ -1,4 +1,4 @@
-// The door of programs that let further processes hold the sockets of their clients.
+// Entry point for applications that move client sockets to separate listener processes.
 
 export { ListenerProcess, type ListenerProcessDeps } from './listener-process.js';
 export { ListenerProcesses, type ListenerProcessesOptions, type ProcessNumbers } from './listener-processes.js';

@@ -1,28 +1,28 @@
-// The frames between the server and a listener process.
+// The frame format of the IPC channel between the server and a listener process.
 //
-//   4 bytes  kind (the upper 4 bits) and number of the client (28 bits), little-endian
-//   4 bytes  length of the body, or the value of a kind that has no body
+//   4 bytes  kind (upper 4 bits) and client number (28 bits), little-endian
+//   4 bytes  body length, or the value for a kind without a body
 //
-// The kinds mean in each direction:
+// Meaning of each kind, by direction:
 //
 //            from the listener process                    from the server
-//   control  JSON about the process itself                JSON with an order
-//   opened   JSON about a client that has connected       -
-//   bytes    what the client has sent                     what the client is to get
-//   ended    the client sends nothing more                send what waits, then close this half
-//   closed   the connection is gone; the text says why    close the connection at once
-//   taken    so many bytes have left to the client        so many bytes of the client were read
-//   again    -                                            the client gets bytes that were sent before: the newest small
-//                                                         ones (0), or large ones, counted from 1 on
-//   forget   -                                            `again` refers to nothing that was sent before
-//   leave    -                                            as `ended`, for a client that has nothing more to say
-//   admitted -                                            the client was accepted: seconds until a probe (upper 16
-//                                                         bits), and its keep alive
-//   gathered so many bytes of a large message have come   -
-//   counted  a frame of the carrier has come              -
-//   flush    -                                            write what has come so far on its own
+//   control  JSON report about the process                JSON command
+//   opened   JSON about a new client connection           -
+//   bytes    bytes received from the client               bytes to send to the client
+//   ended    the client has half-closed                   flush, then half-close
+//   closed   the connection closed, with the reason       close the connection immediately
+//   taken    number of bytes sent to the client           number of client bytes consumed
+//   again    -                                            send an earlier buffer to this client: the newest
+//                                                         small one (0), or the n-th large one (from 1)
+//   forget   -                                            release the buffers that `again` refers to
+//   leave    -                                            like `ended`, when no more input is expected
+//   admitted -                                            the client was accepted: seconds until a probe
+//                                                         (upper 16 bits), and its keep alive
+//   gathered bytes received of a large message            -
+//   counted  a transport-level frame was received         -
+//   flush    -                                            send the buffered bytes as a separate write
 //
-// `bytes` reach the receiver in as many parts as they come in. All other bodies are short, and come whole.
+// A `bytes` body is delivered in chunks as it arrives. All other bodies are short and are delivered complete.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at as elementAt } from '@robustmq/stdx/at';
@@ -44,21 +44,23 @@ export const FrameKind = {
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 
-/** Kinds from this one on have a value and no body. */
+/** This kind and all higher kinds have a value instead of a body. */
 const FIRST_WITHOUT_BODY = 8;
 export const HEADER_BYTES = 8;
 export const CLIENT_NUMBER_MAX = 2 ** 28 - 1;
-/** From this size on bytes are large. `again` refers to the newest small bytes, or to any large ones since `forget`. */
+/**
+ * Minimum size of a large buffer. `again` can refer to the newest small buffer or to any large buffer since `forget`.
+ */
 export const LARGE_FRAME_BYTES = 512;
-/** A body that must come whole is never longer. */
+/** Maximum size of any body other than `bytes`. */
 const SHORT_BODY_BYTES_MAX = 1024 * 1024;
 
-/** Called for each frame, in their order. No method may throw. */
+/** Receives each frame in order. The methods must not throw. */
 export interface FrameReceiver {
   onBytes(client: number, bytes: Buffer): void;
   onBody(kind: FrameKind, client: number, body: Buffer): void;
   onValue(kind: FrameKind, client: number, value: number): void;
-  /** Called when all frames that came together were handed on. */
+  /** Called after all frames of a chunk have been delivered. */
   onPause?(): void;
 }
 
@@ -77,21 +79,21 @@ export function writeHeader(target: Buffer, at: number, { kind, client, value }:
 export interface FrameHeader {
   readonly kind: FrameKind;
   readonly client: number;
-  /** The length of the body, where the kind has one. */
+  /** The body length, if the kind has a body. */
   readonly value: number;
 }
 
-/** Cuts the stream of one direction into frames. */
+/** Splits one direction of the stream into frames. */
 export class FrameParser {
   readonly #receiver: FrameReceiver;
-  /** The beginning of a header or of a body that must come whole. */
+  /** An incomplete header or short body. */
   #rest: Buffer | undefined;
-  /** The client whose bytes are under way, how many it gets, and how many of them are missing. */
+  /** The `bytes` frame in progress: its client, its length, and the bytes still missing. */
   #client = 0;
   #length = 0;
   #missing = 0;
   #newestSmall: Buffer = Buffer.alloc(0);
-  /** All large ones since `forget`, in the parts in which they came. */
+  /** All large buffers since `forget`, as the chunks in which they arrived. */
   #large: Buffer[][] = [];
 
   constructor(receiver: FrameReceiver) {
@@ -103,7 +105,7 @@ export class FrameParser {
     this.#rest = undefined;
     let at = this.#missing > 0 ? this.#takeBytes(chunk, 0) : 0;
     while (chunk.length - at >= HEADER_BYTES) {
-      const upper = chunk[at + 3] as number; // within the chunk, as are all others
+      const upper = chunk[at + 3] as number; // all indexes here are within the chunk
       const client =
         (chunk[at] as number) |
         ((chunk[at + 1] as number) << 8) |
@@ -115,7 +117,7 @@ export class FrameParser {
           ((chunk[at + 6] as number) << 16) |
           ((chunk[at + 7] as number) << 24)) >>>
         0;
-      const kind = (upper >>> 4) as FrameKind; // both ends are of one version
+      const kind = (upper >>> 4) as FrameKind; // both sides run the same version
       const from = at + HEADER_BYTES;
       if (kind === FrameKind.bytes) {
         this.#client = client;

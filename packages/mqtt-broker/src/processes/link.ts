@@ -1,8 +1,9 @@
-// One end of the stream between the server and a listener process. What is sent in a turn leaves in one write.
+// One end of the IPC channel between the server and a listener process. The frames of one event-loop iteration are sent
+// in one write.
 //
-//   - Small bytes are copied, so their memory may be used again at once. Others leave from where they lie.
-//   - Bytes that several clients get alike are sent once: a second write of one and the same buffer is a frame without
-//     a body.
+//   - Small buffers are copied, so the caller may reuse them immediately. Larger buffers are written by reference.
+//   - A buffer that goes to several clients is sent once. Each further write of the same buffer is a frame without a
+//     body.
 
 import type { Duplex } from 'node:stream';
 import { assert } from '@robustmq/stdx/assert';
@@ -18,18 +19,21 @@ import {
 } from './link-frames.js';
 
 const SLAB_BYTES = 64 * 1024;
-/** A link writes within the turn when it has gathered more bytes. */
+/** Above this many buffered bytes, the link writes without waiting for the end of the iteration. */
 const FLUSH_EARLY_BYTES = 256 * 1024;
-/** Large buffers that the other end keeps for further clients, and their bytes: but for the first, of any size. */
+/**
+ * Limits on the number and total size of the large buffers that the other end caches. The first buffer may have any
+ * size.
+ */
 const LARGE_MAX = 1024;
 const LARGE_BYTES_MAX = 16 * 1024 * 1024;
 assert(REUSED_BYTES_MAX + HEADER_BYTES <= SLAB_BYTES, 'what is copied finds room in a new slab');
 
 export interface LinkOptions {
   readonly receiver: FrameReceiver;
-  /** Calls its argument when this turn has written what it writes. */
+  /** Schedules `flush` to run after the writes of the current event-loop iteration. */
   readonly later: (flush: () => void) => void;
-  /** The other end is gone. Called once. */
+  /** Called once when the channel closes. */
   readonly onClose: () => void;
 }
 
@@ -37,15 +41,18 @@ export class Link {
   readonly #stream: Duplex;
   readonly #later: LinkOptions['later'];
   readonly #flush = (): void => this.flush();
-  /** Never written twice: the stream holds views of it. */
+  /** Append-only, because the stream holds views of it. */
   #slab: Buffer = Buffer.alloc(0);
   #from = 0;
   #to = 0;
-  /** Complete pieces, in order; the open range of the slab follows them. */
+  /** Buffers ready to write, in order. The open range of the slab follows them. */
   #pieces: Buffer[] = [];
   #gathered = 0;
   #isScheduled = false;
-  /** What the other end still has of this turn: the newest small buffer, and the large ones with their numbers. */
+  /**
+   * The buffers that the other end has cached in this iteration: the newest small one, and the large ones with their
+   * numbers.
+   */
   #newestSmall: Buffer | undefined;
   readonly #large = new Map<Buffer, number>();
   #largeBytes = 0;
@@ -105,19 +112,19 @@ export class Link {
   }
 
   sendValue(kind: FrameKind, client: number, value: number): void {
-    const at = this.#reserve(HEADER_BYTES); // it may put another slab in place
+    const at = this.#reserve(HEADER_BYTES); // may replace the slab
     writeHeader(this.#slab, at, { kind, client, value });
   }
 
-  /** Writes what was gathered. */
+  /** Writes the buffered frames. */
   flush(): void {
     if (this.#large.size > 0) this.#forget();
     this.#newestSmall = undefined;
     if (this.#gathered > 0) this.#write();
-    this.#isScheduled = false; // also where all had been written early
+    this.#isScheduled = false; // even if everything was written early
   }
 
-  /** Lets the other end give up the memory of large buffers. */
+  /** Lets the other end release its cached large buffers. */
   #forget(): void {
     this.#large.clear();
     this.#largeBytes = 0;
@@ -135,7 +142,7 @@ export class Link {
     if (pieces.length > 1) this.#stream.uncork();
   }
 
-  /** Sends what is left, then ends. */
+  /** Flushes, then ends the stream. */
   end(): void {
     this.flush();
     this.#stream.end();
@@ -167,7 +174,7 @@ export class Link {
   }
 }
 
-/** Numbers for clients, each used again only when no frame about an earlier client can be under way. */
+/** Allocates client numbers. A number is reused only when no frame for its previous client can be in flight. */
 export class ClientNumbers {
   #last = 0;
 

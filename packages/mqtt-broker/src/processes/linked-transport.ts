@@ -1,9 +1,9 @@
-// A client whose socket is held by a listener process, as the server sees it.
+// The server-side transport of a client whose socket is in a listener process.
 //
-//   - What is written counts as taken until a client has more under way than it may: then it is behind, as a socket is
-//     that the kernel takes nothing more from, and it has drained when the listener process says so.
-//   - While it is paused, what was under way waits here. That is bounded: the listener process reads no further than
-//     the server reports that it has taken.
+//   - Writes count as accepted until the client exceeds its in-flight limit. The transport then signals backpressure,
+//     like a socket with a full kernel buffer, until the listener process reports that it has drained.
+//   - While the transport is paused, incoming bytes are queued here. The queue is bounded, because the listener process
+//     reads only a fixed amount beyond the bytes that the server has reported as consumed.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -12,7 +12,7 @@ import { ALL_CLIENTS_BYTES_MAX, CLIENT_BYTES_MAX, LEFT_STEP_BYTES, READ_STEP_BYT
 import type { Link } from './link.js';
 import { FrameKind } from './link-frames.js';
 
-/** The link with the bytes that are under way to all its clients. */
+/** A link and the total bytes in flight to its clients. */
 export interface CountedLink {
   readonly link: Link;
   underWay: number;
@@ -26,12 +26,12 @@ export class LinkedTransport implements ClientTransport {
   #receiver: TransportReceiver | undefined;
   #underWay = 0;
   #isBehind = false;
-  /** Bytes that were handed on, and not reported yet. */
+  /** Bytes delivered to the receiver but not yet reported. */
   #taken = 0;
-  /** What came while the receiver had paused; undefined while it reads. */
+  /** Bytes queued while the receiver is paused. Undefined if it is not paused. */
   #waiting: Buffer[] | undefined;
   #isResuming = false;
-  /** The client sends nothing more; the receiver hears it behind what waits. */
+  /** Set when the client has half-closed. The receiver is notified after the queued bytes. */
   #end: { readonly cause: string | undefined } | undefined;
 
   constructor(counted: CountedLink, number: number, who: Pick<ClientTransport, 'kind' | 'peer'>) {
@@ -84,7 +84,7 @@ export class LinkedTransport implements ClientTransport {
   resume(): void {
     if (this.#waiting === undefined || this.#isResuming) return;
     this.#isResuming = true;
-    queueMicrotask(() => this.#handOn()); // not within the call of the receiver
+    queueMicrotask(() => this.#handOn()); // avoids re-entering the receiver
   }
 
   end(): void {
@@ -103,11 +103,11 @@ export class LinkedTransport implements ClientTransport {
     this.#counted.link.sendValue(kind, this.#number, 0);
   }
 
-  // Called for the frames of the listener process.
+  // Handles a `bytes` frame from the listener process.
 
   onBytes(bytes: Buffer): void {
     if (this.#waiting !== undefined)
-      this.#waiting.push(Buffer.from(bytes)); // a copy, for a view holds all that came with it
+      this.#waiting.push(Buffer.from(bytes)); // copied, because a view would retain the whole chunk
     else this.#take(bytes);
   }
 
@@ -122,12 +122,12 @@ export class LinkedTransport implements ClientTransport {
     if (this.#waiting === undefined || this.#waiting.length === 0) this.#sayEnd();
   }
 
-  /** The connection is gone, or the process that held it. */
+  /** Called when the connection closes or its listener process exits. */
   onClose(cause: string): void {
     this.#counted.underWay -= this.#underWay;
     this.#underWay = 0;
     const receiver = this.#receiver;
-    for (const bytes of this.#waiting ?? []) receiver?.onBytes(bytes); // it may end with a DISCONNECT
+    for (const bytes of this.#waiting ?? []) receiver?.onBytes(bytes); // may end with a DISCONNECT
     this.#waiting = undefined;
     this.#receiver = undefined;
     receiver?.onClose(cause);
@@ -153,13 +153,13 @@ export class LinkedTransport implements ClientTransport {
 
   #handOn(): void {
     const waiting = this.#waiting;
-    if (!this.#isResuming || waiting === undefined) return; // it has paused again, or closed
+    if (!this.#isResuming || waiting === undefined) return; // paused again, or closed
     this.#isResuming = false;
     this.#waiting = undefined;
     for (let next = 0; next < waiting.length; next++) {
       this.#take(at(waiting, next));
       if (this.#waiting === undefined) continue;
-      this.#waiting = waiting.slice(next + 1); // it has paused again
+      this.#waiting = waiting.slice(next + 1); // paused again
       return;
     }
     this.#sayEnd();

@@ -1,8 +1,8 @@
-// A listener process: holds clients' sockets for the server, and passes on their bytes. It knows no MQTT, and keeps
-// nothing.
+// A listener process owns client sockets and relays their bytes to and from the server. It does not parse MQTT or store
+// anything.
 //
-//   - It does what the server orders, and has no settings and no log of its own.
-//   - It ends when the server is gone, and its clients connect again.
+//   - It executes the server's commands and has no settings or log of its own.
+//   - It exits when the server does, and its clients reconnect.
 
 import type { Duplex } from 'node:stream';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -32,7 +32,7 @@ export interface ListenerProcessDeps {
   /** The stream to the server. */
   readonly server: Duplex;
   readonly clock: Clock;
-  /** The processor time of this process so far, in seconds. */
+  /** Returns the CPU time used by this process, in seconds. */
   readonly cpuSeconds: () => number;
 }
 
@@ -45,14 +45,14 @@ export class ListenerProcess {
   /** The open sockets of each listener. */
   readonly #sockets: OpenSockets[] = [];
   #isHeld = false;
-  /** Gathers bytes that have just come for it. */
+  /** The client whose output is currently being buffered. */
   #writing: HeldClient | undefined;
 
   constructor(deps: ListenerProcessDeps) {
     this.#deps = deps;
     this.#link = new Link(deps.server, {
       later: (flush) =>
-        // when all sockets of this turn were read
+        // after all sockets of this event-loop iteration have been read
         deps.clock.setImmediate(() => {
           flush();
           if (!this.#isHeld && this.#link.unreadBytes > ALL_UNREAD_BYTES_MAX) this.#holdAll();
@@ -71,7 +71,7 @@ export class ListenerProcess {
     this.#sayAlive();
   }
 
-  /** The server sends all that a client gets in a turn one after the other. */
+  /** Buffers bytes until the client changes. The server sends each client's output of an iteration contiguously. */
   #write(client: HeldClient | undefined, bytes: Buffer): void {
     if (client !== this.#writing) this.#flush();
     this.#writing = client;
@@ -128,7 +128,7 @@ export class ListenerProcess {
     if (this.#isHeld) client.hold(true);
   }
 
-  /** Reads no client until the server has read what waits for it. */
+  /** Pauses all clients until the channel to the server has drained. */
   #holdAll(): void {
     this.#isHeld = true;
     for (const client of this.#clients.values()) client.hold(true);
@@ -138,7 +138,7 @@ export class ListenerProcess {
     });
   }
 
-  /** The server is gone. A process without sockets ends by itself. */
+  /** Closes all sockets after the server has disconnected, which lets the process exit. */
   #end(): void {
     for (const listener of this.#listeners.values()) void listener.close();
     for (const sockets of this.#sockets) sockets.close();
@@ -169,6 +169,6 @@ export class ListenerProcess {
   }
 }
 
-/** What the server shows of a listener. */
+/** Returns the listener's address as reported to the server. */
 const addressOf = (listener: Listener | undefined): ListenerAddress | undefined =>
   listener && { kind: listener.kind, url: listener.url, host: listener.host, port: listener.port };

@@ -1,9 +1,9 @@
-// The listener processes of a server: starts them, gives them the listeners, and takes their clients.
+// Manages the listener processes of a server: starts them, opens the listeners in them, and accepts their clients.
 //
-//   - All processes listen at one port, and the kernel spreads the clients.
-//   - A process that ends takes the connections of its clients along. They connect again, to other processes, and find
-//     their sessions here. A new process begins soon, and later each time when it does not last.
-//   - A process that says nothing for a while is killed: its clients would wait for it.
+//   - All processes listen on the same port, and the kernel distributes the connections.
+//   - If a process exits, its clients lose their connections. They reconnect through other processes and resume their
+//     sessions. The process is restarted with backoff.
+//   - A process that stops sending heartbeats is killed, because its clients would otherwise hang.
 
 import { randomBytes } from 'node:crypto';
 import { createServer } from 'node:net';
@@ -19,36 +19,35 @@ import { boundPort, closed, listenAt } from '../transport/tcp-listener.js';
 import type { ListenerAddress } from './orders.js';
 import { type OrderOf, RunningProcess, type SharedListener, type StartedProcess } from './running-process.js';
 
-/** As Node wants them. */
+/** The size that Node.js requires for TLS ticket keys. */
 const TICKET_KEYS_BYTES = 48;
 const FIRST_PAUSE_MS = 100;
 const SECOND_PAUSE_MS = 1000;
 const LONGEST_PAUSE_MS = 30_000;
-/** A process that has run for so long is started again after the first pause. */
+/** The restart backoff is reset after a process has run for this long. */
 const LASTING_MS = 60_000;
 
 export interface ListenerProcessesOptions {
   readonly count: number;
-  /** Sockets that each process may have open. */
+  /** Maximum number of open sockets per process. */
   readonly socketsMax: number;
-  /** Whether the server listens as well: with few processes its own one has time for that. */
+  /** Whether the main process also listens. It has the capacity if there are few listener processes. */
   readonly here: 'listens' | 'serves only';
   readonly start: () => StartedProcess;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** A listener process, as people and metrics see it. */
+/** The status of a listener process, for display and metrics. */
 export interface ProcessNumbers {
   readonly name: string;
-  /** `starts`: it takes the place of one that has ended, and does not listen yet. */
+  /** `starts`: the process is being restarted and is not listening yet. */
   readonly state: 'listens' | 'starts';
   readonly clients: number;
-  /** Processor time, of those before it in this place included. */
+  /** CPU time, including that of earlier processes in this slot. */
   readonly cpuSeconds: number;
-  /** How often it was replaced. */
   readonly restarts: number;
-  /** When the one before it ended (milliseconds since 1970), and how. */
+  /** When (in epoch milliseconds) and how the previous process exited. */
   readonly lastEnd: { readonly atMs: number; readonly how: string } | undefined;
 }
 
@@ -59,11 +58,11 @@ export class ListenerProcesses {
   readonly #ticketKeys = randomBytes(TICKET_KEYS_BYTES);
   #lastListener = 0;
 
-  /** Starts the processes: they are there when the first listener opens. */
+  /** Starts the processes, so that they are ready when the first listener opens. */
   constructor(options: ListenerProcessesOptions) {
     this.#options = options;
     const listeners = () => [...this.#listeners.values()];
-    // All processes read the same certificates: one of them says what is wrong there.
+    // All processes read the same certificates, so only one of them logs problems.
     const saysIt = (at: number) => at === 0 && options.here === 'serves only';
     this.#places = Array.from(
       { length: options.count },
@@ -73,12 +72,12 @@ export class ListenerProcesses {
 
   /** Opens a listener in all processes. Errors: ADDRESS_IN_USE, INVALID_OPTION, PACKAGE_MISSING. */
   readonly open = async (asked: ResolvedListener, deps: OpenListenerDeps): Promise<Listener> => {
-    if (asked.kind === 'quic') return await openListener(asked, deps); // its connections share one socket
+    if (asked.kind === 'quic') return await openListener(asked, deps); // QUIC uses a single socket
     const options = { ...asked, port: await freePort(asked) };
     const shared = { ...deps, reusePort: true, ticketKeys: this.#ticketKeys };
     const listener = { number: ++this.#lastListener, options, deps: shared };
     const here = this.#options.here === 'listens' ? await openListener(options, shared) : undefined;
-    this.#listeners.set(listener.number, listener); // also for a process that takes the place of one that ends meanwhile
+    this.#listeners.set(listener.number, listener); // also for a process that restarts meanwhile
     try {
       const places = await Promise.all(this.#places.map((place) => place.listen(listener)));
       const first = here ?? places[0];
@@ -109,15 +108,15 @@ export class ListenerProcesses {
     return this.#places.map((place) => place.numbers);
   }
 
-  /** Ends the processes. Their clients have gone, or lose their connections. */
+  /** Stops the processes. Remaining clients lose their connections. */
   async close(): Promise<void> {
     await Promise.all(this.#places.map((place) => place.close()));
   }
 }
 
 /**
- * Where processes share a port, any of them would let another server share it, too. So the port is taken for a moment
- * as if it were for one process alone. Returns it, which is another one where any port will do. Errors: ADDRESS_IN_USE.
+ * Checks that the port is free by briefly binding it exclusively, because `reusePort` would silently share it with
+ * another server. Returns the port, or the assigned port for port 0. Errors: ADDRESS_IN_USE.
  */
 async function freePort({ host, port }: ResolvedListener): Promise<number> {
   const servers = { server: createServer(), second: createServer() };
@@ -128,13 +127,13 @@ async function freePort({ host, port }: ResolvedListener): Promise<number> {
 }
 
 interface PlaceDeps extends Pick<ListenerProcessesOptions, 'start' | 'clock' | 'logger' | 'socketsMax'> {
-  /** Writes what the process itself has to say. */
+  /** The logger for messages from the process itself. */
   readonly reports: Logger;
-  /** The listeners that a process has which takes the place of another one. */
+  /** Returns the listeners that a restarted process must open. */
   readonly listeners: () => readonly SharedListener[];
 }
 
-/** One of the processes, and those that follow it when it ends. */
+/** The slot of one listener process. Restarts the process when it exits. */
 class ProcessPlace {
   readonly #name: string;
   readonly #deps: PlaceDeps;

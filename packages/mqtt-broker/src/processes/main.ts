@@ -1,15 +1,15 @@
-// A listener process of a server (mqtt.processes): a bundle of its own, because it needs none of the rest.
+// Entry point of a listener process (mqtt.processes). It is bundled separately because it needs none of the broker.
 
 import { Socket } from 'node:net';
 import { systemClock } from '@robustmq/stdx/clock';
 import { ListenerProcess } from './listener-process.js';
 
-/** The file descriptor of the stream to the server, which has started this process. */
+/** The file descriptor of the IPC channel to the parent server. */
 const SERVER = 3;
 const MICROSECONDS = 1e6;
 
-// The signals of a stop reach all processes of the server. This one ends behind the server, which says goodbye to its
-// clients first.
+// Shutdown signals reach all of the server's processes. Ignore them, so that the server can disconnect its clients
+// gracefully first.
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => {});
 
 new ListenerProcess({

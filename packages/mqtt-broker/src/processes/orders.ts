@@ -1,11 +1,11 @@
-// What the server and a listener process tell each other about the process itself, as JSON in `control` frames.
+// Control messages between the server and a listener process, sent as JSON in `control` frames.
 
 import type { LimitName } from '../limits/limit-report.js';
 import type { Listener, OpenListenerDeps } from '../transport/listener.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
 import type { ClientTransport } from '../transport/transport.js';
 
-/** From the server. Each order has a number, and is answered. */
+/** A command from the server. The response carries the same `order` number. */
 export type Order = { readonly order: number; readonly listener: number } & (
   | ({
       readonly what: 'listen';
@@ -20,7 +20,7 @@ export type ListenerAddress = Pick<Listener, 'kind' | 'url' | 'host' | 'port'>;
 
 export type Level = 'info' | 'warn' | 'error';
 
-/** From a listener process. */
+/** A message from a listener process. */
 export type Report =
   | { readonly what: 'done'; readonly order: number; readonly address?: ListenerAddress | undefined }
   | {
@@ -29,7 +29,7 @@ export type Report =
       readonly code: 'ADDRESS_IN_USE' | 'INVALID_OPTION';
       readonly why: string;
     }
-  /** Comes once a second: a process that says nothing hangs. */
+  /** A heartbeat, sent every second. A process that sends none is considered hung. */
   | { readonly what: 'alive'; readonly cpuSeconds: number; readonly frames: number }
   | { readonly what: 'log'; readonly level: Level; readonly fields: object; readonly message: string }
   | {
@@ -40,14 +40,14 @@ export type Report =
     }
   | { readonly what: 'limit'; readonly listener: number; readonly limit: LimitName; readonly who: object };
 
-/** In an `opened` frame: a client that has connected. */
+/** The body of an `opened` frame, which announces a new connection. */
 export interface Opened extends Pick<ClientTransport, 'kind' | 'peer'> {
   readonly listener: number;
 }
 
 /**
- * Rises with every change of the frames. A server that was updated on the disk and still runs would start newer
- * listener processes.
+ * Increment on every change of the frame format. A running server that was upgraded on disk would start newer listener
+ * processes.
  */
 export const FRAMES_VERSION = 2;
 

@@ -1,7 +1,7 @@
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { ProcessNumbers } from './listener-processes.js';
 
-/** Registers what the listener processes of a server do; a server with one process has none of these metrics. */
+/** Registers the metrics of the listener processes. A single-process server does not have them. */
 export function registerProcessMetrics(metrics: MetricsRegistry, numbers: () => readonly ProcessNumbers[]): void {
   const ofEach = (read: (process: ProcessNumbers) => number) => () =>
     numbers().map((process, at) => ({ labels: { process: String(at + 1) }, value: read(process) }));

@@ -1,4 +1,4 @@
-// The server's end of one listener process.
+// The server's handle to one listener process.
 
 import type { Duplex } from 'node:stream';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -19,21 +19,21 @@ import {
   type Report,
 } from './orders.js';
 
-/** A process that reports nothing so many times is killed: a report is due in each ALIVE_EVERY_MS. */
+/** A process is killed after this many missed heartbeats. One is due every ALIVE_EVERY_MS. */
 const MISSED_REPORTS_MAX = 5;
-/** Time limit for the end of a process that was asked to end. */
+/** How long a process may take to exit before it is killed. */
 const END_MS_MAX = 2000;
 
-/** A process that was started, with the stream to it. */
+/** A spawned process and its IPC stream. */
 export interface StartedProcess {
   readonly stream: Duplex;
   readonly pid: number | undefined;
-  /** Says how it ended, such as `killed by SIGKILL`. Never rejects. */
+  /** Resolves with the exit reason, such as `killed by SIGKILL`. Never rejects. */
   readonly ended: Promise<string>;
   kill(): void;
 }
 
-/** A listener of the broker, as all processes have it. */
+/** A listener that all processes share. */
 export interface SharedListener {
   readonly number: number;
   readonly options: ResolvedListener;
@@ -43,9 +43,9 @@ export interface SharedListener {
 export interface RunningProcessDeps {
   readonly start: () => StartedProcess;
   readonly clock: Clock;
-  /** Writes what the process itself has to say. */
+  /** The logger for messages from the process itself. */
   readonly reports: Logger;
-  /** Sockets that the process may have open. */
+  /** Maximum number of open sockets in the process. */
   readonly socketsMax: number;
 }
 
@@ -63,24 +63,24 @@ export class RunningProcess {
   readonly #counted: CountedLink;
   readonly #clients = new Map<number, LinkedTransport>();
   readonly #listeners = new Map<number, SharedListener>();
-  /** Orders that were not answered yet. */
+  /** Commands that await a response. */
   readonly #waiting = new Map<number, Waiting>();
-  /** Resolves with the reason when the process has ended, and its clients have lost their connections. */
+  /** Resolves with the exit reason after the process has exited and its connections are closed. */
   readonly ended: Promise<string>;
-  /** Clients whose connections ended with the process. */
+  /** The number of clients that were connected when the process exited. */
   lostClients = 0;
   cpuSeconds = 0;
   #state: 'running' | 'ended' = 'running';
   #lastOrder = 0;
   #missedReports = 0;
-  /** Why this server has killed it. */
+  /** The reason, if this server killed the process. */
   #killedBecause: string | undefined;
 
   constructor(deps: RunningProcessDeps) {
     this.#deps = deps;
     this.#process = deps.start();
     const link = new Link(this.#process.stream, {
-      later: queueMicrotask, // the broker writes to all clients in one call at the end of a turn
+      later: queueMicrotask, // the broker writes to all clients in one call per iteration
       onClose: () => this.#end(),
       receiver: {
         onBytes: (client, bytes) => this.#clients.get(client)?.onBytes(bytes),
@@ -104,7 +104,10 @@ export class RunningProcess {
     return this.#clients.size;
   }
 
-  /** Has the process listen. Errors: ADDRESS_IN_USE, INVALID_OPTION; CONNECTION_CLOSED when the process has ended. */
+  /**
+   * Opens a listener in the process. Errors: ADDRESS_IN_USE, INVALID_OPTION; CONNECTION_CLOSED if the process has
+   * exited.
+   */
   async listen(listener: SharedListener): Promise<ListenerAddress> {
     const { number, options, deps } = listener;
     const { connectTimeoutMs, packetBytes, sockets, ticketKeys } = deps;
@@ -118,7 +121,7 @@ export class RunningProcess {
     throw new MqttError('CONNECTION_CLOSED', `a listener process has ended: ${await this.ended}`);
   }
 
-  /** Resolves when the process has done it, or has ended. */
+  /** Sends a command. Resolves when the process has executed it or has exited. */
   order(order: OrderOf<Order['what']>): Promise<ListenerAddress | undefined> {
     if (this.#state === 'ended') return Promise.resolve(undefined);
     return new Promise((resolve, reject) => {
@@ -128,7 +131,7 @@ export class RunningProcess {
     });
   }
 
-  /** Asks the process to end, and kills it when it does not. */
+  /** Closes the channel so that the process exits, and kills the process after a timeout. */
   close(): void {
     this.#counted.link.end();
     void waitAtMost(this.#deps.clock, END_MS_MAX, this.ended).then((outcome) => {
@@ -142,7 +145,7 @@ export class RunningProcess {
     this.#process.kill();
   }
 
-  /** Counts turns and not time: while this process itself is held up, it reads no reports either. */
+  /** Checks heartbeats. Counts timer ticks instead of elapsed time, because a stalled server cannot read heartbeats. */
   #watch(): void {
     this.#deps.clock.setTimer(ALIVE_EVERY_MS, () => {
       if (this.#state === 'ended') return;
@@ -198,7 +201,7 @@ export class RunningProcess {
     return waiting;
   }
 
-  /** The link is gone, or the process: what it held is lost. */
+  /** Closes all client connections after the channel has closed or the process has exited. */
   #end(): void {
     if (this.#state === 'ended') return;
     this.#state = 'ended';

@@ -1,40 +1,43 @@
-// The sessions of bridges, as a broker shows them to the bridges in its process.
+// The interface through which in-process bridges inspect their sessions on the broker.
 
 import type { Message } from './message.js';
 
 export interface BridgeSubscription {
-  /** As it was subscribed. */
+  /** The filter exactly as subscribed. */
   readonly topicFilter: string;
-  /** Without the prefix of a replay. */
+  /** The filter without a replay prefix. */
   readonly filter: string;
-  /** `draining`: it queues no new messages, and some of before are not acknowledged. `drained`: all are. */
+  /** `draining`: no new messages are queued, but some are still unacknowledged. `drained`: all are acknowledged. */
   readonly state: 'active' | 'draining' | 'drained';
   readonly replay: BridgeReplay | undefined;
 }
 
 interface BridgeReplay {
   readonly shard: number;
-  /** The lowest offset that is not acknowledged. */
+  /** The lowest unacknowledged offset. */
   readonly cursor: number;
-  /** The end of the range, or of the shard. */
+  /** The end offset of the replay range or of the shard. */
   readonly end: number;
-  /** Whether it stays in its shard when the streams change. A SUBSCRIBE pins one that an earlier version made. */
+  /**
+   * Whether the replay stays on its shard when the streams change. A SUBSCRIBE pins a replay that an earlier version
+   * created.
+   */
   readonly isPinned: boolean;
 }
 
-/** The retained message of a topic; one that was removed has an empty payload. */
+/** The retained message of a topic. The payload is empty if the message was removed. */
 export type RetainedState = Pick<Message, 'topicName' | 'payload' | 'properties' | 'publisherId' | 'publishedAtMs'>;
 
 export interface BridgeSessions {
-  /** When the oldest message was published that the session has not been sent. Errors: StorageError. */
+  /** Returns the publish time of the oldest message not yet sent to the session. Errors: StorageError. */
   oldestQueuedMs(clientId: string): Promise<number | undefined>;
   /**
-   * The topics of the filter whose retained message was set or recently removed after that time. Each is read when it
-   * is asked for; undefined stands for a stretch of work without a result, after which the caller should yield.
+   * Lazily iterates over the matching retained messages that were set, or recently removed, after `sinceMs`. An
+   * undefined item marks a stretch of work without a result, after which the caller should yield.
    */
   retainedSince(filter: string, sinceMs: number): Iterable<RetainedState | undefined>;
-  /** Undefined where this broker does not have the session. Errors: StorageError. */
+  /** Returns undefined if the session is not on this broker. Errors: StorageError. */
   subscriptionsOf(clientId: string): Promise<readonly BridgeSubscription[] | undefined>;
-  /** The message shard of the stream that has all topics of the filter; undefined where there is none. */
+  /** Returns the message shard of the stream that covers the whole filter, if there is one. */
   shardOf(filter: string): number | undefined;
 }

@@ -24,8 +24,8 @@ assert(LIMITS.packetBytesMax === 5 + VARIABLE_BYTE_INTEGER_MAX, 'a server may se
 const PROPERTY_COUNT_MAX = 65_535;
 
 /**
- * Decodes what a server sends: for the load generator, bridges and tests. As strict as FrameDecoder, but
- * without its limits, because a client chose its server.
+ * Decodes packets from a server, for the load generator, bridges and tests. It is as strict as FrameDecoder but lacks
+ * its limits, because a client chooses its server.
  */
 export class ClientFrameDecoder extends FrameReader {
   readonly #handler: ClientPacketHandler;
@@ -54,7 +54,7 @@ export class ClientFrameDecoder extends FrameReader {
 
   protected acceptFirstByte(first: number): void {
     const type = first >> 4;
-    if (type === PacketType.publish) return; // its flags mean something: see decodePublish
+    if (type === PacketType.publish) return; // decodePublish checks the flags
     const known = FLAGS[type];
     if (known === undefined || (type === PacketType.auth && this.#context.version !== 5)) {
       throw malformed(`a server does not send packets of type ${type}`, 'MQTT5 §2.1.2');
@@ -124,7 +124,7 @@ export class ClientFrameDecoder extends FrameReader {
   }
 }
 
-/** The legal flags of each packet type that a server sends; undefined for those it must not send. */
+/** The valid flags by packet type. Undefined for types that a server must not send. */
 const FLAGS: readonly (number | undefined)[] = Array.from({ length: 16 }, (_, type) => {
   switch (type) {
     case PacketType.pubrel:
@@ -144,7 +144,7 @@ const FLAGS: readonly (number | undefined)[] = Array.from({ length: 16 }, (_, ty
   }
 });
 
-/** CONNACK (§3.2): session present, a code, properties in MQTT 5. */
+/** Decodes CONNACK (§3.2): session present, a code and, in MQTT 5, properties. */
 function decodeConnack(reader: PacketReader, context: DecodeContext): ConnackPacket {
   const flags = reader.u8('the acknowledge flags');
   if (flags > 1) throw malformed('reserved bits of the acknowledge flags are set', 'MQTT-3.2.2-1');
@@ -160,5 +160,5 @@ function decodeConnack(reader: PacketReader, context: DecodeContext): ConnackPac
   const properties = decodeProperties(reader, PropertyPlace.connack, context.propertyCountMax);
   checkAuthentication(properties, 'MQTT5 §3.2.2.3.18');
   reader.expectEnd('CONNACK');
-  return { sessionPresent: flags === 1, reasonCode: code as ReasonCode, properties }; // in the list, as checked above
+  return { sessionPresent: flags === 1, reasonCode: code as ReasonCode, properties }; // checked above
 }

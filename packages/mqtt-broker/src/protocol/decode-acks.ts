@@ -1,7 +1,7 @@
-// The packets that are a packet id, a reason code and properties, or less: PUBACK, PUBREC, PUBREL, PUBCOMP (MQTT5 §3.4
-// to §3.7), SUBACK, UNSUBACK (§3.9, §3.11), DISCONNECT (§3.14), AUTH (§3.15).
+// Decodes the packets that consist of at most a packet id, reason codes and properties: PUBACK, PUBREC, PUBREL, PUBCOMP
+// (MQTT5 §3.4 to §3.7), SUBACK, UNSUBACK (§3.9, §3.11), DISCONNECT (§3.14) and AUTH (§3.15).
 //
-// In MQTT 5 a reason code of 0 and an absence of properties may be left out from the end of the packet.
+// MQTT 5 allows a trailing reason code of 0 and empty properties to be omitted.
 
 import { assert } from '@robustmq/stdx/assert';
 import { checkAuthentication } from './decode-connect.js';
@@ -55,10 +55,10 @@ const RULES = {
 
 type AckKind = 'puback' | 'pubrec' | 'pubrel' | 'pubcomp';
 
-// Filled and read again before the next packet: an ack is four bytes and should not cost an object.
+// Reused for every ack to avoid an allocation per four-byte packet.
 const ack: { -readonly [K in keyof AckPacket]: AckPacket[K] } = { packetId: 0, reasonCode: 0, properties: undefined };
 
-/** Hands on a PUBACK, PUBREC, PUBREL or PUBCOMP. */
+/** Decodes a PUBACK, PUBREC, PUBREL or PUBCOMP and passes it to the handler. */
 export function takeAck(type: number, reader: PacketReader, context: DecodeContext, handler: AckHandler): void {
   if (type === PacketType.puback) {
     const { packetId, reasonCode, properties } = decodeAck(reader, 'puback', context);
@@ -140,7 +140,7 @@ function decodeReason(reader: PacketReader, rule: ReasonRule, context: DecodeCon
 function decodeReasonCode(reader: PacketReader, { packet, allowed, clause }: ReasonRule): ReasonCode {
   const code = reader.u8('the reason code');
   if (!allowed.has(code)) throw protocolError(`${packet} does not carry reason code 0x${code.toString(16)}`, clause);
-  return code as ReasonCode; // in a list of reason codes, as checked above
+  return code as ReasonCode; // checked above
 }
 
 function decodeCodes(reader: PacketReader, kind: 'suback' | 'unsuback'): ReasonCode[] {

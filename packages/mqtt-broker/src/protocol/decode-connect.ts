@@ -27,7 +27,7 @@ const BRIDGE = 0x80;
 
 export interface ConnectLimits {
   readonly propertyCountMax: number;
-  /** Called as soon as the version is known, so that a refusal can be written in the client's own version. */
+  /** Called as soon as the version is known, so that a rejection can be encoded in the client's version. */
   readonly onVersion: (version: ProtocolVersion) => void;
 }
 
@@ -53,7 +53,7 @@ export function decodeConnect(reader: PacketReader, limits: ConnectLimits): Conn
   }
 }
 
-/** Authentication data has a meaning only with a method (§3.1.2.11.10, §3.15.2.2.3). */
+/** Throws if there is authentication data without an authentication method (§3.1.2.11.10, §3.15.2.2.3). */
 export function checkAuthentication(properties: Properties | undefined, clause: string): void {
   if (properties?.authenticationData !== undefined && properties.authenticationMethod === undefined) {
     throw protocolError('authentication data without an authentication method', clause);
@@ -61,7 +61,6 @@ export function checkAuthentication(properties: Properties | undefined, clause: 
 }
 
 function decodeProtocol(reader: PacketReader, limits: ConnectLimits) {
-  // The name is compared as bytes by its length first: a stranger's protocol is not worth a string.
   const name = reader.text('the protocol name', 'free text'); // [MQTT-3.1.2-1]
   if (name !== 'MQTT' && name !== 'MQIsdp') {
     throw new MqttError(
@@ -75,26 +74,26 @@ function decodeProtocol(reader: PacketReader, limits: ConnectLimits) {
   const byte = reader.u8('the protocol level');
   const level = byte & ~BRIDGE;
   const known = name === 'MQTT' ? level === 4 || byte === 5 : level === 3;
-  // The answer to an unknown version is written in the nearest one the client may understand.
+  // An unknown version is rejected in the closest version that the client is likely to understand.
   limits.onVersion(level === 3 && name === 'MQIsdp' ? 3 : byte >= 5 && byte < BRIDGE ? 5 : 4);
   if (!known) {
     throw new MqttError('UNSUPPORTED_PROTOCOL_VERSION', `${name} of level ${byte} is not spoken here`, {
       clause: 'MQTT-3.1.2-2',
     });
   }
-  return { version: level as ProtocolVersion, bridge: byte !== level }; // 3, 4 or 5, as `known` says
+  return { version: level as ProtocolVersion, bridge: byte !== level }; // 3, 4 or 5, as checked by `known`
 }
 
 function decodeFlags(reader: PacketReader, version: ProtocolVersion): number {
   const flags = reader.u8('the connect flags');
-  // MQTT 3.1 names the bit reserved, and does not say that a server checks it.
+  // MQTT 3.1 reserves the bit but does not require the server to check it.
   if ((flags & Flag.reserved) !== 0 && version !== 3)
     throw malformed('the reserved connect flag is set', 'MQTT-3.1.2-3');
   const willQoS = (flags >> 3) & 3;
   if ((flags & Flag.will) !== 0) {
     if (willQoS === 3) throw malformed('the will QoS is 3', 'MQTT-3.1.2-12');
   } else if (version !== 3) {
-    // MQTT 3.1 disregards both where there is no will.
+    // MQTT 3.1 ignores both flags if there is no will.
     if (willQoS !== 0) throw malformed('a will QoS without a will', 'MQTT-3.1.2-11');
     if ((flags & Flag.willRetain) !== 0) throw malformed('will retain without a will', 'MQTT-3.1.2-13');
   }
@@ -129,11 +128,11 @@ function decodeWill(reader: PacketReader, flags: number, { version, propertyCoun
   if (topicName.includes('+') || topicName.includes('#'))
     throw malformed(`the will topic holds a wildcard: ${quoted(topicName)}`, 'MQTT-4.7.0-1');
   const payload = reader.binary('the will payload');
-  const qos = ((flags >> 3) & 3) as QoS; // 3 was refused with the flags
+  const qos = ((flags >> 3) & 3) as QoS; // decodeFlags rejected 3
   return { topicName, payload, qos, retain: (flags & Flag.willRetain) !== 0, properties };
 }
 
-/** MQTT 3.1 lets the packet end before a user name or password that its flags announce (MQTT 3.1 §3.1). */
+/** In MQTT 3.1 the packet may end before the user name or password even if its flag is set (MQTT 3.1 §3.1). */
 function decodeUsername(reader: PacketReader, version: ProtocolVersion): string | undefined {
   if (version === 3 && reader.left === 0) return undefined;
   return reader.text('the user name', 'secret name'); // [MQTT-3.1.3-12]

@@ -8,12 +8,12 @@ import { quoted } from './quoted.js';
 import { ReasonCode } from './reason-codes.js';
 
 type Value = number | string | Buffer;
-/** While decoding; frozen in type, not at run time, when handed on. */
+/** Mutable during decoding. The result is read-only by type but is not frozen. */
 type Draft = { -readonly [Name in keyof Properties]: Properties[Name] };
 
 /**
- * Reads a property length and the properties it covers; undefined when there are none.
- * `countMax` bounds how many a packet may carry, because each one costs an object.
+ * Decodes the property length and the properties. Returns undefined if there are none. `countMax` limits their number,
+ * because each property allocates an object.
  */
 export function decodeProperties(reader: PacketReader, place: PropertyPlace, countMax: number): Properties | undefined {
   const length = reader.variableByteInteger('the property length');
@@ -22,7 +22,7 @@ export function decodeProperties(reader: PacketReader, place: PropertyPlace, cou
   const end = reader.at + length;
   if (end > packetEnd) throw malformed('the property length reaches beyond the packet', 'MQTT5 §2.2.2.1');
 
-  reader.end = end; // a value cannot reach out of the properties
+  reader.end = end; // confines values to the property section
   const draft: Draft = {};
   for (let count = 1; reader.at < end; count++) {
     if (count > countMax) {
@@ -48,7 +48,7 @@ function decodeProperty(reader: PacketReader, place: PropertyPlace, draft: Draft
   else if (rule.name === 'subscriptionIdentifiers') addSubscriptionIdentifier(reader, place, draft);
   else {
     if (draft[rule.name] !== undefined) throw protocolError(`property ${rule.name} occurs twice`, rule.section);
-    // The table pairs each name with the encoding of its type, which the compiler cannot follow.
+    // The rule table matches each name to its type's encoding, which the compiler cannot verify.
     (draft as Record<string, Value>)[rule.name] = decodeValue(reader, rule);
   }
 }
@@ -96,7 +96,7 @@ function addUserProperty(reader: PacketReader, draft: Draft): void {
     reader.text('a user property value', 'free text'),
   ] as const;
   if (draft.userProperties === undefined) draft.userProperties = [pair];
-  else (draft.userProperties as (readonly [string, string])[]).push(pair); // ours until the packet is handed on
+  else (draft.userProperties as (readonly [string, string])[]).push(pair); // mutable during decoding
 }
 
 function addSubscriptionIdentifier(reader: PacketReader, place: PropertyPlace, draft: Draft): void {
@@ -107,5 +107,5 @@ function addSubscriptionIdentifier(reader: PacketReader, place: PropertyPlace, d
   if (draft.subscriptionIdentifiers === undefined) draft.subscriptionIdentifiers = [identifier];
   else if (place === PropertyPlace.subscribe) {
     throw protocolError('property subscriptionIdentifiers occurs twice', 'MQTT5 §3.8.2.1.2');
-  } else (draft.subscriptionIdentifiers as number[]).push(identifier); // ours until the packet is handed on
+  } else (draft.subscriptionIdentifiers as number[]).push(identifier); // mutable during decoding
 }

@@ -1,4 +1,4 @@
-// PUBLISH (MQTT5 §3.3): topic name, packet id above QoS 0, properties in MQTT 5, payload.
+// Decodes PUBLISH (MQTT5 §3.3): topic name, packet id for QoS 1 and 2, properties in MQTT 5, and payload.
 
 import { assert } from '@robustmq/stdx/assert';
 import { decodeProperties } from './decode-properties.js';
@@ -18,8 +18,8 @@ import { INLINE_PAYLOAD_BYTES_MAX, PublishFrame, type PublishShape } from './pub
 import { readTopicName } from './topic-names.js';
 
 /**
- * A PUBLISH. All have one shape, so that the code that handles them stays monomorphic. On the per-message path, fields
- * are `declare`d, because V8 would otherwise initialize each of them to undefined first.
+ * A decoded PUBLISH. All instances have the same shape, so that handlers stay monomorphic. Fields are `declare`d
+ * because V8 would otherwise initialize each to undefined first, on the hot path.
  */
 class DecodedPublish implements PublishPacket {
   declare readonly topicName: string;
@@ -29,8 +29,9 @@ class DecodedPublish implements PublishPacket {
   declare readonly dup: boolean;
   declare readonly packetId: PacketId;
   declare readonly properties: Properties | undefined;
-  // The packet as it came. What is private is not part of a copy, which may have another topic name or payload.
-  /** The first byte of the packet; 0 where the packet has properties. */
+  // The private fields describe the packet as received. A copy, which may have a different topic name or payload, does
+  // not inherit them.
+  /** The first byte of the packet, or 0 if the packet has properties. */
   readonly #first: number;
   readonly #source: Buffer;
   readonly #start: number;
@@ -49,7 +50,7 @@ class DecodedPublish implements PublishPacket {
     this.#payload = payload;
     this.topicName = head.topicName;
     this.payload = payload;
-    this.qos = ((first >> 1) & 3) as QoS; // 3 was refused
+    this.qos = ((first >> 1) & 3) as QoS; // 3 was rejected
     this.retain = (first & 1) !== 0;
     this.dup = (first & 8) !== 0;
     this.packetId = head.packetId;
@@ -57,13 +58,13 @@ class DecodedPublish implements PublishPacket {
   }
 
   /**
-   * The packet as it came, for a receiver that gets equal bytes but for the packet id: then it need not be encoded.
-   * Undefined for any other packet, and for a large one, which would be written by reference and keep all that was read
-   * with it.
+   * Returns the received bytes as a frame if the subscriber's packet would differ only in the packet id, which avoids
+   * encoding. Returns undefined otherwise, and for a large packet, which would be written by reference and retain the
+   * whole read buffer.
    */
   static frameOf(packet: PublishPacket, { version, qos, retain }: PublishShape): PublishFrame | undefined {
     if (!(#first in packet) || packet.properties !== undefined) return undefined;
-    // A program that is asked for permission may have given it others.
+    // An authorization hook may have replaced the topic name or payload.
     const { topicName, payload } = packet;
     if (payload !== packet.#payload || topicName !== packet.#topicName) return undefined;
     const headBytes = packet.#bytes;
@@ -95,7 +96,7 @@ export interface PublishContext {
   readonly handler: Pick<ServerPacketHandler, 'toleratesFlags'>;
 }
 
-// Filled and read again within one call.
+// Scratch object, reused by every decodePublish() call.
 const head: PublishHead = {
   source: Buffer.alloc(0),
   start: 0,
@@ -109,7 +110,7 @@ const head: PublishHead = {
 export function decodePublish(first: number, reader: PacketReader, context: PublishContext): PublishPacket {
   const qos = (first >> 1) & 3;
   if (qos === 3) throw malformed('the QoS of a PUBLISH is 3', 'MQTT-3.3.1-4');
-  // in MQTT 3.1 the flag just does not apply to QoS 0 (§2.1)
+  // MQTT 3.1 ignores DUP at QoS 0 (§2.1).
   if (qos === 0 && (first & 8) !== 0 && context.version !== 3 && !context.handler.toleratesFlags())
     throw malformed('DUP is set on a QoS 0 PUBLISH', 'MQTT-3.3.1-2');
 
@@ -126,7 +127,7 @@ export function decodePublish(first: number, reader: PacketReader, context: Publ
   }
   head.properties = undefined;
   if (context.version === 5) {
-    // Most messages carry none: one zero byte.
+    // Fast path: most messages have no properties, which is one zero byte.
     if (reader.at < reader.end && reader.buffer[reader.at] === 0) reader.at++;
     else head.properties = decodeProperties(reader, context.place, context.propertyCountMax);
   }

@@ -1,6 +1,6 @@
-// SUBSCRIBE (MQTT5 §3.8) and UNSUBSCRIBE (§3.10): a packet id, properties in MQTT 5, then filters.
-// The rules inside a filter (wildcards, $share) are those of protocol/topic-filter.ts: a filter that breaks
-// them is answered in SUBACK, one that breaks the encoding ends the connection.
+// Decodes SUBSCRIBE (MQTT5 §3.8) and UNSUBSCRIBE (§3.10): a packet id, properties in MQTT 5, and filters. Filter syntax
+// (wildcards, $share) is checked in protocol/topic-filter.ts. A syntax error is reported in SUBACK, whereas an encoding
+// error closes the connection.
 
 import { decodeProperties } from './decode-properties.js';
 import { MqttError } from './errors.js';
@@ -22,7 +22,7 @@ export interface DecodeContext {
   readonly version: ProtocolVersion;
   readonly propertyCountMax: number;
   readonly filterCountMax: number;
-  /** CONNECT said that the client is another broker. */
+  /** Whether CONNECT identified the client as another broker. */
   readonly bridge: boolean;
 }
 
@@ -52,14 +52,17 @@ export function decodeUnsubscribe(reader: PacketReader, context: DecodeContext):
   return { packetId, topicFilters, properties };
 }
 
-/** Never 0 [MQTT-2.2.1-3]. */
+/** Decodes a packet id, which must not be 0 [MQTT-2.2.1-3]. */
 export function decodePacketId(reader: PacketReader): number {
   const packetId = reader.u16('the packet identifier');
   if (packetId === 0) throw protocolError('the packet identifier is 0', 'MQTT-2.2.1-3');
   return packetId;
 }
 
-/** A filter of one byte becomes an object of a hundred: the packet size alone does not bound the memory. */
+/**
+ * Limits the number of filters. The packet size is not enough to bound memory, because a one-byte filter becomes a
+ * 100-byte object.
+ */
 function refuseTooMany(count: number, { filterCountMax }: DecodeContext): void {
   if (count < filterCountMax) return;
   throw new MqttError('PACKET_TOO_LARGE', `more than ${filterCountMax} topic filters in one packet`, {
@@ -73,16 +76,19 @@ function decodeFilter(reader: PacketReader): string {
   return topicFilter;
 }
 
-/** Options: QoS 03, no local 04, retain as published 08, retain handling 30, reserved the two highest (§3.8.3.1). */
+/**
+ * Decodes a filter and its option bits: QoS 03, no local 04, retain as published 08, retain handling 30, reserved C0
+ * (§3.8.3.1).
+ */
 function decodeRequest(reader: PacketReader, { version, bridge }: DecodeContext): SubscriptionRequest {
   const topicFilter = decodeFilter(reader);
   const options = reader.u8('the subscription options');
   const qos = options & 3;
   if (qos === 3) throw protocolError('the requested QoS is 3', version === 5 ? 'MQTT5 §3.8.3.1' : 'MQTT311-3.8.3-4');
   if (version !== 5) {
-    // MQTT 3.1 does not use them (§3.8)
+    // MQTT 3.1 ignores the reserved bits (§3.8).
     if (options > 2 && version === 4) throw malformed('reserved bits of the requested QoS are set', 'MQTT311-3.8.3-4');
-    // A bridge has no options to ask with: its flag stands for them, as with Mosquitto.
+    // MQTT 3 has no subscription options, so the bridge flag implies them, as in Mosquitto.
     const noLocal = bridge && !isShared(topicFilter); // [MQTT-3.8.3-4]
     return { topicFilter, qos: qos as QoS, noLocal, retainAsPublished: bridge, retainHandling: 0 }; // not 3
   }

@@ -1,5 +1,4 @@
-// `$delayed/<seconds>/<topic>`: a PUBLISH to it becomes one to <topic> when the seconds have passed (EMQX's
-// convention).
+// Parses `$delayed/<seconds>/<topic>`, EMQX's convention for publishing to <topic> after a delay.
 
 const PREFIX = '$delayed/';
 
@@ -8,7 +7,10 @@ export interface DelayedTopic {
   readonly delaySeconds: number;
 }
 
-/** Undefined when the topic is not a delayed one; `invalid` when it begins as one and cannot be read. */
+/**
+ * Returns undefined if the topic has no `$delayed/` prefix, and `invalid` if the rest is malformed or the delay is too
+ * long.
+ */
 export function parseDelayedTopic(topicName: string, delayMaxSeconds: number): DelayedTopic | 'invalid' | undefined {
   if (!topicName.startsWith(PREFIX)) return undefined;
   const end = topicName.indexOf('/', PREFIX.length);

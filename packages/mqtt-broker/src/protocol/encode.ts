@@ -1,11 +1,11 @@
-// Encodes every packet but PUBLISH (publish-frame.ts).
+// Encodes all packets except PUBLISH (see publish-frame.ts).
 //
-// What a client may refuse is left out here, in one place:
-//   - A packet above the client's Maximum Packet Size is not sent [MQTT-3.1.2-24]: first its user
-//     properties, then its reason string are left out [MQTT-3.2.2-19] [MQTT-3.2.2-20] [MQTT-3.4.2-2];
-//     when it is still too large the result is undefined.
-//   - Without Request Problem Information only CONNACK, DISCONNECT and PUBLISH carry a reason string
-//     or user properties [MQTT-3.1.2-29].
+// The client's restrictions are applied here:
+//   - A packet above the client's Maximum Packet Size is not sent [MQTT-3.1.2-24]. The encoder first drops the user
+//     properties, then the reason string [MQTT-3.2.2-19] [MQTT-3.2.2-20] [MQTT-3.4.2-2]. If the packet is still too
+//     large, the result is undefined.
+//   - Without Request Problem Information only CONNACK, DISCONNECT and PUBLISH carry a reason string or user properties
+//     [MQTT-3.1.2-29].
 
 import { assert } from '@robustmq/stdx/assert';
 import { PacketWriter } from './packet-writer.js';
@@ -27,16 +27,16 @@ import {
 import { PropertyPlace } from './property-rules.js';
 import { ALLOWED_REASON_CODES, connectReturnCode, isFailure, ReasonCode } from './reason-codes.js';
 
-/** How one peer wants its packets. */
+/** The encoding parameters of one peer. */
 export interface WireProfile {
   readonly version: ProtocolVersion;
-  /** The peer's Maximum Packet Size in bytes; Infinity where it named none. */
+  /** The peer's Maximum Packet Size in bytes, or Infinity if it set none. */
   readonly maximumPacketBytes: number;
-  /** Request Problem Information 0 is 'refused'. */
+  /** `refused` if Request Problem Information is 0. */
   readonly problemInformation: 'wanted' | 'refused';
 }
 
-/** The profile of a peer that asked for nothing, per version. */
+/** The default profile for each version. */
 export const PLAIN_PROFILE = {
   3: { version: 3, maximumPacketBytes: Number.POSITIVE_INFINITY, problemInformation: 'wanted' },
   4: { version: 4, maximumPacketBytes: Number.POSITIVE_INFINITY, problemInformation: 'wanted' },
@@ -60,7 +60,7 @@ export const PINGRESP: Buffer = Buffer.from([PacketType.pingresp << 4, 0]);
 
 const writer = new PacketWriter();
 
-/** CONNACK (§3.2). Session present is only said with success [MQTT-3.2.2-6], and not in MQTT 3.1. */
+/** Encodes CONNACK (§3.2). Session Present is set only on success [MQTT-3.2.2-6], and never in MQTT 3.1. */
 export function encodeConnack(packet: ConnackPacket, profile: WireProfile): Buffer | undefined {
   assert(ALLOWED_REASON_CODES.connack.has(packet.reasonCode), 'CONNACK carries this reason code [MQTT-3.2.2-8]');
   const { version } = profile;
@@ -83,12 +83,15 @@ const ACK_RULES = {
   [PacketType.pubcomp]: { place: PropertyPlace.pubcomp, allowed: ALLOWED_REASON_CODES.pubrel },
 } as const;
 
-/** PUBREL has the flags 0010 [MQTT-3.6.1-1], the others none. */
+/** Returns the first byte of an ack. PUBREL has the flags 0010 [MQTT-3.6.1-1], and the other acks have none. */
 export function ackFirstByte(type: AckType): number {
   return (type << 4) | (type === PacketType.pubrel ? 2 : 0);
 }
 
-/** A successful ack in the four bytes that all versions share, for the hot path; returns the position after it. */
+/**
+ * Writes a successful ack in the four-byte form common to all versions, for the hot path. Returns the position after
+ * it.
+ */
 export function writeAck(
   target: Buffer,
   at: number,
@@ -105,7 +108,7 @@ export function writeAck(
 
 export const ACK_BYTES = 4;
 
-/** PUBACK, PUBREC, PUBREL, PUBCOMP (§3.4 to §3.7). MQTT 3 has no way to say that one failed. */
+/** Encodes PUBACK, PUBREC, PUBREL or PUBCOMP (§3.4 to §3.7). MQTT 3 cannot report a failure in them. */
 export function encodeAck(type: AckType, packet: AckPacket, profile: WireProfile): Buffer | undefined {
   const { packetId, reasonCode, properties } = packet;
   assert(packetId > 0, 'an acknowledgement names a packet [MQTT-2.2.1-5]');
@@ -124,7 +127,7 @@ export function encodeAck(type: AckType, packet: AckPacket, profile: WireProfile
   });
 }
 
-/** SUBACK (§3.9). MQTT 3.1.1 knows one failure, 0x80, and MQTT 3.1 none. */
+/** Encodes SUBACK (§3.9). MQTT 3.1.1 has a single failure code, 0x80, and MQTT 3.1 has none. */
 export function encodeSuback(packet: SubscriptionAckPacket, profile: WireProfile): Buffer | undefined {
   assert(packet.packetId > 0, 'a SUBACK names its SUBSCRIBE [MQTT-3.8.4-2]');
   assert(packet.reasonCodes.length > 0, 'a SUBACK has a code for each filter [MQTT-3.9.3-1]');
@@ -135,7 +138,7 @@ export function encodeSuback(packet: SubscriptionAckPacket, profile: WireProfile
   return writer.finish(PacketType.suback << 4);
 }
 
-/** UNSUBACK (§3.11). MQTT 3 has no codes in it. */
+/** Encodes UNSUBACK (§3.11), which has no reason codes in MQTT 3. */
 export function encodeUnsuback(packet: SubscriptionAckPacket, profile: WireProfile): Buffer | undefined {
   assert(packet.packetId > 0, 'an UNSUBACK names its UNSUBSCRIBE [MQTT-3.10.4-5]');
   if (profile.version === 5) return encodeSubscriptionAck(PacketType.unsuback, packet, profile);
@@ -162,7 +165,7 @@ function encodeSubscriptionAck(
   });
 }
 
-/** Encodes a DISCONNECT: from a client in any version; from a server only in MQTT 5, as MQTT 3 servers just close. */
+/** Encodes DISCONNECT. Returns undefined for an MQTT 3 server, which closes the connection without one. */
 export function encodeDisconnect(
   packet: DisconnectPacket,
   profile: WireProfile,
@@ -182,7 +185,7 @@ export function encodeDisconnect(
   });
 }
 
-/** AUTH (§3.15), MQTT 5 only. */
+/** Encodes AUTH (§3.15), which exists only in MQTT 5. */
 export function encodeAuth(packet: AuthPacket, profile: WireProfile): Buffer | undefined {
   assert(profile.version === 5, 'MQTT 3 has no AUTH');
   return encodeFitting(packet.properties, profile, (properties) =>
@@ -194,7 +197,9 @@ export function encodeAuth(packet: AuthPacket, profile: WireProfile): Buffer | u
   );
 }
 
-/** Drops what may be left out until the packet fits what the client takes. */
+/**
+ * Drops optional properties until the packet fits the peer's Maximum Packet Size. Returns undefined if it cannot fit.
+ */
 function encodeFitting(
   properties: Properties | undefined,
   profile: WireProfile,
@@ -212,7 +217,7 @@ function encodeFitting(
   return undefined;
 }
 
-/** CONNECT (§3.1), as a client sends it. */
+/** Encodes a client's CONNECT (§3.1). */
 export function encodeConnect(packet: ConnectPacket): Buffer {
   const { protocolVersion: version, will, username, password } = packet;
   const flags =
@@ -237,7 +242,7 @@ export function encodeConnect(packet: ConnectPacket): Buffer {
   return writer.finish(PacketType.connect << 4);
 }
 
-/** SUBSCRIBE (§3.8), as a client sends it. */
+/** Encodes a client's SUBSCRIBE (§3.8). */
 export function encodeSubscribe(packet: SubscribePacket, version: ProtocolVersion): Buffer {
   assert(packet.subscriptions.length > 0, 'a SUBSCRIBE has a topic filter [MQTT-3.8.3-2]');
   assert(packet.packetId > 0, 'a SUBSCRIBE has a packet id [MQTT-2.2.1-3]');
@@ -255,7 +260,7 @@ function subscriptionOptions(request: SubscriptionRequest): number {
   );
 }
 
-/** UNSUBSCRIBE (§3.10), as a client sends it. */
+/** Encodes a client's UNSUBSCRIBE (§3.10). */
 export function encodeUnsubscribe(packet: UnsubscribePacket, version: ProtocolVersion): Buffer {
   assert(packet.topicFilters.length > 0, 'an UNSUBSCRIBE has a topic filter [MQTT-3.10.3-2]');
   assert(packet.packetId > 0, 'an UNSUBSCRIBE has a packet id [MQTT-2.2.1-3]');

@@ -1,16 +1,16 @@
-// UTF-8 encoded strings (MQTT5 §1.5.4, MQTT 3.1.1 §1.5.3): well-formed, no surrogates, no U+0000.
+// Decodes and validates UTF-8 strings (MQTT5 §1.5.4, MQTT 3.1.1 §1.5.3). They must be well-formed, without surrogates
+// or U+0000.
 //
-// Names (topics, client identifiers, user names) end up in logs, access rules and file names, so the
-// characters that both specifications advise against (§1.5.4, "SHOULD NOT") are refused there as well:
-// U+0001 to U+001F, U+007F to U+009F, and the non-characters. Free text (user properties, reason
-// strings, content types) may hold them.
+// Names (topics, client identifiers, user names) appear in logs, access rules and file names. They therefore also must
+// not contain the characters that both specifications discourage (§1.5.4, "SHOULD NOT"): U+0001 to U+001F, U+007F to
+// U+009F, and non-characters. Free text (user properties, reason strings, content types) may contain them.
 
 import { isUtf8 } from 'node:buffer';
 import { assert } from '@robustmq/stdx/assert';
 import { malformed } from './malformed.js';
 import { quoted } from './quoted.js';
 
-/** A `secret name` is checked like a name, and no error quotes it: a user name may be a token. */
+/** A `secret name` is validated like a name but never quoted in errors, because a user name may be a token. */
 export type TextRule = 'name' | 'secret name' | 'free text';
 
 export interface ByteRange {
@@ -33,7 +33,7 @@ export function readText(range: ByteRange, field: TextField): string {
   const isName = field.rule !== 'free text';
   let bits = 0;
   for (let i = start; i < end; i++) {
-    const byte = buffer[i] as number; // the caller gives a range inside the buffer
+    const byte = buffer[i] as number; // the range is inside the buffer
     if (byte < SPACE && (isName || byte === 0)) throw unwanted(byte, range, field);
     bits |= byte;
   }
@@ -45,17 +45,20 @@ export function readText(range: ByteRange, field: TextField): string {
   if (!isUtf8(buffer.subarray(start, end))) {
     throw malformed(`${field.what} is not well-formed UTF-8${shown(range, field)}`, 'MQTT-1.5.4-1');
   }
-  const text = buffer.toString('utf8', start, end); // keeps a U+FEFF in front [MQTT-1.5.4-3]
+  const text = buffer.toString('utf8', start, end); // preserves a leading U+FEFF [MQTT-1.5.4-3]
   const point = isName ? firstUnwanted(text) : undefined;
   if (point !== undefined) throw unwanted(point, range, field);
   return text;
 }
 
-/** Non-characters: U+FDD0 to U+FDEF and the last two code points of every plane (Unicode 15, §23.7). */
+/**
+ * Returns the first control character or non-character. Non-characters are U+FDD0 to U+FDEF and the last two code
+ * points of every plane (Unicode 15, §23.7).
+ */
 function firstUnwanted(text: string): number | undefined {
   for (let i = 0; i < text.length; i++) {
     const point = text.codePointAt(i) as number; // i is inside the text
-    if (point > 0xffff) i++; // a pair of code units
+    if (point > 0xffff) i++; // surrogate pair
     const isControl = point >= DEL && point <= 0x9f;
     const isNonCharacter = (point >= 0xfdd0 && point <= 0xfdef) || (point & 0xfffe) === 0xfffe;
     if (isControl || isNonCharacter) return point;
@@ -69,7 +72,7 @@ function unwanted(point: number, range: ByteRange, field: TextField) {
   return malformed(`${field.what} holds U+${name}, a control or non-character${shown(range, field)}`, 'MQTT5 §1.5.4');
 }
 
-/** A faulty topic or client id is how an operator finds the device. */
+/** Quotes an invalid topic or client id for the error message, so that an operator can identify the device. */
 function shown({ buffer, start, end }: ByteRange, { rule }: TextField): string {
   return rule === 'name' ? `: ${quoted(buffer.toString('utf8', start, end))}` : '';
 }

@@ -1,30 +1,31 @@
-// The tokenizer of one-line entries: access rules, streams, storage rules, rewrites, automatic subscriptions and the
-// routes of bridges. An entry is some words, separated by spaces, and then a topic or two.
+// Tokenizes one-line configuration entries: access rules, streams, storage rules, rewrites, automatic subscriptions and
+// bridge routes. An entry consists of space-separated words followed by one or two topics.
 //
-//   - Nearly any text is a valid topic, so a misplaced word or a typographic sign would silently become part of it. An
-//     unquoted topic that looks like such a mistake is taken literally, and the entry gets a warning.
-//   - A quoted topic is taken as it is. Access rules use "…" or '…'.
-//   - In the other entries quotes can be part of a topic: `"a b"` is a topic of five characters, and configurations
-//     must keep their meaning. So quotes delimit a topic only in a line that is invalid otherwise, such as `"a b/#"`.
-//     `#"a b"`, with the escapes of JSON, always is: a version without quoting refuses it rather than misreading it.
+//   - Almost any text is a valid topic, so a misplaced word or typographic character would silently become part of the
+//     topic. An unquoted topic that looks like such a mistake is used literally, with a warning.
+//   - A quoted topic is used verbatim. Access rules quote with "…" or '…'.
+//   - In other entries, quotes can be part of a topic: `"a b"` has five characters, and existing configurations must
+//     keep their meaning. Quotes therefore delimit a topic only if the line is otherwise invalid, as with `"a b/#"`.
+//     The form `#"a b"`, with JSON escapes, is always a quoted topic. Versions without quoting reject that form instead
+//     of misreading it.
 
 import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
 import { covers } from './topic-filter.js';
 
-/** Receives a sentence about an entry that is in force, and may not mean what its author intended. */
+/** Receives a warning about an entry that is in effect but may not mean what its author intended. */
 export type Warn = (warning: string) => void;
 
 /** `plain`: "…" and '…'. `marked`: #"…" as well. */
 type Quoting = 'none' | 'plain' | 'marked';
 
 export interface EntrySyntax<Value extends object> {
-  /** What messages call the entry: `access rule`. */
+  /** The name of the entry type in messages, such as `access rule`. */
   readonly name: string;
-  /** Default: quotes delimit a topic where the line is invalid otherwise. */
+  /** By default, quotes delimit a topic only if the line is otherwise invalid. */
   readonly quoting?: 'plain';
-  /** What separates words, as a sticky expression. Default: spaces. */
+  /** A sticky regular expression for the word separator. Default: spaces. */
   readonly separator?: RegExp;
-  /** Returns the value, or why the line is invalid. */
+  /** Returns the value, or an error message if the line is invalid. */
   readonly parse: (tokens: EntryTokens) => Value | string;
 }
 
@@ -44,7 +45,7 @@ export function parseEntry<Value extends object>(line: string, syntax: EntrySynt
   return { kind: 'invalid', message: invalidEntry(syntax.name, line, odd ? `${why}. The line contains ${odd}` : why) };
 }
 
-/** Parses an entry of the configuration. Returns the message of the error for an invalid one. */
+/** Parses a configuration entry. Returns an error message if the entry is invalid. */
 export function readEntry<Value extends object>(line: string, syntax: EntrySyntax<Value>, warn?: Warn): Value | string {
   const parsed = parseEntry(line, syntax);
   if (parsed.kind === 'invalid') return parsed.message;
@@ -63,8 +64,8 @@ export const shadowedEntry = (name: string, line: string, earlier: string): stri
   'all of its topics. The first match decides: move it up, or remove it';
 
 /**
- * Warns of entries that never apply in a list where the first matching filter decides. `competes` says whether an
- * earlier entry is consulted wherever a later one is. Quadratic: for short lists.
+ * Warns about entries that are shadowed in a first-match list. `competes` returns whether the earlier entry applies in
+ * every context in which the later one does. Takes quadratic time, so use it only for short lists.
  */
 export function warnOfShadowed<Entry extends { readonly line: string; readonly filter: string }>(
   name: string,
@@ -101,8 +102,8 @@ class EntryTokens {
   }
 
   /**
-   * Consumes the next word if `pattern`, which begins with `^`, matches it and it is not the last one. Returns the
-   * groups of the match.
+   * Consumes the next word if it matches `pattern` and is not the last word. `pattern` must start with `^`. Returns the
+   * capture groups.
    */
   word(pattern: RegExp): readonly (string | undefined)[] | undefined {
     const match = pattern.exec(this.rest);
@@ -113,7 +114,7 @@ class EntryTokens {
     return match.slice(1);
   }
 
-  /** Consumes options in any order. The groups of `pattern` are the name of an option and its value. */
+  /** Consumes options in any order. `pattern` must capture the option's name and value. */
   options(pattern: RegExp): ReadonlyMap<string, string> {
     const options = new Map<string, string>();
     for (let option = this.word(pattern); option !== undefined; option = this.word(pattern)) {
@@ -124,7 +125,7 @@ class EntryTokens {
     return options;
   }
 
-  /** Consumes a sign that needs no space after it. */
+  /** Consumes a symbol that need not be followed by a space. */
   sign(sign: string): boolean {
     if (!this.rest.startsWith(sign)) return false;
     this.rest = this.rest.slice(sign.length).trimStart();
@@ -141,7 +142,7 @@ class EntryTokens {
     return this.#topic(this.rest, MISTAKES);
   }
 
-  /** Consumes a topic filter and the arrow after it. Undefined if there is no arrow. */
+  /** Consumes a topic filter and the arrow after it. Returns undefined if there is no arrow. */
   filterBeforeArrow(): string | undefined {
     const { rest } = this;
     const arrow = rest.indexOf(ARROW, this.#quotedAtStart(rest)?.length);
@@ -183,7 +184,7 @@ function unquote(text: string): string {
   try {
     return JSON.parse(text.slice(1));
   } catch {
-    return text; // an invalid escape; with its # the text is refused as a topic
+    return text; // invalid escape; the leading # makes this an invalid topic
   }
 }
 
@@ -221,14 +222,14 @@ function mistakeIn(topic: string, mistakes: Mistakes): string | undefined {
 }
 
 function inQuotes(text: string, quoting: 'plain' | 'marked'): string {
-  const endsWithWildcard = /^[^"]*[+#]$/.test(text); // in quotes it is invalid as a literal topic
+  const endsWithWildcard = /^[^"]*[+#]$/.test(text); // with plain quotes it cannot be a literal topic
   if (quoting === 'marked' && !endsWithWildcard) return `#${JSON.stringify(text)}`;
   return text.includes('"') ? `'${text}'` : `"${text}"`;
 }
 
 /**
- * Writes a topic, a filter or a template so that an entry reads it back unchanged and without a warning. `plain` is for
- * access rules, which cannot quote a text that contains both kinds of quotes.
+ * Quotes a topic, filter or template if necessary, so that it parses back unchanged and without a warning. `plain` is
+ * for access rules, which cannot quote text that contains both kinds of quotes.
  */
 export function quoteTopic(topic: string, quoting: 'plain' | 'marked' = 'marked'): string {
   const needsQuotes = /^(?:\w+[=:]|\$(?:delayed|queue)\/)/.test(topic) || mistakeIn(topic, MISTAKES) !== undefined;

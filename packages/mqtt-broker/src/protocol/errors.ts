@@ -4,7 +4,7 @@ import { isFailure, ReasonCode } from './reason-codes.js';
 
 interface MqttErrorKind extends ErrorKind {
   /**
-   * The reason code for the peer: in CONNACK, an ack or DISCONNECT of MQTT 5, and mapped to a return code for MQTT 3.
+   * The reason code sent to the peer in an MQTT 5 CONNACK, ack or DISCONNECT. For MQTT 3 it is mapped to a return code.
    */
   readonly reasonCode: ReasonCode;
 }
@@ -147,17 +147,17 @@ for (const [code, { reasonCode }] of Object.entries(MQTT_ERRORS))
 export type MqttErrorCode = keyof typeof MQTT_ERRORS;
 
 export interface MqttErrorOptions extends CodedErrorOptions {
-  /** The normative statement that was broken, for example `MQTT-3.1.2-22`, or a section such as `MQTT5 §3.1.2.11`. */
+  /** The violated normative statement, such as `MQTT-3.1.2-22`, or a section, such as `MQTT5 §3.1.2.11`. */
   readonly clause?: string;
-  /** A more precise code for the peer than the catalogue's. */
+  /** Overrides the default reason code of the error code. */
   readonly reasonCode?: ReasonCode;
 }
 
-/** The one error class of this package. `reasonCode` is for the peer, `clause` names the rule that it broke. */
+/** The error class of this package. `reasonCode` is sent to the peer, and `clause` identifies the violated rule. */
 export class MqttError extends CodedError<MqttErrorCode> {
   readonly reasonCode: ReasonCode;
   readonly clause: string | undefined;
-  /** For a CONNECT that is faulty after its client identifier: the connection does not know its client yet. */
+  /** Set if a CONNECT is invalid after its client identifier, because the connection has no client id yet. */
   declare clientId?: string;
 
   constructor(code: MqttErrorCode, message: string, options: MqttErrorOptions = {}) {

@@ -1,4 +1,4 @@
-// Recognizes what else than MQTT arrives at a port, so that the log can name the mistake.
+// Detects non-MQTT protocols on an MQTT port, so that the log can explain the misconfiguration.
 
 const PROXY =
   'it sends a header of the PROXY protocol: add the address of the load balancer to proxy_protocol of this listener';
@@ -7,7 +7,10 @@ const HTTP = 'it speaks HTTP or WebSocket, and this port is for plain MQTT: use 
 /** Enough for every signature below. */
 const START_BYTES = 16;
 
-/** Says what a connection with these first bytes speaks, and what to do; undefined when it is not recognized. */
+/**
+ * Identifies the protocol from a connection's first bytes and suggests a fix. Returns undefined for an unknown
+ * protocol.
+ */
 export function foreignProtocolOf(
   bytes: Buffer,
 ): { readonly kind: 'proxy' | 'http'; readonly why: string } | undefined {

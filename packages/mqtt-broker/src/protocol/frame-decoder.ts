@@ -12,25 +12,27 @@ import { PropertyPlace } from './property-rules.js';
 
 export interface FrameDecoderOptions {
   /**
-   * The largest packet accepted, fixed header included, in bytes. Default 64 MiB: device lists, pictures and firmware
-   * pass.
+   * Maximum packet size in bytes, including the fixed header. Default 64 MiB, enough for device lists, images and
+   * firmware.
    */
   readonly packetBytesMax?: number;
   /**
-   * The largest packet accepted until acceptConnect(), in bytes. Default 64 KiB: a CONNECT with a large token and a
-   * will fits, and a stranger cannot make the broker hold more.
+   * Maximum packet size in bytes before acceptConnect(). It limits the memory that an unauthenticated client can use.
+   * Default 64 KiB, enough for a CONNECT with a large token and a will.
    */
   readonly packetBytesMaxBeforeConnect?: number;
-  /** Properties per packet. Default 128; each one costs an object and its delivery to every subscriber. */
+  /**
+   * Maximum properties per packet. Default 128. Each property allocates an object and is delivered to every subscriber.
+   */
   readonly propertyCountMax?: number;
   /**
-   * Topic filters per SUBSCRIBE or UNSUBSCRIBE. Default 8,192: far above what clients send, and under a megabyte of
-   * objects.
+   * Maximum topic filters per SUBSCRIBE or UNSUBSCRIBE. Default 8,192, which is far more than clients send and uses
+   * less than 1 MB.
    */
   readonly filterCountMax?: number;
   /**
-   * Bytes that may arrive while paused. Default 2 MiB: more than a socket delivers after it was paused. Until
-   * acceptConnect() at most four packets of the smaller size.
+   * Maximum bytes that may arrive while paused. Default 2 MiB, more than a socket delivers after a pause. Before
+   * acceptConnect() it is capped at four times `packetBytesMaxBeforeConnect`.
    */
   readonly pausedBytesMax?: number;
 }
@@ -47,26 +49,26 @@ const DEFAULTS: ResolvedFrameDecoderOptions = {
   pausedBytesMax: 2 * 1024 * 1024,
 };
 
-/** Resolved once per listener; every connection shares the result. */
+/** Applies the defaults. Called once per listener, whose connections share the result. */
 export function resolveFrameDecoderOptions(options: FrameDecoderOptions = {}): ResolvedFrameDecoderOptions {
   return { ...DEFAULTS, ...options };
 }
 
-/** Says how much of a client is decoded in one go. */
+/** Limits how much of a client's input is decoded at a time. */
 export interface DecoderPace {
-  /** Called when the allowed packets are used up: so many packets more, or 0 after a call of pause(). */
+  /** Called when the packet allowance is used up. Returns a new allowance, or calls pause() and returns 0. */
   morePackets(): number;
-  /** Whether a packet above LARGE_BYTES may be read on; where not, pause() was called. */
+  /** Returns whether reading a packet above LARGE_BYTES may continue. Calls pause() before returning false. */
   mayReadLarge(bytes: number): boolean;
 }
 
 /**
- * Decodes what one client sends. Strict: what the specifications call malformed or a protocol error is
- * thrown as MqttError, once, and then the decoder is finished.
+ * Decodes the packets from one client. A malformed packet or protocol error throws MqttError once, after which the
+ * decoder ignores all input.
  *
- *   decoder.push(chunk)    every packet in it goes to the handler, in order
- *   decoder.pause()        from a handler method: stop after this packet
- *   decoder.resume()       go on
+ *   decoder.push(chunk)    passes every packet in the chunk to the handler, in order
+ *   decoder.pause()        called from a handler: stops after the current packet
+ *   decoder.resume()       continues decoding
  */
 export class FrameDecoder extends FrameReader {
   readonly #handler: ServerPacketHandler;
@@ -74,11 +76,11 @@ export class FrameDecoder extends FrameReader {
   readonly #pace: DecoderPace | undefined;
   #phase: 'awaiting CONNECT' | 'connected' = 'awaiting CONNECT';
   #version: ProtocolVersion | undefined;
-  /** What the client speaks instead of MQTT. */
+  /** The error message for a client that uses a protocol other than MQTT. */
   #foreign: string | undefined;
   #context: PublishContext & DecodeContext = UNCONNECTED;
 
-  /** Without a pace everything that comes is decoded at once. */
+  /** Without `pace`, all input is decoded immediately. */
   constructor(handler: ServerPacketHandler, options: ResolvedFrameDecoderOptions, pace?: DecoderPace) {
     const packetBytesMax = options.packetBytesMaxBeforeConnect;
     super({ packetBytesMax, pausedBytesMax: Math.min(options.pausedBytesMax, 4 * packetBytesMax) });
@@ -87,23 +89,23 @@ export class FrameDecoder extends FrameReader {
     this.#pace = pace;
   }
 
-  /** The version to answer in: known once CONNECT has named one, also when it is refused. */
+  /** The protocol version for responses. Set as soon as CONNECT specifies it, even if CONNECT is rejected. */
   get version(): ProtocolVersion | undefined {
     return this.#version;
   }
 
-  /** CONNECT was accepted: from here on the full packet size counts. */
+  /** Switches to the full size limits after CONNECT has been accepted. */
   acceptConnect(): void {
     assert(this.#phase === 'connected', 'a client is let in after its CONNECT');
     this.limits = { packetBytesMax: this.#options.packetBytesMax, pausedBytesMax: this.#options.pausedBytesMax };
   }
 
-  /** Lets this many packets be decoded before the pace is asked. */
+  /** Sets the number of packets to decode before `pace` is consulted again. */
   allow(packets: number): void {
     this.allowance = packets;
   }
 
-  /** MQTT 3.1 and 3.1.1 allow them. */
+  /** MQTT 3.1 and 3.1.1 allow a non-minimal remaining length. */
   protected override acceptSpareBytes(): void {
     if (this.#version === 5) super.acceptSpareBytes();
   }
@@ -138,11 +140,11 @@ export class FrameDecoder extends FrameReader {
     if (this.#phase === 'awaiting CONNECT') {
       if (type !== PacketType.connect)
         throw protocolError(this.#foreign ?? 'the first packet is not CONNECT', 'MQTT-3.1.0-1');
-      return; // its flags are judged with its version: see #connect
+      return; // the flags depend on the version; see #connect
     } else if (type === PacketType.connect) {
       throw protocolError('a second CONNECT on one connection', 'MQTT-3.1.0-2');
     }
-    if (type === PacketType.publish) return; // its flags mean something: see decodePublish
+    if (type === PacketType.publish) return; // decodePublish checks the flags
     const flags = first & 0x0f;
     if (flags === FLAGS[type]) {
       if (type === PacketType.auth && this.#version !== 5)
@@ -150,7 +152,7 @@ export class FrameDecoder extends FrameReader {
       return;
     }
     if (FLAGS[type] === undefined) throw malformed(`a client does not send packets of type ${type}`, 'MQTT5 §2.1.2');
-    // MQTT 3.1 does not ask a server to check the flags (§2.1), and some of its clients set none.
+    // MQTT 3.1 does not require the server to check the flags (§2.1), and some 3.1 clients leave them unset.
     if (this.#version === 3 && type !== PacketType.auth) return;
     if (type === PacketType.auth || !this.#handler.toleratesFlags()) throw wrongFlags(type, flags);
   }
@@ -221,22 +223,19 @@ export class FrameDecoder extends FrameReader {
   }
 }
 
-/**
- * How the first bytes of a TLS handshake, 0x16 0x03, read as a CONNECT: with these flags, and so short that it can be
- * none.
- */
+/** The start of a TLS handshake (0x16 0x03) parses as a CONNECT with these flags and an impossibly short length. */
 const TLS_HELLO = { flags: 6, bytes: 3 } as const;
 
 function wrongFlags(type: number, flags: number) {
   return malformed(`the flags of packet type ${type} are ${flags}`, 'MQTT-2.1.3-1');
 }
 
-/** The legal flags of each packet type that a client sends; undefined for those it must not send. */
+/** The valid flags by packet type. Undefined for types that a client must not send. */
 const FLAGS: readonly (number | undefined)[] = [
   undefined, // 0 reserved
   0, // CONNECT
   undefined, // CONNACK
-  undefined, // PUBLISH: judged by itself
+  undefined, // PUBLISH: checked separately
   0, // PUBACK
   0, // PUBREC
   2, // PUBREL [MQTT-3.6.1-1]

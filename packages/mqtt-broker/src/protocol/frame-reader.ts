@@ -1,21 +1,19 @@
-// Cuts a stream of bytes into packets.
+// Splits a byte stream into MQTT packets.
 //
 //   byte 1        packet type 0xF0, flags 0x0F
 //   bytes 2 to 5  remaining length, a variable byte integer
 //   then          that many bytes
 //
 // Invariants:
-//   - A packet that lies within one chunk is decoded where it lies. Only a packet that spans chunks is
-//     copied, and each of its bytes a bounded number of times: time is linear in the bytes, however
-//     they are cut.
-//   - Memory follows what was received, not what was declared: the buffer of a spanning packet has at most four times
-//     what has arrived, twice above LARGE_BYTES, and never exceeds the packet. Above LARGE_BYTES it is made whole where
-//     there is room for all of it.
-//   - The first byte is judged when it arrives, the size when the fixed header is complete: nobody
-//     waits for the end of a packet that will be refused.
-//   - After an error nothing is decoded any more.
-//   - The buffer of a spanning packet is given away with the packet and never written again, so views
-//     of it stay true.
+//   - A packet within one chunk is decoded in place. Only a packet that spans chunks is copied. Each byte is copied a
+//     bounded number of times, so decoding takes linear time for any chunking.
+//   - Memory depends on the bytes received, not on the declared length. The buffer of a spanning packet is at most four
+//     times the received size (twice above LARGE_BYTES) and never larger than the packet. Above LARGE_BYTES it is
+//     allocated in full if memory has been reserved for the packet.
+//   - The first byte is validated on arrival, and the size when the fixed header is complete, so an invalid packet is
+//     rejected early.
+//   - Nothing is decoded after an error.
+//   - The buffer of a spanning packet is handed over with the packet and never reused, so views of it remain valid.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MqttError } from './errors.js';
@@ -23,47 +21,49 @@ import { malformed } from './malformed.js';
 import { PacketReader } from './packet-reader.js';
 import { variableByteIntegerBytes, writeVariableByteInteger } from './packet-writer.js';
 
-/** idle: all whole packets are decoded; paused: bytes wait for resume(); failed: an error was thrown. */
+/**
+ * `idle`: all complete packets are decoded. `paused`: input is queued until resume(). `failed`: an error was thrown.
+ */
 export type FrameReaderState = 'idle' | 'paused' | 'failed';
 
 export interface FrameLimits {
-  /** A whole packet, fixed header included, in bytes. */
+  /** Maximum packet size in bytes, including the fixed header. */
   readonly packetBytesMax: number;
   /**
-   * Bytes that may arrive while reading is paused before the connection is given up. Bytes that were read before do not
-   * count: they are there already, and a carrier of whole messages hands on much at a time.
+   * Maximum bytes that may arrive while paused before the connection fails. Bytes received before the pause do not
+   * count, because they are already in memory and a message-based transport delivers large chunks.
    */
   readonly pausedBytesMax: number;
 }
 
-/** The beginning of a packet that spans chunks. */
+/** A partially received packet that spans chunks. */
 interface Span {
   buffer: Buffer;
-  /** Bytes that are there. */
+  /** Bytes received so far. */
   length: number;
-  /** The length of the whole packet; 0 while its fixed header is incomplete. */
+  /** The length of the complete packet, or 0 while its fixed header is incomplete. */
   total: number;
 }
 
-/** Bytes that are not decoded while reading is paused: the rest of what was being read, and what has arrived since. */
+/** Input queued while paused: the rest of the current chunk and all later chunks. */
 interface Waiting {
   readonly chunks: Buffer[];
-  /** Where the bytes begin in the first chunk. */
+  /** The start offset in the first chunk. */
   readonly from: number;
   bytes: number;
 }
 
 const SMALLEST_SPAN_BYTES = 64;
 const FIXED_HEADER_BYTES_MAX = 5;
-/** 512 bytes of a packet take as much of the allowance as another packet. */
+/** Every 512 bytes of a packet count as one more packet against the allowance. */
 const COUNTED_BITS = 9;
-/** From this size on memory for the packet is asked for. */
+/** A packet above this size needs a memory reservation. */
 export const LARGE_BYTES = 1024 * 1024;
-/** A small integer on every machine. */
+/** Fits in a V8 small integer on every platform. */
 const UNBOUNDED = 2 ** 30;
 
-// Decoding is synchronous and hands a packet on only when all of it is read, so one cursor serves all
-// connections, also when a handler feeds another decoder.
+// Shared by all connections. This is safe even if a handler feeds another decoder, because decoding is synchronous and
+// a packet is fully read before its handler runs.
 const cursor = new PacketReader();
 
 export abstract class FrameReader {
@@ -73,39 +73,39 @@ export abstract class FrameReader {
   #waiting: Waiting | undefined;
   /** Bytes that have arrived since reading was paused. */
   #arrivedWhilePaused = 0;
-  /** Packets that are decoded before moreAllowance() is asked. */
+  /** Packets left to decode before moreAllowance() is called. */
   protected allowance = 0;
 
   constructor(limits: FrameLimits) {
     this.limits = limits;
   }
 
-  /** Judges a packet by its first byte; throws MqttError. */
+  /** Validates the first byte of a packet. Throws MqttError. */
   protected abstract acceptFirstByte(first: number): void;
 
-  /** The remaining length has more bytes than it needs, which MQTT 5 forbids: throws MqttError, or takes it. */
+  /** Called for a non-minimal remaining length, which MQTT 5 forbids. Throws MqttError unless overridden. */
   protected acceptSpareBytes(): void {
     throw malformed('the remaining length has more bytes than it needs', 'MQTT-1.5.5-1');
   }
 
-  /**
-   * Called when the allowance is used up: returns another one, or pauses. A reader without a bound has an endless one.
-   */
+  /** Called when the allowance is used up. Returns a new allowance or pauses. The default is unlimited. */
   protected moreAllowance(): number {
     return UNBOUNDED;
   }
 
-  /** Whether mayReadLarge() has kept room for all of a packet. */
+  /** Whether mayReadLarge() reserves memory for the entire packet. */
   protected get hasRoom(): boolean {
     return false;
   }
 
-  /** Whether a packet of so many bytes may be read on now; asked for each part of it. Pauses where it may not. */
+  /**
+   * Returns whether reading a packet of this size may continue, and pauses if not. Called for each chunk of the packet.
+   */
   protected mayReadLarge(_bytes: number): boolean {
     return true;
   }
 
-  /** Decodes one packet, of which the reader holds the part after the fixed header; throws MqttError. */
+  /** Decodes one packet. `reader` covers the bytes after the fixed header. Throws MqttError. */
   protected abstract decodePacket(first: number, reader: PacketReader): void;
 
   get state(): FrameReaderState {
@@ -117,17 +117,17 @@ export abstract class FrameReader {
     return this.#span !== undefined && this.#span.total > LARGE_BYTES;
   }
 
-  /** Whether bytes wait for resume(). */
+  /** Whether input is queued until resume(). */
   get hasWaiting(): boolean {
     return this.#waiting !== undefined;
   }
 
-  /** Bytes held back: an incomplete packet and what waits while paused. */
+  /** Buffered bytes: an incomplete packet plus the input queued while paused. */
   get heldBytes(): number {
     return (this.#span?.length ?? 0) + (this.#waiting?.bytes ?? 0);
   }
 
-  /** Takes the next bytes of the stream. Throws MqttError when the peer breaks the protocol; then it is over. */
+  /** Decodes the next chunk. Throws MqttError on a protocol violation, after which all input is ignored. */
   protected pushChunk(chunk: Buffer): FrameReaderState {
     if (this.#state === 'failed' || chunk.length === 0) return this.#state;
     if (this.#state === 'paused') this.#arrive(chunk);
@@ -135,19 +135,19 @@ export abstract class FrameReader {
     return this.#state;
   }
 
-  /** A frame of the carrier takes as much of the allowance as a packet. */
+  /** Counts a transport-level frame as one packet against the allowance. */
   countFrame(): void {
     if (this.#state !== 'idle') return;
     if (this.allowance <= 0) this.allowance = this.moreAllowance();
     this.allowance--;
   }
 
-  /** Stops after the packet that is being handled; bytes that follow are kept. */
+  /** Stops after the current packet and queues further input. */
   pause(): void {
     if (this.#state === 'idle') this.#state = 'paused';
   }
 
-  /** Goes on with what waited; it may be paused again on the way. */
+  /** Decodes the queued input. A handler may pause the reader again. */
   protected resumeChunks(): FrameReaderState {
     if (this.#state !== 'paused') return this.#state;
     this.#state = 'idle';
@@ -175,7 +175,7 @@ export abstract class FrameReader {
     }
   }
 
-  /** The hot loop: packets that lie whole in the chunk. */
+  /** Decodes the packets that are complete within the chunk. This is the hot loop. */
   #decodeInPlace(chunk: Buffer, from: number): void {
     const length = chunk.length;
     let at = from;
@@ -217,7 +217,9 @@ export abstract class FrameReader {
     }
   }
 
-  /** Copies a packet with a shorter remaining length, because the broker may pass it on as it came. */
+  /**
+   * Copies a packet to re-encode its remaining length minimally, because the broker may forward the bytes unchanged.
+   */
   #withoutSpareBytes(chunk: Buffer, at: number): number {
     this.#span = { buffer: Buffer.allocUnsafeSlow(FIXED_HEADER_BYTES_MAX), length: 0, total: 0 };
     return this.#completeSpan(this.#span, chunk, at);
@@ -235,12 +237,13 @@ export abstract class FrameReader {
     this.#span = { buffer, length: have, total };
   }
 
-  /** Fills up the spanning packet; returns where in the chunk the next one begins. */
+  /** Appends to the spanning packet. Returns the offset of the next packet in the chunk. */
   #completeSpan(span: Span, chunk: Buffer, from: number): number {
     let at = from;
     while (span.total === 0 && at < chunk.length) this.#growHeader(span, chunk[at++] as number); // at < chunk.length
     if (span.total === 0) return at;
-    // a packet that is there whole needs no more room, and no byte may follow that would have it decoded
+    // Never pause on a complete packet. It needs no more memory, and no further byte may arrive to trigger its
+    // decoding.
     if (span.length < span.total && !this.#maySpanOn(span)) {
       if (at < chunk.length) this.#wait(chunk, at);
       return chunk.length;
@@ -255,7 +258,7 @@ export abstract class FrameReader {
     return at + take;
   }
 
-  /** Parts of a packet take of the allowance as packets do, and a large one needs its room. */
+  /** Returns whether the spanning packet may grow. That requires allowance and, for a large packet, reserved memory. */
   #maySpanOn({ total }: Span): boolean {
     if (this.allowance <= 0) this.allowance = this.moreAllowance();
     if (this.#state === 'paused') return false;
@@ -288,7 +291,7 @@ export abstract class FrameReader {
   }
 
   #decodeSpan({ buffer, length }: Span): void {
-    this.#span = undefined; // its buffer is given away with the packet
+    this.#span = undefined; // the packet now owns the buffer
     const remaining = readRemainingLength(buffer, 1, length);
     cursor.buffer = buffer;
     cursor.at = 1 + variableByteIntegerBytes(remaining);
@@ -332,7 +335,7 @@ export abstract class FrameReader {
   }
 }
 
-/** The variable byte integer at `at`; -1 while bytes are missing. */
+/** Returns the variable byte integer at `at`, or -1 if it is incomplete. */
 function readRemainingLength(bytes: Buffer, at: number, end: number): number {
   let value = 0;
   for (let i = 0; i < 4; i++) {
@@ -345,7 +348,8 @@ function readRemainingLength(bytes: Buffer, at: number, end: number): number {
 }
 
 /**
- * How large the buffer for a packet of `total` bytes is made when `have` of them are there: most packets need only one.
+ * Returns the buffer size for a packet of `total` bytes of which `have` have arrived. Most packets need only one
+ * allocation.
  */
 function spanBytes(have: number, total: number): number {
   return Math.min(total, Math.max(SMALLEST_SPAN_BYTES, have * (total > LARGE_BYTES ? 2 : 4)));

@@ -1,11 +1,13 @@
 import { MqttError } from './errors.js';
 
-/** A packet that cannot be parsed. `clause` names the broken rule, as MqttErrorOptions tells. */
+/**
+ * Creates the error for a packet that cannot be parsed. `clause` identifies the violated rule (see MqttErrorOptions).
+ */
 export function malformed(what: string, clause: string): MqttError {
   return new MqttError('MALFORMED_PACKET', what, { clause });
 }
 
-/** A packet that parses, but is not allowed. */
+/** Creates the error for a well-formed packet that is not allowed. */
 export function protocolError(what: string, clause: string): MqttError {
   return new MqttError('PROTOCOL_ERROR', what, { clause });
 }

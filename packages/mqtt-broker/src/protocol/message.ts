@@ -1,20 +1,17 @@
 import type { MessageProperties, QoS } from './packets.js';
 
-/** A published message, whichever way it came: from a packet, from storage, or from the broker itself. */
+/** A published message from any source: a packet, storage, or the broker itself. */
 export interface Message {
   readonly topicName: string;
   readonly payload: Buffer;
   readonly qos: QoS;
   readonly retain: boolean;
   readonly properties: MessageProperties | undefined;
-  /** The client that published it; empty for the broker itself. */
+  /** The publisher's client id. Empty for the broker itself. */
   readonly publisherId: string;
-  /**
-   * The user name that the client had proved, where the message is judged again before it is published; otherwise
-   * undefined.
-   */
+  /** The publisher's authenticated user name. Set only if the message is authorized again before it is published. */
   readonly publisherName?: string | undefined;
   readonly publishedAtMs: number;
-  /** When the message expires, from Message Expiry Interval; undefined: never. */
+  /** The expiry time derived from Message Expiry Interval. Undefined if the message never expires. */
   readonly expiresAtMs: number | undefined;
 }
