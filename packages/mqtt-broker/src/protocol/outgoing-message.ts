@@ -10,7 +10,7 @@ import {
   type PublishShape,
 } from './publish-frame.js';
 
-/** How one subscriber wants it: what a frame depends on besides the message. */
+/** The subscriber-specific parameters that determine the encoded frame of a message. */
 export interface FrameShape {
   readonly version: ProtocolVersion;
   readonly qos: QoS;
@@ -19,10 +19,10 @@ export interface FrameShape {
 }
 
 /**
- * A message on its way out, encoded at most once for all who get it alike.
+ * A message being delivered. It is encoded at most once for all subscribers with the same frame shape.
  *
- * The remaining lifetime is fixed when the first frame is made: an OutgoingMessage lives for a turn, or is
- * told the time again with ageTo().
+ * The remaining expiry interval is computed at construction. Call ageTo() before using the message in a later
+ * event-loop iteration.
  */
 export class OutgoingMessage implements Message {
   declare readonly topicName: string;
@@ -33,20 +33,20 @@ export class OutgoingMessage implements Message {
   declare readonly publisherId: string;
   declare publishedAtMs: number;
   declare readonly expiresAtMs: number | undefined;
-  /** The id of the packet that brought the message at QoS 1 or 2, otherwise 0. */
+  /** The packet id of the incoming PUBLISH at QoS 1 or 2, otherwise 0. */
   declare readonly packetId: number;
   #memory: 'chunk' | 'lent' | 'own';
-  /** The packet that brought the message, while its chunk is there: most receivers get equal bytes. */
+  /** The incoming packet, while its chunk is still referenced. Most subscribers can be sent the same bytes. */
   #packet: PublishPacket | undefined;
   #expirySeconds: number | undefined;
-  /** Nearly every message has one shape; the second and later ones go into the map. */
+  /** Almost every message has a single shape. Only further shapes use the map. */
   #firstShape = -1;
   #firstFrame: PublishFrame | undefined;
   #otherFrames: Map<number, PublishFrame> | undefined;
 
   /**
-   * `chunk`: the payload is a view of what was read from a socket or from storage, and holds all of it. `lent`: others
-   * may change it after this turn.
+   * `memory` describes the payload. `chunk`: a view that retains a whole socket or storage read buffer. `lent`: its
+   * owner may modify it after this event-loop iteration.
    */
   constructor(fields: Message, nowMs: number, memory: 'chunk' | 'lent' | 'own', packet?: PublishPacket) {
     this.#memory = memory;
@@ -63,7 +63,7 @@ export class OutgoingMessage implements Message {
     this.#expirySeconds = fields.expiresAtMs === undefined ? undefined : remainingSeconds(fields.expiresAtMs, nowMs);
   }
 
-  /** Bytes that the message holds while it waits. */
+  /** The memory that the message uses while queued, in bytes. */
   get heldBytes(): number {
     return this.topicName.length + this.payload.length + (this.properties === undefined ? 0 : sizeOf(this.properties));
   }
@@ -72,19 +72,22 @@ export class OutgoingMessage implements Message {
     return this.expiresAtMs !== undefined && nowMs >= this.expiresAtMs;
   }
 
-  /** The message as one client is to get it. */
+  /** Returns a copy with changes for one client. */
   changed(change: Partial<Pick<Message, 'topicName' | 'payload' | 'retain' | 'properties'>>): OutgoingMessage {
     const changed = new OutgoingMessage({ ...this, ...change }, 0, this.#memory);
     changed.#expirySeconds = this.#expirySeconds;
     return changed;
   }
 
-  /** Sets the time at which a kept message was published. */
+  /** Sets the publish time of a stored message. */
   stamp(nowMs: number): void {
     this.publishedAtMs = nowMs;
   }
 
-  /** Rewrites what is left of the lifetime [MQTT-3.3.2-6]; to be called before frames are made in a later turn. */
+  /**
+   * Updates the remaining expiry interval [MQTT-3.3.2-6]. Call it before creating frames in a later event-loop
+   * iteration.
+   */
   ageTo(nowMs: number): void {
     if (this.expiresAtMs === undefined) return;
     const left = remainingSeconds(this.expiresAtMs, nowMs);
@@ -99,17 +102,14 @@ export class OutgoingMessage implements Message {
     this.#otherFrames = undefined;
   }
 
-  /** Makes it independent of the chunk it was read from: to be called before it outlives the turn. */
+  /** Detaches the message from its read buffer. Must be called if the message outlives the event-loop iteration. */
   own(): void {
     if (this.#memory === 'own') return;
     if (this.#memory === 'lent' || !isTight(this.payload)) this.payload = Buffer.from(this.payload);
     this.#leaveChunk();
   }
 
-  /**
-   * Does what `own()` does for a message that was encoded for storage: it goes on with the copy of its payload at the
-   * end of `stored`.
-   */
+  /** Like `own()`, for a message already encoded for storage. Reuses the copy of the payload at the end of `stored`. */
   ownFrom(stored: Buffer): void {
     if (this.#memory === 'own') return;
     assert(stored.length >= this.payload.length, 'what was encoded for storage ends with the payload');
@@ -118,7 +118,7 @@ export class OutgoingMessage implements Message {
   }
 
   #leaveChunk(): void {
-    // a frame may be the packet itself, or have the payload there
+    // Cached frames may reference the received packet or its payload.
     if (this.#packet !== undefined || this.payload.length > INLINE_PAYLOAD_BYTES_MAX) this.#forgetFrames();
     this.#packet = undefined;
     const correlationData = this.properties?.correlationData;
@@ -144,7 +144,7 @@ export class OutgoingMessage implements Message {
     return frame;
   }
 
-  /** A frame for one client alone: other clients do not have its topic aliases. */
+  /** Encodes an uncached frame, because topic aliases are specific to one client. */
   aliasedFrame(shape: FrameShape, topicAlias: NonNullable<PublishShape['topicAlias']>): PublishFrame {
     assert(shape.version === 5, 'MQTT 3 has no topic aliases');
     assert(topicAlias.alias > 0, 'a topic alias is not 0 [MQTT-3.3.2-8]');
@@ -163,12 +163,12 @@ export class OutgoingMessage implements Message {
   }
 }
 
-/** Rounded up: a message that is not expired has at least a second left on the wire. */
+/** Rounds up, so that an unexpired message has at least one second left on the wire. */
 function remainingSeconds(expiresAtMs: number, nowMs: number): number {
   return Math.max(0, Math.ceil((expiresAtMs - nowMs) / 1000));
 }
 
-/** Characters and bytes of the properties that a client may make as long as it likes. */
+/** Returns the total length of the variable-length properties. */
 function sizeOf({ userProperties, correlationData, responseTopic, contentType }: MessageProperties): number {
   let bytes = (correlationData?.length ?? 0) + (responseTopic?.length ?? 0) + (contentType?.length ?? 0);
   for (const [name, value] of userProperties ?? []) bytes += name.length + value.length;

@@ -10,16 +10,19 @@ const BufferView: new (memory: ArrayBufferLike, offset: number, length: number) 
 );
 
 /**
- * A cursor over the body of one packet. It never reads past `end`, so a length inside a packet cannot
- * reach into the next one; a value that would is malformed.
+ * A cursor over the body of one packet. It never reads past `end`, so a length field cannot reach into the next packet.
+ * A value that extends past `end` is malformed.
  *
- * Everything it returns is either a fresh string or a view of the buffer, never a copy.
+ * Strings are newly allocated. Buffers are views, never copies.
  */
 export class PacketReader {
   buffer: Buffer = Buffer.alloc(0);
   at = 0;
   end = 0;
-  /** The buffer of the latest `rest()`, and its memory: `subarray()` would ask the V8 runtime for it on every call. */
+  /**
+   * Caches the ArrayBuffer of the last `rest()` call, because `subarray()` would fetch it from the V8 runtime every
+   * time.
+   */
   #viewed: Buffer | undefined;
   #memory: ArrayBufferLike = NO_MEMORY;
   #memoryOffset = 0;
@@ -30,14 +33,14 @@ export class PacketReader {
 
   u8(what: string): number {
     if (this.at >= this.end) throw endsBefore(what);
-    return this.buffer[this.at++] as number; // inside the packet, as checked above
+    return this.buffer[this.at++] as number; // bounds checked above
   }
 
   u16(what: string): number {
     const at = this.at;
     if (at + 2 > this.end) throw endsBefore(what);
     this.at = at + 2;
-    return ((this.buffer[at] as number) << 8) | (this.buffer[at + 1] as number); // inside the packet, as checked above
+    return ((this.buffer[at] as number) << 8) | (this.buffer[at + 1] as number); // bounds checked above
   }
 
   u32(what: string): number {
@@ -47,7 +50,7 @@ export class PacketReader {
     return this.buffer.readUInt32BE(at);
   }
 
-  /** Reads an integer of one to four bytes, the fewest that hold the value [MQTT-1.5.5-1]. */
+  /** Reads an integer of one to four bytes, which must be minimally encoded [MQTT-1.5.5-1]. */
   variableByteInteger(what: string): number {
     let value = 0;
     for (let shift = 0; shift <= 21; shift += 7) {
@@ -70,7 +73,7 @@ export class PacketReader {
     return readText({ buffer: this.buffer, start, end }, { what, rule });
   }
 
-  /** A view, not a copy. */
+  /** Returns a view, not a copy. */
   binary(what: string): Buffer {
     const length = this.u16(what);
     const start = this.at;
@@ -80,7 +83,7 @@ export class PacketReader {
     return this.buffer.subarray(start, end);
   }
 
-  /** The rest of the packet; a view, not a copy. */
+  /** Returns the rest of the packet as a view, not a copy. */
   rest(): Buffer {
     assert(this.at <= this.end, 'nothing was read from behind the packet');
     const start = this.at;
@@ -93,7 +96,7 @@ export class PacketReader {
     return new BufferView(this.#memory, this.#memoryOffset + start, this.end - start);
   }
 
-  /** The packet holds nothing more. */
+  /** Throws if the packet has trailing bytes. */
   expectEnd(packet: string): void {
     if (this.at !== this.end) throw malformed(`${this.left} bytes follow the end of ${packet}`, 'MQTT5 §2.1.4');
   }

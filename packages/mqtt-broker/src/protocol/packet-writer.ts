@@ -8,8 +8,8 @@ export const TEXT_BYTES_MAX = 65_535;
 const TEXT_TOO_LONG = `a string or binary value of a packet has at most ${TEXT_BYTES_MAX} bytes`;
 
 /**
- * Writes the body of one packet into a scratch buffer that grows, and finish() puts the fixed header in
- * front: the remaining length is known only then.
+ * Writes a packet body into a growable scratch buffer. finish() prepends the fixed header once the remaining length is
+ * known.
  */
 export class PacketWriter {
   #buffer = Buffer.allocUnsafeSlow(1024);
@@ -40,7 +40,7 @@ export class PacketWriter {
 
   variableByteInteger(value: number): this {
     const at = this.#room(4);
-    this.#at = writeVariableByteInteger(this.#buffer, at, value); // gives back what it did not need
+    this.#at = writeVariableByteInteger(this.#buffer, at, value); // releases the unused bytes
     return this;
   }
 
@@ -64,7 +64,7 @@ export class PacketWriter {
     return this;
   }
 
-  /** The property length and the properties that belong at this place; others are left out [MQTT-2.2.2-1]. */
+  /** Writes the property length and the properties allowed in `place`, omitting all others [MQTT-2.2.2-1]. */
   properties(properties: Properties | undefined, place: PropertyPlace): this {
     const lengthAt = this.openProperties();
     if (properties === undefined) return this;
@@ -76,14 +76,14 @@ export class PacketWriter {
     return this;
   }
 
-  /** Begins properties that the caller writes one by one, in front of closeProperties(). */
+  /** Starts a property section that the caller writes manually. Returns the position to pass to closeProperties(). */
   openProperties(): number {
     const lengthAt = this.#room(1);
     this.#buffer[lengthAt] = 0;
     return lengthAt;
   }
 
-  /** Writes the length of the properties. One byte was left for it; a longer one moves the properties up. */
+  /** Writes the property length. Only one byte was reserved, so a longer length shifts the properties. */
   closeProperties(lengthAt: number): void {
     const length = this.#at - lengthAt - 1;
     assert(length >= 0, 'properties are closed after they were opened');
@@ -95,7 +95,7 @@ export class PacketWriter {
     writeVariableByteInteger(this.#buffer, lengthAt, length);
   }
 
-  /** The packet in a buffer of its own. */
+  /** Returns the packet in a new buffer. */
   finish(firstByte: number): Buffer {
     const remaining = this.#at - FIXED_HEADER_BYTES_MAX;
     assert(remaining <= VARIABLE_BYTE_INTEGER_MAX, 'a packet fits its remaining length');
@@ -108,13 +108,13 @@ export class PacketWriter {
     return packet;
   }
 
-  /** The bytes written so far, without a fixed header; a view that is valid until the next begin(). */
+  /** Returns a view of the body written so far, valid until the next begin(). */
   body(): Buffer {
     return this.#buffer.subarray(FIXED_HEADER_BYTES_MAX, this.#at);
   }
 
   #property(rule: PropertyRule, value: NonNullable<Properties[keyof Properties]>): void {
-    // The table pairs each name with the encoding of its type, which the compiler cannot follow.
+    // The rule table matches each name to its type's encoding, which the compiler cannot verify.
     switch (rule.encoding) {
       case 'flag':
         return void this.u8(rule.id).u8(value as number); // see above
@@ -149,7 +149,7 @@ export class PacketWriter {
   }
 }
 
-/** The properties that belong to a message, and no others of the object they are in. */
+/** Writes only the message properties, ignoring any other fields of the object. */
 export function writeMessageProperties(writer: PacketWriter, message: MessageProperties): void {
   const { payloadFormatIndicator, contentType, responseTopic, correlationData, userProperties } = message;
   if (payloadFormatIndicator !== undefined) writer.u8(1).u8(payloadFormatIndicator);
@@ -167,7 +167,7 @@ export function variableByteIntegerBytes(value: number): number {
   return value < 0x80 ? 1 : value < 0x4000 ? 2 : value < 0x20_0000 ? 3 : 4;
 }
 
-/** Returns the position after it. The caller has made room for four bytes. */
+/** Returns the position after the integer. The caller must reserve four bytes. */
 export function writeVariableByteInteger(target: Buffer, start: number, value: number): number {
   assert(value <= VARIABLE_BYTE_INTEGER_MAX, 'a variable byte integer has at most four bytes [MQTT-1.5.5]');
   assert(value >= 0, 'a length or an identifier is not negative');

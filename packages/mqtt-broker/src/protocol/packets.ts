@@ -1,8 +1,7 @@
-// The packets between a client and the broker, as values.
+// Types of the MQTT packets.
 //
-// One shape serves all three protocol versions: what only MQTT 5 has is optional, and reason codes are
-// those of MQTT 5 (reason-codes.ts says how they map). Packets are plain values; nothing here holds a
-// socket, a session or a clock.
+// One type covers all three protocol versions. MQTT 5 fields are optional, and reason codes are always MQTT 5 codes
+// (see reason-codes.ts for the mapping). Packets are plain values that reference no socket, session or clock.
 
 import type { ReasonCode } from './reason-codes.js';
 
@@ -11,15 +10,15 @@ export type ProtocolVersion = 3 | 4 | 5;
 
 export type QoS = 0 | 1 | 2;
 
-/** 1 to 65535; 0 stands for "none", which only a QoS 0 PUBLISH has. */
+/** 1 to 65535, or 0 in a QoS 0 PUBLISH, which has no packet id. */
 export type PacketId = number;
 
-/** Name and value in the order of the wire; names may repeat [MQTT-3.3.2-18]. */
+/** Name-value pairs in wire order. Names may repeat [MQTT-3.3.2-18]. */
 export type UserProperties = readonly (readonly [name: string, value: string])[];
 
 /**
- * Every property of MQTT 5 (§2.2.2.2). Intervals are in seconds, sizes in bytes. Which ones a packet may
- * carry is in property-rules.ts; the decoder lets no other through.
+ * All MQTT 5 properties (§2.2.2.2). Intervals are in seconds and sizes in bytes. The decoder accepts only the
+ * properties that property-rules.ts allows for the packet type.
  */
 export interface Properties {
   readonly payloadFormatIndicator?: 0 | 1;
@@ -52,7 +51,7 @@ export interface Properties {
   readonly sharedSubscriptionAvailable?: 0 | 1;
 }
 
-/** The properties that belong to a message and travel with it to every subscriber, unchanged. */
+/** The properties that are forwarded unchanged with a message to every subscriber. */
 export type MessageProperties = Pick<
   Properties,
   'payloadFormatIndicator' | 'contentType' | 'responseTopic' | 'correlationData' | 'userProperties'
@@ -70,13 +69,13 @@ export interface ConnectPacket {
   readonly protocolVersion: ProtocolVersion;
   readonly clientId: string;
   readonly cleanStart: boolean;
-  /** Seconds; 0 switches the check off. */
+  /** In seconds. 0 disables the keep alive. */
   readonly keepAlive: number;
   readonly will: Will | undefined;
   readonly username: string | undefined;
   readonly password: Buffer | undefined;
   readonly properties: Properties | undefined;
-  /** The peer is another broker: the high bit of the protocol level, a convention of Mosquitto's bridges. */
+  /** Whether the peer is another broker. Mosquitto's bridges signal this with the high bit of the protocol level. */
   readonly bridge: boolean;
 }
 
@@ -87,11 +86,11 @@ export interface ConnackPacket {
 }
 
 /**
- * A PUBLISH as decoded. `payload` and `properties.correlationData` are views of the chunk that was read: code that
- * keeps the packet beyond the current turn copies them, lest ten bytes keep 64 KiB alive.
+ * A decoded PUBLISH. `payload` and `properties.correlationData` are views of the read buffer. Copy them to use them
+ * beyond the current event-loop iteration, otherwise ten bytes can retain 64 KiB.
  */
 export interface PublishPacket {
-  /** Empty only in MQTT 5 when `properties.topicAlias` stands for it. */
+  /** Empty only in MQTT 5, when `properties.topicAlias` replaces it. */
   readonly topicName: string;
   readonly payload: Buffer;
   readonly qos: QoS;
@@ -102,7 +101,7 @@ export interface PublishPacket {
   readonly properties: Properties | undefined;
 }
 
-/** PUBACK, PUBREC, PUBREL and PUBCOMP have one shape. */
+/** A PUBACK, PUBREC, PUBREL or PUBCOMP. */
 export interface AckPacket {
   readonly packetId: PacketId;
   readonly reasonCode: ReasonCode;
@@ -122,7 +121,7 @@ export interface SubscriptionRequest {
 
 export interface SubscribePacket {
   readonly packetId: PacketId;
-  /** At least one. Filters have passed the rules of encoding, not yet those of topic-filter.ts. */
+  /** At least one. The encoding of the filters has been validated, but not their syntax (topic-filter.ts). */
   readonly subscriptions: readonly SubscriptionRequest[];
   readonly properties: Properties | undefined;
 }
@@ -173,7 +172,7 @@ export type PacketType = (typeof PacketType)[keyof typeof PacketType];
 
 const PACKET_NAMES = Object.keys(PacketType).map((name) => name.toUpperCase());
 
-/** The name of a packet as the standard writes it, from its first byte. */
+/** Returns the specification's name for a packet, given its first byte. */
 export const packetName = (firstByte: number): string => PACKET_NAMES[(firstByte >> 4) - 1] ?? 'a packet';
 
 export type AckType =
@@ -185,10 +184,10 @@ export type AckType =
 /** The largest value of a variable byte integer, and so of a remaining length (§1.5.5). */
 export const VARIABLE_BYTE_INTEGER_MAX = 268_435_455;
 
-/** A session that never expires (§3.1.2.11.2). */
+/** The Session Expiry Interval of a session that never expires (§3.1.2.11.2). */
 export const SESSION_NEVER_EXPIRES = 0xffff_ffff;
 
-/** Handles acknowledgements: both sides acknowledge what the other has published. */
+/** Handles acknowledgements, which both clients and servers receive. */
 export interface AckHandler {
   onPuback(packetId: PacketId, reasonCode: ReasonCode, properties: Properties | undefined): void;
   onPubrec(packetId: PacketId, reasonCode: ReasonCode, properties: Properties | undefined): void;
@@ -197,9 +196,8 @@ export interface AckHandler {
 }
 
 /**
- * Handles the packets that a server receives, one method for each. The decoder calls them in wire order, never from
- * another turn than the push or resume that delivered the bytes, and nothing after a method that paused it. A method
- * may throw MqttError to refuse the packet as the decoder itself would.
+ * Handles the packets that a server receives. The decoder calls the methods in wire order, synchronously from push() or
+ * resume(), and stops when a method pauses it. A method may throw MqttError to reject the packet.
  */
 export interface ServerPacketHandler extends AckHandler {
   onConnect(packet: ConnectPacket): void;
@@ -209,21 +207,24 @@ export interface ServerPacketHandler extends AckHandler {
   onPingreq(): void;
   onDisconnect(packet: DisconnectPacket): void;
   onAuth(packet: AuthPacket): void;
-  /** Whether a packet is decoded although its first byte has flags that must not be set, and mean nothing. */
+  /** Returns whether to accept a packet whose first byte has invalid but meaningless flags. */
   toleratesFlags(): boolean;
 }
 
 export interface UnreadablePublish extends Pick<PublishPacket, 'qos' | 'packetId'> {
-  /** Bytes that are no UTF-8 are replaced. */
+  /** Invalid UTF-8 is decoded to replacement characters. */
   readonly topicName: string;
   readonly why: string;
 }
 
-/** Handles the packets that a client receives; for the load generator, bridges and tests. */
+/** Handles the packets that a client receives. Used by the load generator, bridges and tests. */
 export interface ClientPacketHandler extends AckHandler {
   onConnack(packet: ConnackPacket): void;
   onPublish(packet: PublishPacket): void;
-  /** Without it, a PUBLISH with an illegal topic name or property ends the connection. */
+  /**
+   * Called for a PUBLISH with an invalid topic name or property. Without this method such a packet closes the
+   * connection.
+   */
   onUnreadablePublish?(packet: UnreadablePublish): void;
   onSuback(packet: SubscriptionAckPacket): void;
   onUnsuback(packet: SubscriptionAckPacket): void;

@@ -1,9 +1,9 @@
-// Which property may stand where, and how it is encoded (MQTT5 §2.2.2.2, table 2-4).
+// Defines which properties each packet may carry and how they are encoded (MQTT5 §2.2.2.2, table 2-4).
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Properties } from './packets.js';
 
-/** The packets in which properties stand. PUBLISH and DISCONNECT from a client differ from those of a server. */
+/** The packets that can carry properties. PUBLISH and DISCONNECT have different rules in each direction. */
 export const PropertyPlace = {
   connect: 1 << 0,
   will: 1 << 1,
@@ -21,7 +21,7 @@ export const PropertyPlace = {
   disconnectFromClient: 1 << 13,
   disconnectFromServer: 1 << 14,
   auth: 1 << 15,
-  /** Not a packet: the properties that belong to a message and lie in storage with it. */
+  /** Not a packet: the properties that are stored with a message. */
   message: 1 << 16,
 } as const;
 
@@ -43,9 +43,9 @@ export interface PropertyRule {
   readonly encoding: PropertyEncoding;
   /** A set of PropertyPlace bits. */
   readonly places: number;
-  /** The section of the specification with the legal values, and the rule that the property occurs once. */
+  /** The specification section that defines the valid values and forbids duplicates. */
   readonly section: string;
-  /** Values below are a protocol error. */
+  /** Smaller values are a protocol error. */
   readonly min: number;
   readonly repeats: 'once' | 'many';
 }
@@ -66,8 +66,8 @@ const ROWS: readonly Row[] = [
   [3, 'contentType', 'text', MESSAGE, '3.3.2.3.9'],
   [8, 'responseTopic', 'topic name', MESSAGE, '3.3.2.3.5'],
   [9, 'correlationData', 'binary', MESSAGE, '3.3.2.3.6'],
-  // In PUBLISH one per matching subscription; a client may not send it there [MQTT-3.3.4-6]; in SUBSCRIBE once
-  // (§3.8.2.1.2).
+  // A server's PUBLISH has one per matching subscription, and a client's has none [MQTT-3.3.4-6]. SUBSCRIBE has at most
+  // one (§3.8.2.1.2).
   [
     11,
     'subscriptionIdentifiers',
@@ -105,7 +105,7 @@ const ROWS: readonly Row[] = [
   [42, 'sharedSubscriptionAvailable', 'flag', P.connack, '3.2.2.3.13'],
 ];
 
-/** All rules in the order of their identifiers, in which the encoder writes the properties. */
+/** All rules sorted by identifier, which is the order in which the encoder writes properties. */
 export const PROPERTY_RULES: readonly PropertyRule[] = ROWS.map(([id, name, encoding, places, section, details]) => ({
   id,
   name,
@@ -116,7 +116,7 @@ export const PROPERTY_RULES: readonly PropertyRule[] = ROWS.map(([id, name, enco
   repeats: details?.repeats ?? 'once',
 }));
 
-/** Indexed by identifier; a hole where the specification defines none. */
+/** The rules indexed by identifier, with undefined for unassigned identifiers. */
 export const RULE_BY_ID: readonly (PropertyRule | undefined)[] = Array.from({ length: 43 }, (_, id) =>
   PROPERTY_RULES.find((rule) => rule.id === id),
 );
@@ -125,7 +125,7 @@ for (const rule of PROPERTY_RULES)
   assert(RULE_BY_ID[rule.id] === rule, 'a property has an identifier of its own', rule.name);
 const isInOrder = PROPERTY_RULES.every(({ id }, i) => i === 0 || id > (PROPERTY_RULES[i - 1]?.id ?? 0));
 assert(isInOrder, 'properties stand in the order in which they are written');
-/** The rules of each place, in the order of their identifiers. */
+/** The rules for each packet, sorted by identifier. */
 export const RULES_BY_PLACE: ReadonlyMap<PropertyPlace, readonly PropertyRule[]> = new Map(
   Object.values(PropertyPlace).map((place) => [place, PROPERTY_RULES.filter((rule) => (rule.places & place) !== 0)]),
 );

@@ -2,9 +2,9 @@
 //
 //   41 2B | remaining length | topic length, topic | packet id (QoS 1, 2) | properties (MQTT 5) | payload
 //
-// All subscribers of one version, QoS and retain flag get the same bytes; only the packet id (and DUP on
-// a resend) differs, and its place is known. A payload above INLINE_PAYLOAD_BYTES_MAX stays outside, so
-// that it is written by reference and never copied.
+// Subscribers with the same version, QoS and retain flag get the same bytes, except for the packet id and DUP, which
+// are at known offsets. A payload above INLINE_PAYLOAD_BYTES_MAX is not part of the frame's head, so that it can be
+// written by reference.
 
 import { assert } from '@robustmq/stdx/assert';
 import {
@@ -17,26 +17,26 @@ import {
 import { type MessageProperties, PacketType, type ProtocolVersion, type PublishPacket, type QoS } from './packets.js';
 import { utf8Bytes, writeUtf8 } from './short-text.js';
 
-/** Copying this much costs less than one more buffer in a gathered write. */
+/** Copying up to this size is cheaper than an extra buffer in a vectored write. */
 export const INLINE_PAYLOAD_BYTES_MAX = 4096;
 
 export const DUP = 0x08;
 
-/** The place of a frame in memory. */
+/** The location of a frame's head in a buffer. */
 export interface FramePlace {
   readonly source: Buffer;
   readonly start: number;
   readonly headBytes: number;
 }
 
-/** The parts of a message that all subscribers get alike. */
+/** The fields that are the same for all subscribers. */
 export interface PublishedMessage {
   readonly topicName: string;
   readonly payload: Buffer;
   readonly properties?: MessageProperties | undefined;
 }
 
-/** The parts that differ from one group of subscribers to another. */
+/** The fields that vary between subscribers. */
 export interface PublishShape {
   readonly version: ProtocolVersion;
   readonly qos: QoS;
@@ -51,14 +51,15 @@ export interface PublishShape {
 
 export class PublishFrame implements FramePlace {
   /**
-   * The head lies here from `start` on, as small frames do together: a buffer for each would cost more than its bytes.
+   * The buffer that contains the head at `start`. Small frames share a buffer, because a Buffer object each would cost
+   * more than their bytes.
    */
   declare readonly source: Buffer;
   declare readonly start: number;
   declare readonly headBytes: number;
-  /** The payload where it stays outside. */
+  /** The payload, if it is not inlined in the head. */
   declare payload: Buffer | undefined;
-  /** The offset of the packet id in the head; 0 at QoS 0, which has none. */
+  /** The offset of the packet id in the head, or 0 at QoS 0. */
   declare readonly packetIdAt: number;
   declare readonly qos: QoS;
 
@@ -72,26 +73,28 @@ export class PublishFrame implements FramePlace {
     this.qos = qos;
   }
 
-  /** The packet with packet id 0 and DUP 0, up to the payload where that stays outside. Never changed. */
+  /** The packet with packet id 0 and DUP 0, excluding a payload that is not inlined. Immutable. */
   get head(): Buffer {
     return this.source.subarray(this.start, this.start + this.headBytes);
   }
 
-  /** The payload in memory that holds little else: it may wait for long in a socket. */
+  /**
+   * Returns the payload, copied if it retains a larger buffer, because it may be queued in a socket for a long time.
+   */
   tightPayload(payload: Buffer): Buffer {
     if (isTight(payload)) return payload;
     this.payload = tightCopy(payload);
     return this.payload;
   }
 
-  /** The length of the whole packet, to be compared with the receiver's Maximum Packet Size. */
+  /** The total packet length, for comparison with the receiver's Maximum Packet Size. */
   get bytes(): number {
     return this.payload === undefined ? this.headBytes : this.headBytes + this.payload.length;
   }
 
   /**
-   * Copies the head to `target` and puts the packet id in; returns the position after it. For a resend
-   * `target[at] |= DUP` follows. The payload, where it stays outside, is the caller's to write next.
+   * Copies the head to `target`, fills in the packet id, and returns the position after the head. The caller sets
+   * `target[at] |= DUP` for a resend, and writes the payload if it is not inlined.
    */
   copyHead(target: Buffer, at: number, packetId: number): number {
     const { source, start, headBytes, packetIdAt } = this;
@@ -106,19 +109,21 @@ export class PublishFrame implements FramePlace {
   }
 }
 
-/** Whether a view keeps next to nothing in memory but what it shows. */
+/** Returns whether a view covers nearly all of its underlying buffer. */
 export function isTight(view: Buffer): boolean {
   return view.length * 8 >= view.buffer.byteLength * 7;
 }
 
-/** Copies to memory of its own. Buffer.from() takes small copies from a pool, which is 64 KiB from Node 24 on. */
+/**
+ * Copies to an unpooled buffer. Buffer.from() would allocate small copies from a pool, which is 64 KiB since Node 24.
+ */
 export function tightCopy(bytes: Buffer): Buffer {
   const copy = Buffer.allocUnsafeSlow(bytes.length);
   bytes.copy(copy);
   return copy;
 }
 
-/** Bytes of a slab, as in the pool of Buffer.allocUnsafe(): a frame that waits for long keeps no more than this. */
+/** The slab size, as in the Buffer.allocUnsafe() pool. It limits the memory that a long-queued frame retains. */
 const SLAB_BYTES = 8192;
 let slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
 let slabUsed = 0;
@@ -164,7 +169,7 @@ export function encodePublishFrame(message: PublishedMessage, shape: PublishShap
   return new PublishFrame({ source: head, start, headBytes }, inline ? undefined : payload, packetIdAt, shape.qos);
 }
 
-/** A PUBLISH for one receiver, or from a client. */
+/** Encodes a frame for a single receiver, or for a client to send. */
 export function frameOfPacket(packet: PublishPacket, version: ProtocolVersion): PublishFrame {
   const { topicAlias, messageExpiryInterval, subscriptionIdentifiers } = packet.properties ?? {};
   const mode = packet.topicName === '' ? 'use' : 'bind';
@@ -178,7 +183,7 @@ export function frameOfPacket(packet: PublishPacket, version: ProtocolVersion): 
   });
 }
 
-/** Whole and on its own: a PUBLISH for one receiver, or from a client. */
+/** Encodes a complete PUBLISH into one buffer, for a single receiver or for a client to send. */
 export function encodePublish(packet: PublishPacket, version: ProtocolVersion): Buffer {
   const frame = frameOfPacket(packet, version);
   const bytes = Buffer.allocUnsafe(frame.bytes);
@@ -188,7 +193,7 @@ export function encodePublish(packet: PublishPacket, version: ProtocolVersion): 
   return bytes;
 }
 
-/** Named one by one: nothing else a publisher sent may reach a subscriber. */
+/** Encodes an explicit list of properties, so that no other property of the publisher reaches a subscriber. */
 function encodeProperties(message: MessageProperties | undefined, shape: PublishShape): Buffer {
   const { subscriptionIdentifiers, messageExpiryInterval, topicAlias } = shape;
   const plain =

@@ -1,8 +1,8 @@
 import { shortText } from '@robustmq/stdx/limited-log';
 
 /**
- * Text of a client for a message: bounded, in quotes, and with every invisible character escaped. The message may be
- * shown on a terminal, and sent back as a reason string, which clients check like any other (MQTT5 §1.5.4).
+ * Truncates and quotes client-supplied text for an error message, escaping all invisible characters. The message may be
+ * shown on a terminal or sent back as a reason string, which clients validate (MQTT5 §1.5.4).
  */
 export function quoted(text: string): string {
   return JSON.stringify(shortText(text)).replace(

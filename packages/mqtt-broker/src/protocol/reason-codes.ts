@@ -1,7 +1,7 @@
-// The reason codes of MQTT 5.0 (§2.4), and what they become for MQTT 3.1 and 3.1.1.
+// The MQTT 5.0 reason codes (§2.4) and their mapping to MQTT 3.1 and 3.1.1.
 //
-// Inside the broker every refusal is a code of MQTT 5; the encoder maps it at the edge, so that no
-// other file asks which version a client speaks before it says no.
+// The broker uses MQTT 5 codes internally and the encoder maps them, so other code can reject a request without
+// checking the client's version.
 
 import { assert } from '@robustmq/stdx/assert';
 
@@ -55,7 +55,7 @@ export const ReasonCode = {
 
 export type ReasonCode = (typeof ReasonCode)[keyof typeof ReasonCode];
 
-/** From this value on a reason code reports a failure (MQTT5 §2.4). */
+/** Codes from this value up indicate a failure (MQTT5 §2.4). */
 export const FIRST_FAILURE = 0x80;
 
 export function isFailure(code: ReasonCode): boolean {
@@ -66,8 +66,8 @@ export function isFailure(code: ReasonCode): boolean {
 export type ConnectReturnCode = 0 | 1 | 2 | 3 | 4 | 5;
 
 /**
- * The return code for a client of MQTT 3. Codes without a counterpart become 3 (server unavailable) where a later
- * attempt may succeed, and 5 (not authorized) where it will not.
+ * Maps a reason code to an MQTT 3 return code. A code without an equivalent becomes 3 (server unavailable) if a retry
+ * may succeed, otherwise 5 (not authorized).
  */
 export function connectReturnCode(code: ReasonCode): ConnectReturnCode {
   switch (code) {
@@ -92,7 +92,8 @@ export function connectReturnCode(code: ReasonCode): ConnectReturnCode {
 }
 
 /**
- * The client sent what no server can serve: in MQTT 3 CONNACK has no word for it, and code 3 would blame the server.
+ * Returns whether the client's packet was invalid. An MQTT 3 CONNACK has no code for that, and code 3 would blame the
+ * server.
  */
 export function isFaultOfPacket(code: ReasonCode): boolean {
   return code === ReasonCode.malformedPacket || code === ReasonCode.protocolError || code === ReasonCode.packetTooLarge;
@@ -163,7 +164,7 @@ export const ALLOWED_REASON_CODES = {
     R.topicFilterInvalid,
     R.packetIdentifierInUse,
   ),
-  /** Codes of a client in DISCONNECT; the rest is the server's (§3.14.2.1). */
+  /** The codes that a client may send in DISCONNECT (§3.14.2.1). */
   disconnectFromClient: codes(
     R.normalDisconnection,
     R.disconnectWithWill,
@@ -215,8 +216,8 @@ export const ALLOWED_REASON_CODES = {
 } as const satisfies Readonly<Record<string, Listing>>;
 
 /**
- * A refusal in words that CONNACK has: the end of a connection may have a reason that only DISCONNECT knows, and an
- * authenticator may have given one that is none. [MQTT-3.2.2-8]
+ * Maps a reason to a failure code that is valid in CONNACK. The reason may be valid only in DISCONNECT, or be an
+ * arbitrary code from an authenticator. [MQTT-3.2.2-8]
  */
 export function reasonForConnack(reason: ReasonCode): ReasonCode {
   if (isFailure(reason) && ALLOWED_REASON_CODES.connack.has(reason)) return reason;
@@ -224,8 +225,8 @@ export function reasonForConnack(reason: ReasonCode): ReasonCode {
 }
 
 /**
- * The reason code that a DISCONNECT may have for this reason: a session, or a program that is asked, may end a
- * connection for any reason. [MQTT-3.14.2-1]
+ * Maps a reason to a code that is valid in DISCONNECT. A session or an application hook may close a connection with any
+ * reason. [MQTT-3.14.2-1]
  */
 export function reasonForDisconnect(reason: ReasonCode): ReasonCode {
   if (ALLOWED_REASON_CODES.disconnectFromServer.has(reason)) return reason;
@@ -233,9 +234,8 @@ export function reasonForDisconnect(reason: ReasonCode): ReasonCode {
 }
 
 /**
- * A refusal that passes without the client: no CONNACK is sent for it. MQTT.js and others take an error in CONNACK for
- * the last word and never connect again; they do when the connection just ends, and a CONNACK before that is left to
- * the server (MQTT 5, 3.1.4).
+ * Returns whether a refusal is transient, in which case the broker closes the connection without a CONNACK, as MQTT 5,
+ * 3.1.4 allows. MQTT.js and other clients treat a CONNACK error as final, but reconnect after a plain close.
  */
 export function isPassingRefusal(reason: ReasonCode): boolean {
   return reason === R.serverUnavailable || reason === R.serverBusy;
@@ -250,7 +250,7 @@ const BY_RETURN_CODE: readonly ReasonCode[] = [
   R.notAuthorized,
 ];
 
-/** The reason code of MQTT 5 for a return code of MQTT 3; what has no meaning is an unspecified error. */
+/** Maps an MQTT 3 return code to an MQTT 5 reason code. Unknown codes become an unspecified error. */
 export function reasonOfReturnCode(returnCode: number): ReasonCode {
   return BY_RETURN_CODE[returnCode] ?? R.unspecifiedError;
 }

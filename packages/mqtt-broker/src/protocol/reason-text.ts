@@ -10,7 +10,7 @@ const TEXTS = new Map<ReasonCode, string>([
   [ReasonCode.quotaExceeded, 'a limit of the broker is reached'],
 ]);
 
-/** Words for people, beside the code of a packet that was refused; undefined where the code says it all. */
+/** Returns a human-readable reason for a rejected packet, or undefined if the code is self-explanatory. */
 export function reasonText(code: ReasonCode): string | undefined {
   return TEXTS.get(code);
 }

@@ -1,28 +1,28 @@
-// The beginning of a replay: the text between `$replay/` and the filter, or the option of code in this process.
+// Parses the start position of a replay: the text between `$replay/` and the filter, or the equivalent in-process
+// option.
 //
-//   earliest                     the oldest message that is kept
-//   1764000000000                that time, in milliseconds since 1970 UTC
-//   2026-11-24T18:00:00Z         the same for people
-//   offset-4711                  the message of that number, as a replay names it
-//   latest                       what is published from now on
-//   range-1-4711-5000            offsets 4711 to 4999 of message shard 1, and no more: only for the bridges of this broker
+//   earliest                     the oldest stored message
+//   1764000000000                a time in epoch milliseconds
+//   2026-11-24T18:00:00Z         a time in ISO 8601 format
+//   offset-4711                  the message at this offset, as reported by a replay
+//   latest                       messages published from now on
+//   range-1-4711-5000            only offsets 4711 to 4999 of message shard 1 (for this broker's bridges only)
 //
-// `,acknowledged` behind it, as in `latest,acknowledged`: messages of QoS 0 come at QoS 1, where the subscription has
-// at least that, so that a client that ends before it has used a message gets the message again.
+// The suffix `,acknowledged`, as in `latest,acknowledged`, upgrades QoS 0 messages to QoS 1 if the subscription has at
+// least QoS 1. A message is then redelivered if the client exits before processing it.
 
 export type ReplayStart = ReplayPlace & {
-  /** Messages of QoS 0 are acknowledged as well. */
+  /** Whether QoS 0 messages are delivered at QoS 1. */
   readonly isAcknowledged?: true;
 };
 
 type ReplayPlace =
   | { readonly kind: 'earliest' }
-  /** Messages that are published from now on. */
   | { readonly kind: 'latest' }
   | { readonly kind: 'time'; readonly timestampMs: number }
   | { readonly kind: 'offset'; readonly offset: number; readonly range?: ReplayRange };
 
-/** `until` is the first offset that is not read. */
+/** `until` is the exclusive end offset. */
 interface ReplayRange {
   readonly shard: number;
   readonly until: number;
@@ -31,7 +31,7 @@ interface ReplayRange {
 export const rangeOf = (start: ReplayStart): ReplayRange | undefined =>
   start.kind === 'offset' ? start.range : undefined;
 
-/** Undefined when the text names no start. */
+/** Returns undefined if the text is not a valid start position. */
 export function parseReplayStart(text: string): ReplayStart | undefined {
   if (!text.endsWith(ACKNOWLEDGED)) return parsePlace(text);
   const place = parsePlace(text.slice(0, -ACKNOWLEDGED.length));
@@ -42,8 +42,8 @@ export function parseReplayStart(text: string): ReplayStart | undefined {
 const TIME_MS_MIN = 1e11;
 
 /**
- * Says why a new subscription may not begin there. Not part of parsing, because stored subscriptions are parsed as
- * well.
+ * Returns an error message if a new subscription's start time is implausible. This is separate from parsing, because
+ * stored subscriptions must still parse.
  */
 export function whyImplausible(start: ReplayStart): string | undefined {
   if (start.kind !== 'time' || start.timestampMs <= 0 || start.timestampMs >= TIME_MS_MIN) return undefined;

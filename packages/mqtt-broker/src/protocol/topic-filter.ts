@@ -1,14 +1,14 @@
-// Topic names and topic filters (MQTT5 §4.7), shared subscriptions (§4.8.2), and the prefixes of our
-// own, `$exclusive/` and `$replay/`. All text here has already passed the rules of UTF-8 (protocol/encoded-text.ts).
+// Validates and matches topic names and filters (MQTT5 §4.7), including shared subscriptions (§4.8.2) and the broker's
+// `$exclusive/` and `$replay/` prefixes. The input has already passed UTF-8 validation (protocol/encoded-text.ts).
 
 import { ReasonCode } from './reason-codes.js';
 import type { ReplayStart } from './replay-start.js';
 import { parseReplayStart } from './replay-start.js';
 
 export interface TopicLimits {
-  /** UTF-8 bytes of a name or filter. The protocol ends at 65,535 [MQTT-4.7.3-3]. */
+  /** Maximum UTF-8 length of a name or filter. The protocol limit is 65,535 [MQTT-4.7.3-3]. */
   readonly bytesMax: number;
-  /** Levels, which bound the depth of the tries and the work of a match. */
+  /** Maximum number of levels, which bounds the trie depth and the cost of a match. */
   readonly levelsMax: number;
 }
 
@@ -16,9 +16,9 @@ export interface TopicLimits {
 export type SubscriptionTarget =
   | { readonly kind: 'plain'; readonly filter: string }
   | { readonly kind: 'shared'; readonly group: string; readonly filter: string }
-  /** An exclusive filter: at most one session of the cluster may hold it. */
+  /** At most one session in the cluster may subscribe to an exclusive filter. */
   | { readonly kind: 'exclusive'; readonly filter: string }
-  /** First what a stream holds from a place on, then what is published (streams/replay-subscriptions.ts). */
+  /** Delivers a stream's stored messages from `start`, then live messages (streams/replay-subscriptions.ts). */
   | { readonly kind: 'replay'; readonly filter: string; readonly start: ReplayStart };
 
 export interface InvalidTopic {
@@ -26,14 +26,14 @@ export interface InvalidTopic {
   readonly reasonCode: ReasonCode;
   readonly why: string;
   readonly clause: string;
-  /** Well-formed, and longer or deeper than is allowed. */
+  /** Set if the topic is well-formed but exceeds the length or level limit. */
   readonly limit?: 'reached';
 }
 
 const SHARE = '$share/';
 const EXCLUSIVE = '$exclusive/';
 const REPLAY = '$replay/';
-/** Another way to write `$share/$queue/` (connection/client-topics.ts). */
+/** Shorthand for `$share/$queue/` (connection/client-topics.ts). */
 const QUEUE = '$queue/';
 
 export function parseTopicFilter(text: string, limits: TopicLimits): SubscriptionTarget | InvalidTopic {
@@ -48,7 +48,10 @@ export function parseTopicFilter(text: string, limits: TopicLimits): Subscriptio
   return checkFilter(text, limits) ?? { kind: 'plain', filter: text };
 }
 
-/** `$share/<group>/<filter>`: the group without `/`, `+`, `#` and not empty [MQTT-4.8.2-1] [MQTT-4.8.2-2]. */
+/**
+ * Parses `$share/<group>/<filter>`. The group must be non-empty and contain no `/`, `+` or `#` [MQTT-4.8.2-1]
+ * [MQTT-4.8.2-2].
+ */
 function parseShared(text: string, limits: TopicLimits): SubscriptionTarget | InvalidTopic {
   const end = text.indexOf('/', SHARE.length);
   if (end < 0) return invalidFilter('a shared subscription has no filter after its group', 'MQTT-4.8.2-2');
@@ -58,12 +61,12 @@ function parseShared(text: string, limits: TopicLimits): SubscriptionTarget | In
     return invalidFilter('the group of a shared subscription holds a wildcard', 'MQTT-4.8.2-2');
   }
   const filter = text.slice(end + 1);
-  // A filter that looks prefixed again would slip past permissions written for what it seems to name.
+  // A nested prefix could bypass the access rules for the filter inside it.
   if (isPrefixed(filter)) return invalidFilter('prefixes of a filter do not nest', 'MQTT-4.8.2-2');
   return checkFilter(filter, limits) ?? { kind: 'shared', group, filter };
 }
 
-/** `$replay/<start>/<filter>`. */
+/** Parses `$replay/<start>/<filter>`. */
 function parseReplay(text: string, limits: TopicLimits): SubscriptionTarget | InvalidTopic {
   const end = text.indexOf('/', REPLAY.length);
   const start = end < 0 ? undefined : parseReplayStart(text.slice(REPLAY.length, end));
@@ -99,7 +102,7 @@ function checkFilter(filter: string, limits: TopicLimits): InvalidTopic | undefi
   return undefined;
 }
 
-/** Checks the form of a topic name; undefined when it may be published to. */
+/** Validates a topic name. Returns undefined if it is valid. */
 export function checkTopicName(topicName: string, limits: TopicLimits): InvalidTopic | undefined {
   if (topicName === '') return invalidName('the topic name is empty', 'MQTT-4.7.3-1');
   if (isTooLong(topicName, limits))
@@ -119,16 +122,14 @@ export function hasWildcard(filter: string): boolean {
   return filter.endsWith('#') || filter.includes('+');
 }
 
-/**
- * Whether a message published to `topicName` belongs to `filter` (§4.7.2, §4.7.3). For one pair; a set is a TopicTrie.
- */
+/** Returns whether `topicName` matches `filter` (§4.7.2, §4.7.3). Use a TopicTrie to match against many filters. */
 export function topicMatches(filter: string, topicName: string): boolean {
   return covers(filter, topicName);
 }
 
 /**
- * Whether everything that `narrow` can match, `wide` matches too: a permission for `wide` then allows a
- * subscription to `narrow`. A topic name is a filter without wildcards, so this also matches names.
+ * Returns whether `wide` matches every topic that `narrow` matches, so that a permission for `wide` allows a
+ * subscription to `narrow`. `narrow` may also be a topic name.
  */
 export function covers(wide: string, narrow: string): boolean {
   const byWildcard = wide.charCodeAt(0) === PLUS || wide.charCodeAt(0) === HASH;
@@ -141,7 +142,7 @@ export function covers(wide: string, narrow: string): boolean {
     if (n > narrow.length) return false;
     const nEnd = endOfLevel(narrow, n);
     const isPlus = wEnd === w + 1 && wide.charCodeAt(w) === PLUS;
-    if (nEnd === n + 1 && narrow.charCodeAt(n) === HASH) return false; // reaches further than `wide` does
+    if (nEnd === n + 1 && narrow.charCodeAt(n) === HASH) return false; // matches more levels than `wide`
     if (!isPlus && !isSameLevel(wide, w, narrow, n)) return false;
     w = wEnd + 1;
     n = nEnd + 1;
@@ -150,7 +151,10 @@ export function covers(wide: string, narrow: string): boolean {
   return n > narrow.length;
 }
 
-/** Whether some topic name belongs to both filters: a denial of one then concerns a subscription to the other. */
+/**
+ * Returns whether any topic matches both filters, in which case a deny rule for one affects a subscription to the
+ * other.
+ */
 export function overlaps(one: string, other: string): boolean {
   const oneHides = one.charCodeAt(0) === PLUS || one.charCodeAt(0) === HASH;
   const otherHides = other.charCodeAt(0) === PLUS || other.charCodeAt(0) === HASH;
@@ -158,7 +162,7 @@ export function overlaps(one: string, other: string): boolean {
   return levelsMeet(one, other);
 }
 
-/** Like `overlaps()`, but wildcards at the first level also stand for levels that begin with `$`. */
+/** Like `overlaps()`, but a first-level wildcard also matches a level that starts with `$`. */
 export function levelsMeet(one: string, other: string): boolean {
   let a = 0;
   let b = 0;
@@ -169,13 +173,13 @@ export function levelsMeet(one: string, other: string): boolean {
     b = endOfLevel(other, b) + 1;
   }
   if (a > one.length && b > other.length) return true;
-  return one.charCodeAt(a) === HASH || other.charCodeAt(b) === HASH; // also the parent: `a/#` and `a` meet in `a`
+  return one.charCodeAt(a) === HASH || other.charCodeAt(b) === HASH; // `a/#` also matches its parent `a`
 }
 
-/** Whether the levels that begin there are equal. No text is made: this is called for every rule and every client. */
+/** Compares the levels at the two offsets. Allocates no strings, because it runs for every rule and client. */
 function isSameLevel(one: string, oneStart: number, other: string, otherStart: number): boolean {
   for (let at = 0; ; at++) {
-    const a = one.charCodeAt(oneStart + at); // NaN behind the end
+    const a = one.charCodeAt(oneStart + at); // NaN past the end
     const b = other.charCodeAt(otherStart + at);
     const isOver = a === SLASH || oneStart + at >= one.length;
     if (isOver) return b === SLASH || otherStart + at >= other.length;

@@ -13,17 +13,20 @@ const KEPT_NAMES = 4096;
 const KEPT_NAME_BYTES_MAX = 128;
 
 /**
- * Topic names seen before, by the hash of their bytes. Publishers repeat few topics often: to find the
- * string costs less than to make it, and an old string brings its hash along to the look-ups that follow.
- * A new name replaces the one in its slot, so the memory is bounded by KEPT_NAMES × KEPT_NAME_BYTES_MAX.
+ * Cache of recent topic names, indexed by the hash of their bytes. Publishers repeat a few topics, so a lookup is
+ * cheaper than creating the string, and a reused string has its hash cached for later Map lookups. A new name replaces
+ * the one in its slot, which bounds memory to KEPT_NAMES × KEPT_NAME_BYTES_MAX.
  */
 const kept: (string | undefined)[] = new Array<string | undefined>(KEPT_NAMES).fill(undefined);
 
 assert((KEPT_NAMES & (KEPT_NAMES - 1)) === 0, 'a slot is the lowest bits of a hash');
-/** The topic name of the packet before this one, which is of the same publisher more often than not. */
+/** The topic name of the previous packet, which usually came from the same publisher. */
 let last = '';
 
-/** The topic name of a PUBLISH: a name without wildcards [MQTT-3.3.2-2]; empty where an alias stands for it. */
+/**
+ * Reads the topic name of a PUBLISH, which must have no wildcards [MQTT-3.3.2-2]. It is empty if a topic alias replaces
+ * it.
+ */
 export function readTopicName(reader: PacketReader): string {
   const length = reader.u16('the topic name');
   const start = reader.at;
@@ -32,10 +35,10 @@ export function readTopicName(reader: PacketReader): string {
   reader.at = end;
   const { buffer } = reader;
   if (length > 0 && last.length === length && isAt(last, buffer, start)) return last;
-  // The hash is made in the loop that checks the bytes, because to go through them twice costs more.
+  // Validate and hash in a single pass.
   let plain = 0; // FNV-1a while all bytes are printable ASCII, then -1
   for (let i = start; i < end; i++) {
-    const byte = buffer[i] as number; // inside the packet, as checked above
+    const byte = buffer[i] as number; // bounds checked above
     if (byte === PLUS || byte === HASH) throw holdsWildcard(buffer.toString('utf8', start, end));
     if (byte < SPACE || byte >= DEL) plain = -1;
     else if (plain >= 0) plain = Math.imul(plain ^ byte, 0x01000193) & 0x7fff_ffff;
@@ -57,8 +60,8 @@ const holdsWildcard = (topicName: string) =>
   malformed(`the topic name holds a wildcard: ${quoted(topicName)}`, 'MQTT-3.3.2-2');
 
 /**
- * Whether the ASCII text lies at `start`; the buffer is long enough. Names differ at their ends as a rule: it looks
- * there first.
+ * Returns whether the buffer contains the ASCII `text` at `start`. The buffer must be long enough. Compares backwards,
+ * because topic names usually differ at the end.
  */
 function isAt(text: string, buffer: Buffer, start: number): boolean {
   for (let i = text.length - 1; i >= 0; i--) {

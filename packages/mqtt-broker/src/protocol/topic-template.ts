@@ -1,10 +1,10 @@
-// What a topic becomes: a filter that covers it, and levels. Each level is text, what a wildcard of that filter stands
-// for, or a value with a name.
+// Topic rewrite templates. A template has a source filter and target levels. Each level is literal text, a wildcard
+// capture from the filter, or a named value.
 //
 //   y/+/z/#  ->  y/z/${2}
 //
-// The wildcards are numbered from the left: `${1}` is what the first one stands for, and what a `#` stands for may be
-// several levels, or none.
+// Wildcards are numbered from the left, so `${1}` is the first capture. A `#` captures any number of levels, including
+// none.
 
 import { assert } from '@robustmq/stdx/assert';
 import { checkTopicName, endOfLevel, parseTopicFilter } from './topic-filter.js';
@@ -21,7 +21,7 @@ export interface TopicTemplate {
   readonly levels: readonly TemplateLevel[];
 }
 
-/** Returns why there is no template with that filter and text. `names` are those of the values. */
+/** Parses a template, or returns an error message. `names` lists the allowed named values. */
 export function parseTopicTemplate(from: string, to: string, names: readonly string[]): TopicTemplate | string {
   const target = parseTopicFilter(from, LIMITS);
   if (target.kind === 'invalid') return target.why;
@@ -51,14 +51,11 @@ function parseLevel(level: string, names: readonly string[]): TemplateLevel | st
     return `${level} is no number of a wildcard${others === '' ? '' : `, nor ${others}`}`;
   }
   if (level.includes('${')) return 'a placeholder fills a whole level';
-  // `x` for an empty level: that a name is empty is no fault of one of its levels.
+  // An empty level is valid although an empty name is not, so check `x` instead.
   return checkTopicName(level || 'x', LIMITS)?.why ?? { kind: 'text', text: level };
 }
 
-/**
- * The levels that the wildcards of `filter` stand for in a topic it covers; undefined for a `#` that stands for no
- * level.
- */
+/** Returns the wildcard captures of `filter` in a matching topic. A `#` that matches no level captures undefined. */
 export function capturesOf(filter: string, topic: string): (string | undefined)[] {
   const found: (string | undefined)[] = [];
   let at = 0;
@@ -74,7 +71,7 @@ export function capturesOf(filter: string, topic: string): (string | undefined)[
   return found;
 }
 
-/** Undefined where a value fills no level, and for an empty topic. */
+/** Builds the target topic. Returns undefined if a named value is missing or the topic is empty. */
 export function fillTemplate(
   { levels }: TopicTemplate,
   captured: readonly (string | undefined)[],
@@ -93,5 +90,5 @@ export function fillTemplate(
       filled.push(value);
     }
   }
-  return filled.join('/') || undefined; // no topic is empty [MQTT-4.7.3-1]
+  return filled.join('/') || undefined; // a topic must not be empty [MQTT-4.7.3-1]
 }

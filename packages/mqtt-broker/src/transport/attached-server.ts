@@ -1,9 +1,9 @@
-// MQTT over WebSocket on the port of a web application, whose server stays its own.
+// Serves MQTT over WebSocket on a web application's existing HTTP server.
 //
-//   - Requests for other paths belong to others: a development server, another protocol. They are answered here only
-//     where nobody else listens for them, and once, however many paths are ours.
-//   - A web application often stands behind a proxy on the same machine. Who comes through one is not on this machine,
-//     whatever its address says.
+//   - Upgrade requests for other paths are left to other handlers, such as a development server. If there is no other
+//     handler they are rejected here, exactly once even if several paths are attached.
+//   - A web application often runs behind a proxy on the same machine. A proxied client is treated as remote regardless
+//     of its address.
 
 import type { IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -13,19 +13,17 @@ import { peerOfSocket } from './socket-acceptor.js';
 import { TrustedAddresses } from './trusted-addresses.js';
 import { messageLimits, notSpokenHere, pathOf, refuse, upgradesTo, withoutSlash } from './websocket-upgrade.js';
 
-/**
- * A server of node:http or node:https; that of Fastify is `app.server`, that of Express what `app.listen()` returns.
- */
+/** A node:http or node:https server, such as Fastify's `app.server` or the result of Express's `app.listen()`. */
 export type WebServer = Pick<Server, 'on' | 'off' | 'listenerCount' | 'address'>;
 
 export interface AttachOptions {
-  /** The path of the URL where MQTT is spoken. Default `/mqtt`, where client libraries look. */
+  /** The URL path for MQTT. Default `/mqtt`, which client libraries expect. */
   readonly path?: string;
-  /** Values of the Origin header that are let in. Default: all, because MQTT over WebSocket carries no cookies. */
+  /** Allowed values of the Origin header. Default: all, because MQTT over WebSocket does not use cookies. */
   readonly origins?: readonly string[];
   /**
-   * Addresses and networks of HTTP proxies such as nginx. The broker takes the addresses of their clients from
-   * X-Forwarded-For. Default: none, and the clients of a proxy have the address of that proxy.
+   * Addresses and networks of HTTP proxies such as nginx, whose X-Forwarded-For header is trusted for the client
+   * address. Default: none, so proxied clients have the proxy's address.
    */
   readonly trustedProxies?: readonly string[];
 }
@@ -34,7 +32,7 @@ type Deps = Pick<OpenListenerDeps, 'refusals' | 'packetBytes' | 'reached' | 'clo
 
 const taken = new WeakMap<WebServer, Set<string>>();
 
-/** Serves MQTT at a path of the server until the function that is returned is called. Errors: INVALID_OPTION. */
+/** Serves MQTT at a path of the server. Returns a function that detaches it. Errors: INVALID_OPTION. */
 export function attachTo(
   server: WebServer,
   options: AttachOptions,
@@ -65,10 +63,10 @@ export function attachTo(
   const onUpgrade = (request: IncomingMessage, stream: Duplex, head: Buffer): void => {
     const wanted = withoutSlash(pathOf(request));
     if (wanted === asked) {
-      request.socket.setKeepAlive(false); // it would end a connection before the MQTT keep alive does
+      request.socket.setKeepAlive(false); // it could close a connection before the MQTT keep alive does
       take({ request, stream, head }, peerOfSocket(request.socket));
     } else if (!paths.has(wanted) && server.listenerCount('upgrade') === paths.size) {
-      const [first] = paths; // nobody else answers, and one of ours does
+      const [first] = paths; // no other handler exists, so the first path responds
       if (first === asked) refuse(stream, notSpokenHere([...paths].map((one) => one || '/').join(' and ')));
     }
   };
@@ -79,7 +77,7 @@ export function attachTo(
   };
 }
 
-/** An application of Express has on() as well, and never says `upgrade`. */
+/** Returns whether this is a real server. An Express app also has on(), but never emits `upgrade`. */
 function isWebServer(server: unknown): server is WebServer {
   if (typeof server !== 'object' || server === null) return false;
   return ['on', 'off', 'listenerCount', 'address'].every((name) => typeof Reflect.get(server, name) === 'function');

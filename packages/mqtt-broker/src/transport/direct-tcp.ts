@@ -18,13 +18,13 @@ import {
 } from './transport.js';
 
 const NODE_MAJOR_MAX = 26;
-/** A paused connection reads on up to this size, so that it notices when the peer closes. */
+/** A paused connection continues reading up to this size, so that it detects when the peer closes. */
 const PAUSED_BYTES_MAX = 16 * 1024;
 const UV_EOF = -4095;
 
 interface Request {
   oncomplete?: (status: number) => void;
-  /** Prevents the collection of buffers that libuv is writing. */
+  /** Protects the buffers from garbage collection while libuv writes them. */
   chunks?: readonly Buffer[];
 }
 
@@ -246,7 +246,7 @@ class DirectTransport implements ClientTransport {
   #isInProgress(status: number): boolean {
     const { streamBaseState, kLastWriteWasAsync } = this.#io;
     if (status === 0) return streamBaseState[kLastWriteWasAsync] !== 0;
-    this.#io.writeRequest = new this.#io.WriteWrap(); // libuv may have rejected it after binding it
+    this.#io.writeRequest = new this.#io.WriteWrap(); // a failed request cannot be reused
     return this.#check('write', status);
   }
 
@@ -304,7 +304,7 @@ class DirectTransport implements ClientTransport {
       this.#unread = undefined;
       this.pendingBytes = 0;
       this.#onClosed(this);
-      if (unread !== undefined) receiver?.onBytes(unread); // it may end with a DISCONNECT
+      if (unread !== undefined) receiver?.onBytes(unread); // may end with a DISCONNECT
       receiver?.onClose(cause);
     });
   }

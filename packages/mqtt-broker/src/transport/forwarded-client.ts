@@ -1,10 +1,10 @@
-// Finds the address of a client behind an HTTP proxy such as nginx, Traefik or a content network. Each proxy appends
-// the address that connected to it to X-Forwarded-For, so the address of the last proxy's client stands on the right.
+// Determines the address of a client behind an HTTP proxy such as nginx, Traefik or a CDN. Each proxy appends its
+// peer's address to X-Forwarded-For.
 //
-//   - The broker reads the header only where a trusted proxy sent it, because any other sender can write any address.
-//   - The broker reads from the right and stops at the first address that is no trusted proxy. The client itself may have
-//     written what stands left of that address.
-//   - No client of a proxy counts as one of this machine, because a proxy on this machine serves clients from anywhere.
+//   - The header is used only if a trusted proxy sent it, because any other sender can forge it.
+//   - The header is read from the right, up to the first address that is not a trusted proxy. The client may have
+//     forged the entries to the left of that address.
+//   - A proxied client is never treated as local, because a proxy on this machine can serve clients from anywhere.
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
@@ -14,7 +14,7 @@ import type { TrustedAddresses } from './trusted-addresses.js';
 /** Headers that a proxy adds to a request. */
 const FORWARDED = ['forwarded', 'x-forwarded-for', 'x-real-ip', 'via'] as const;
 
-/** The client behind a request that came from `direct`. */
+/** Returns the client address of a request whose socket peer is `direct`. */
 export function forwardedClient(
   headers: IncomingHttpHeaders,
   { direct, trusted }: { readonly direct: PeerAddress; readonly trusted: TrustedAddresses },

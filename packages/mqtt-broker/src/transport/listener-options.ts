@@ -4,38 +4,40 @@ import { MqttError } from '../protocol/errors.js';
 import type { TlsOptions } from './tls-credentials.js';
 
 /**
- * Text. Programs may leave the host out, and may read the host that they have given, where an optional text would be
- * undefined to TypeScript.
+ * A string. It is typed `any` so that applications can omit the host and also read it back without handling undefined.
  */
 // biome-ignore lint/suspicious/noExplicitAny: the only type that an optional member has without undefined
 type Host = any;
 
 interface AnyListener {
-  /** Default `127.0.0.1`, this machine only, as is `localhost` (127.0.0.1 and ::1); `0.0.0.0` or `::` for everybody. */
+  /**
+   * Default `127.0.0.1`, which accepts only local connections, as does `localhost` (127.0.0.1 and ::1). Use `0.0.0.0`
+   * or `::` for all interfaces.
+   */
   readonly host?: Host;
   readonly port: number;
   /**
-   * Addresses and networks of load balancers, such as `10.0.0.0/8`. What connects from there must begin with a
-   * header of the PROXY protocol, version 1 or 2, and is taken for the client that the header names. Default: none.
+   * Addresses and networks of load balancers, such as `10.0.0.0/8`. Their connections must start with a PROXY protocol
+   * header (version 1 or 2), which supplies the client address. Default: none.
    */
   readonly proxyProtocol?: readonly string[];
   /**
-   * `trusted`: where a header of the PROXY protocol, version 2, has the common name of a client certificate that the
-   * load balancer has verified, that certificate counts as one that the broker has verified. Default `ignored`.
+   * With `trusted`, the broker accepts the common name in a PROXY version 2 header as a verified client certificate,
+   * provided that the load balancer verified it. Default `ignored`.
    */
   readonly proxyCertificates?: 'ignored' | 'trusted';
-  /** Connections open through this listener at one time. Default: as many as the node may have. */
+  /** Maximum concurrent connections on this listener. Default: the node's limit. */
   readonly connectionsMax?: number;
 }
 
 interface WebSocketListener extends AnyListener {
-  /** Default `/mqtt`, where client libraries look. */
+  /** Default `/mqtt`, which client libraries expect. */
   readonly path?: string;
-  /** Values of the Origin header that are let in. Default: all, because MQTT over WebSocket carries no cookies. */
+  /** Allowed values of the Origin header. Default: all, because MQTT over WebSocket does not use cookies. */
   readonly origins?: readonly string[];
   /**
-   * Addresses and networks of HTTP proxies such as nginx. The broker takes the addresses of their clients from
-   * X-Forwarded-For. Default: none, and the clients of a proxy have the address of that proxy.
+   * Addresses and networks of HTTP proxies such as nginx, whose X-Forwarded-For header is trusted for the client
+   * address. Default: none, so proxied clients have the proxy's address.
    */
   readonly trustedProxies?: readonly string[];
 }
@@ -48,9 +50,9 @@ export type ListenerOptions =
   | QuicListener;
 
 /**
- * Experimental, and slow beside TCP (each small write is a datagram and several turns): for networks that lose packets,
- * or clients that change their address. Needs the package @matrixai/quic. One certificate, no client certificates, no
- * PROXY protocol.
+ * An experimental listener for lossy networks and for clients whose address changes. It is slower than TCP, because
+ * each small write takes a datagram and several event-loop iterations. Requires the package @matrixai/quic. Supports a
+ * single certificate, and neither client certificates nor the PROXY protocol.
  */
 export interface QuicListener {
   readonly kind: 'quic';
@@ -58,21 +60,21 @@ export interface QuicListener {
   readonly host?: Host;
   readonly port: number;
   readonly tls: Pick<TlsOptions, 'certificates'>;
-  /** The largest number of connections, as for the other kinds. */
+  /** Maximum concurrent connections, as for the other kinds. */
   readonly connectionsMax?: number;
 }
 
-/** The options with the address that the listener binds. */
+/** Listener options with the default host applied. */
 export type ResolvedListener = ListenerOptions & { readonly host: string };
 
-/** Only this machine can connect, unless the options say otherwise. */
+/** By default only local clients can connect. */
 export const DEFAULT_HOST = '127.0.0.1';
 
 const KINDS: readonly string[] = ['tcp', 'tls', 'ws', 'wss', 'quic'] satisfies ListenerOptions['kind'][];
 
 /**
- * Fills in what is missing. `place` is where the listener stands in the options, and empty for `port` and `host` of the
- * options themselves. Errors: INVALID_OPTION.
+ * Validates the options and applies defaults. `place` is the listener's option path for error messages, and is empty
+ * for the top-level `port` and `host`. Errors: INVALID_OPTION.
  */
 export function resolveListener(listener: ListenerOptions, place: string): ResolvedListener {
   const refused = (problem: string) => new MqttError('INVALID_OPTION', problem);
@@ -104,7 +106,7 @@ export function resolveListener(listener: ListenerOptions, place: string): Resol
   return { ...listener, host, port };
 }
 
-/** Environment variables hold the digits as a text, and `listen()` of Node takes those as well. */
+/** Also accepts a string of digits, as from an environment variable, like Node's `listen()`. */
 function portOf(given: unknown): number {
   if (typeof given === 'string' && /^\d+$/.test(given)) return Number(given);
   return typeof given === 'number' ? given : Number.NaN;

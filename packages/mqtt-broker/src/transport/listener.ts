@@ -11,23 +11,20 @@ import type { SocketAcceptor } from './socket-acceptor.js';
 import type { TlsCredentials } from './tls-credentials.js';
 import { addressOf, type ClientTransport } from './transport.js';
 
-/** Something clients connect to. */
+/** An open endpoint that accepts client connections. */
 export interface Listener {
   readonly kind: 'tcp' | 'tls' | 'ws' | 'wss' | 'quic';
-  /**
-   * The address as a client would write it: `mqtt://127.0.0.1:1883`, `wss://[::]:8084/mqtt`,
-   * `mqtt-quic://0.0.0.0:14567`.
-   */
+  /** The listener's URL, such as `mqtt://127.0.0.1:1883`, `wss://[::]:8084/mqtt` or `mqtt-quic://0.0.0.0:14567`. */
   readonly url: string;
   readonly host: string;
   readonly port: number;
-  /** Reads the files of its certificates now; absent without TLS. */
+  /** Reloads the certificate files immediately. Absent without TLS. */
   readonly renew?: () => Promise<unknown>;
-  /** Accepts no more; connections that are open stay. Resolves when the address is free. */
+  /** Stops accepting connections and leaves existing ones open. Resolves when the address is free. */
   close(): Promise<void>;
 }
 
-/** Takes over a client that has connected; or closes it, when there are too many. */
+/** Takes ownership of a new connection, or closes it if the connection limit is reached. */
 export type Accept = (transport: ClientTransport) => void;
 
 /** Binds and listens. Errors: ADDRESS_IN_USE, INVALID_OPTION, PACKAGE_MISSING. */
@@ -38,18 +35,16 @@ export interface OpenListenerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly refusals: RefusalLog;
-  /**
-   * Time limits for the PROXY header, for the TLS handshake, and for the request of a WebSocket, in milliseconds each.
-   */
+  /** Timeout in milliseconds for each of the PROXY header, the TLS handshake and the WebSocket request. */
   readonly connectTimeoutMs: number;
   /** The open sockets of all listeners of the broker. */
   readonly sockets: OpenSockets;
   readonly reached: Pick<LimitReport, 'reached'>;
-  /** Whether other processes listen at this port, too, and the kernel spreads the clients. Default: none does. */
+  /** Whether other processes share the port, with the kernel distributing connections. Default false. */
   readonly reusePort?: boolean | undefined;
-  /** Keys that those processes share for TLS sessions. */
+  /** TLS session ticket keys shared by those processes. */
   readonly ticketKeys?: Buffer | undefined;
-  /** The largest packet of a client, and of one that is not let in yet, in bytes. */
+  /** Maximum packet size in bytes for accepted clients and for unauthenticated clients. */
   readonly packetBytes: { readonly ofClients: number; readonly ofStrangers: number };
 }
 
@@ -58,24 +53,21 @@ export interface Address {
   readonly port: number;
 }
 
-/** The parts that listeners of every kind are made of. */
+/** The dependencies common to all kinds of listener. */
 export interface ListenDeps extends Address {
-  /** Connections the kernel holds for us while we are busy. */
+  /** The length of the kernel's accept queue. */
   readonly backlog: number;
   readonly reusePort: boolean;
-  /**
-   * Time limit from the accepted socket to the end of a TLS handshake, and of the request of a WebSocket, in
-   * milliseconds.
-   */
+  /** Timeout in milliseconds for the TLS handshake and for the WebSocket request. */
   readonly handshakeTimeoutMs: number;
   /** Undefined without TLS. */
   readonly credentials: TlsCredentials | undefined;
   readonly refusals: RefusalLog;
-  /** Creates the acceptor that listens in the place of a server. */
+  /** Creates the acceptor that listens on behalf of the server `behind`. */
   acceptorFor(behind: Server, allowHalfOpen: 'yes' | 'no'): SocketAcceptor;
 }
 
-/** The error of a listener that could not bind, with what to do about it. */
+/** Creates the error for a failed bind, including advice on how to fix it. */
 export function bindError({ host, port }: Address, error: unknown): MqttError {
   const code = typeof error === 'object' && error !== null && 'code' in error ? error.code : undefined;
   const address = addressOf({ address: host, port });

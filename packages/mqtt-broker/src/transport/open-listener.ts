@@ -8,12 +8,12 @@ import { TrustedAddresses } from './trusted-addresses.js';
 import { listenWebSocket } from './websocket-listener.js';
 import { messageLimits } from './websocket-upgrade.js';
 
-/** Sockets accepted at once beyond what a listener serves wait in the kernel. */
+/** The number of pending connections that the kernel queues until the listener accepts them. */
 const BACKLOG = 4096;
 
 /**
- * Binds and listens. Errors: ADDRESS_IN_USE; INVALID_OPTION for certificates that do not load and for networks that
- * are none; PACKAGE_MISSING for QUIC without its package.
+ * Binds and listens. Errors: ADDRESS_IN_USE; INVALID_OPTION for an invalid certificate or network; PACKAGE_MISSING if
+ * the QUIC package is not installed.
  */
 export async function openListener(options: ResolvedListener, deps: OpenListenerDeps): Promise<Listener> {
   if (options.kind === 'quic') return await listenQuic(options, deps);
@@ -45,12 +45,12 @@ export async function openListener(options: ResolvedListener, deps: OpenListener
   try {
     if (kind === 'tcp' || kind === 'tls') return { ...(await listenTcp(common, accept)), ...renewing };
     const path = (options.path ?? '/mqtt').replace(/^(?!\/)/, '/');
-    const origins = options.origins && [options.origins].flat(); // a program in JavaScript may give one as a text
+    const origins = options.origins && [options.origins].flat(); // JavaScript callers may pass a string
     const trustedProxies = new TrustedAddresses(options.trustedProxies ?? []);
     const webSocket = { path, origins, trustedProxies, clock, ...messageLimits(deps) };
     return { ...(await listenWebSocket({ ...common, ...webSocket }, accept)), ...renewing };
   } catch (error) {
-    credentials?.close(); // its files are watched from before the port is bound
+    credentials?.close(); // stops watching the certificate files
     throw error;
   }
 }

@@ -2,15 +2,15 @@ import type { TLSSocket } from 'node:tls';
 import type { PeerCertificate } from './transport.js';
 
 /**
- * The name in the certificate of a client; undefined when it showed none, and `untrusted` when it showed one that no
- * authority of ours has signed, or that has expired or is revoked.
+ * Returns the names in the client's certificate, or undefined if it presented none. Returns `untrusted` if the
+ * certificate is expired, revoked, or not signed by a configured CA.
  */
 export function peerCertificateOf(socket: TLSSocket): PeerCertificate | 'untrusted' | undefined {
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) return undefined;
   if (!socket.authorized) return 'untrusted';
   const names = socket.getPeerCertificate();
-  const commonName: unknown = names.subject?.CN; // several CNs are a list: none of them is the name then
+  const commonName: unknown = names.subject?.CN; // an array if there are several; then none is used
   return {
     commonName: typeof commonName === 'string' ? commonName : undefined,
     alternativeNames: alternativeNames(certificate.subjectAltName),
@@ -18,7 +18,10 @@ export function peerCertificateOf(socket: TLSSocket): PeerCertificate | 'untrust
   };
 }
 
-/** `DNS:a, URI:b`, as Node writes them. One that it had to quote holds characters that no name of ours may. */
+/**
+ * Parses Node's format `DNS:a, URI:b`. Returns no names if any is quoted, because a quoted name has characters that are
+ * not allowed.
+ */
 function alternativeNames(text: string | undefined): readonly string[] {
   if (text === undefined || text.includes('"')) return [];
   return text.split(', ').flatMap((entry) => {

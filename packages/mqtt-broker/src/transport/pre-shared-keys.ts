@@ -1,10 +1,11 @@
-// TLS with pre-shared keys (RFC 4279, RFC 8446 §2.2), from a file in the form of Mosquitto's psk_file:
+// TLS with pre-shared keys (RFC 4279, RFC 8446 §2.2). The key file has the format of Mosquitto's psk_file:
 //
-//   identity:key      one on each line; the key in hexadecimal digits. A line that begins with # is a comment
+//   identity:key      one per line, with the key in hexadecimal. Lines that start with # are comments.
 //
-//   - An identity counts only if the handshake has used its key. In TLS 1.3 a client may offer an identity and then
-//     complete the handshake with the certificate of the server, without knowing the key.
-//   - Sessions are not resumed: a resumed one names no identity, and would outlive the removal of its key.
+//   - An identity is authenticated only if the handshake used its key. In TLS 1.3 a client can offer an identity
+//     without knowing the key and then complete a certificate handshake.
+//   - Session resumption is disabled, because a resumed session has no identity and would outlive the removal of its
+//     key.
 
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -12,15 +13,15 @@ import { DEFAULT_CIPHERS, type SecureContextOptions, type TLSSocket } from 'node
 import { MqttError } from '../protocol/errors.js';
 import { quoted } from '../protocol/quoted.js';
 
-/** OpenSSL takes no longer identity, and every version of it a key of this length. */
+/** OpenSSL's maximum identity length, and a key length that every OpenSSL version accepts. */
 const IDENTITY_BYTES_MAX = 256;
 const KEY_BYTES_MAX = 256;
 
 export type PreSharedKeys = ReadonlyMap<string, Buffer>;
 
 /**
- * Suites that work with such keys come first, or a client that also takes certificates would get the certificate. In
- * TLS 1.3 these are the suites with SHA-256. The default list of Node excludes PSK.
+ * PSK cipher suites come first, otherwise a client that also supports certificates would get a certificate handshake.
+ * In TLS 1.3 these are the SHA-256 suites. Node's default list excludes PSK.
  */
 export const PSK_CONTEXT: SecureContextOptions = {
   ciphers: [
@@ -30,7 +31,7 @@ export const PSK_CONTEXT: SecureContextOptions = {
   secureOptions: constants.SSL_OP_NO_TICKET,
 };
 
-/** Errors: INVALID_OPTION, with file and line and never with a key. */
+/** Parses a key file. Errors: INVALID_OPTION, which names the file and line but never a key. */
 export function parsePskFile(text: string, file: string): PreSharedKeys {
   const keys = new Map<string, Buffer>();
   for (const [index, untrimmed] of text.split('\n').entries()) {
@@ -50,21 +51,21 @@ export function parsePskFile(text: string, file: string): PreSharedKeys {
   return keys;
 }
 
-/** The identity that a socket has offered last. */
+/** The identity that each socket offered last. */
 const offers = new WeakMap<Socket, { readonly identity: string; readonly isKnown: boolean }>();
 
-/** The `pskCallback` of a server. */
+/** Implements the server's `pskCallback`. */
 export function keyFor(keys: PreSharedKeys, socket: TLSSocket, identity: string): Buffer | null {
   const key = keys.get(identity);
   offers.set(socket, { identity, isKnown: key !== undefined });
   return key ?? null;
 }
 
-/** The identity whose key a completed handshake has proved. */
+/** Returns the identity that a completed handshake authenticated, if any. */
 export function pskIdentityOf(socket: TLSSocket): string | undefined {
   const offer = offers.get(socket);
   if (offer?.isKnown !== true) return undefined;
-  // OpenSSL reports a handshake of TLS 1.3 with a key as resumed.
+  // OpenSSL reports a TLS 1.3 PSK handshake as a resumed session.
   const isUsed =
     socket.getProtocol() === 'TLSv1.3' ? socket.isSessionReused() : socket.getCipher().standardName.includes('_PSK_');
   return isUsed ? offer.identity : undefined;
@@ -72,7 +73,7 @@ export function pskIdentityOf(socket: TLSSocket): string | undefined {
 
 const WRONG_KEY = ['ERR_SSL_DECRYPTION_FAILED_OR_BAD_RECORD_MAC', 'ERR_SSL_BINDER_DOES_NOT_VERIFY'];
 
-/** The log line for a handshake that failed with this code because of its key; undefined for other causes. */
+/** Returns the log message for a handshake that failed because of its pre-shared key, or undefined for other causes. */
 export function pskFailureOf(socket: Socket, code = ''): string | undefined {
   const offer = offers.get(socket);
   if (offer === undefined) return undefined;

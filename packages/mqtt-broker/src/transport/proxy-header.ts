@@ -1,21 +1,21 @@
-// The header of the PROXY protocol (haproxy's proxy-protocol.txt), with which a load balancer says whom it speaks
-// for, before the first byte of the client.
+// Parses the PROXY protocol header (HAProxy's proxy-protocol.txt), which a load balancer sends before the client's data
+// to identify the client.
 //
 // Version 1 is a line of at most 107 bytes:
 //   PROXY TCP4 192.0.2.7 198.51.100.1 56324 1883\r\n      or TCP6; or UNKNOWN and anything up to \r\n
 //
 // Version 2 is binary:
 //   12 bytes  0d 0a 0d 0a 00 0d 0a 51 55 49 54 0a
-//    1 byte   version 2 in the high half; command in the low: 0 LOCAL, 1 PROXY
-//    1 byte   family in the high half: 0 unknown, 1 IPv4, 2 IPv6, 3 Unix; transport in the low: 0 unknown, 1 stream, 2 datagram.
-//             All but streams over IPv4 and IPv6 count as unknown, as the protocol asks of servers that do not take them
-//    2 bytes  bytes that follow: addresses, ports, then type-length-values: a type, two bytes of length, and the value.
-//             Type 0x20 describes a TLS connection that the proxy has ended: one byte of flags, four bytes that are 0
-//             where the client's certificate was verified, then values of its own, of which 0x22 is the common name
+//    1 byte   high nibble: version 2. Low nibble: command (0 LOCAL, 1 PROXY)
+//    1 byte   high nibble: family (0 unknown, 1 IPv4, 2 IPv6, 3 Unix). Low nibble: transport (0 unknown, 1 stream,
+//             2 datagram). Anything but an IPv4 or IPv6 stream is treated as unknown, as the protocol requires.
+//    2 bytes  length of the rest: addresses, ports, then TLVs (a type byte, a two-byte length and the value).
+//             Type 0x20 describes a TLS connection that the proxy terminated: a flags byte, four bytes that are 0
+//             if the client certificate was verified, then nested TLVs, of which 0x22 is the common name.
 //
-//   - No byte is guessed at: what is no header of a known form closes the connection.
-//   - The common name counts for listeners that trust it (socket-acceptor.ts). All other values are skipped.
-//   - The length is bounded before the bytes are waited for.
+//   - Parsing is strict. Anything other than a known header format closes the connection.
+//   - The common name is used only by listeners that trust it (socket-acceptor.ts). All other TLVs are skipped.
+//   - The declared length is checked before the parser waits for the bytes.
 
 import { isUtf8 } from 'node:buffer';
 import { isIPv4, isIPv6 } from 'node:net';
@@ -30,12 +30,14 @@ export interface Source {
 export type ProxyHeader =
   | { readonly kind: 'incomplete' }
   | { readonly kind: 'malformed'; readonly why: string }
-  /** `local`: the proxy speaks for itself, as in a health check. `unknown`: it does not know whom it speaks for. */
+  /**
+   * `local`: the proxy's own connection, such as a health check. `unknown`: the proxy does not know the client address.
+   */
   | {
       readonly kind: 'header';
       readonly length: number;
       readonly source: Source | 'local' | 'unknown';
-      /** The common name in the certificate that the client has shown to the proxy, and that the proxy has verified. */
+      /** The common name of the client certificate, if the proxy verified it. */
       readonly commonName?: string | undefined;
     };
 
@@ -43,22 +45,24 @@ const SIGNATURE = Buffer.from('0d0a0d0a000d0a515549540a', 'hex');
 const TEXT = Buffer.from('PROXY ');
 const TEXT_BYTES_MAX = 107;
 const FIXED_BYTES = 16;
-/** Bytes behind the fixed part: 36 are addresses of IPv6, and balancers may pass on the certificate of a client. */
+/**
+ * Maximum size after the fixed part. IPv6 addresses need 36 bytes, and a load balancer may add the client certificate.
+ */
 const REST_BYTES_MAX = 16 * 1024;
 
 const TLS_VALUE = 0x20;
 const COMMON_NAME_VALUE = 0x22;
-/** A flag of a TLS connection: the client has shown a certificate, in this connection or in its session. */
+/** TLS flags that indicate a client certificate in this connection or its session. */
 const HAS_CERTIFICATE = 0x06;
-/** Flags and the result of the verification. */
+/** The flags and the verification result. */
 const TLS_FIXED_BYTES = 5;
 
-/** Precedes an address of IPv4 that is written as one of IPv6: balancers that listen for both do so. */
+/** The prefix of an IPv4-mapped IPv6 address, as sent by dual-stack load balancers. */
 const MAPPED = Buffer.from('00000000000000000000ffff', 'hex');
 
 const INCOMPLETE: ProxyHeader = { kind: 'incomplete' };
 
-/** Reads the header at the start of `bytes`. Pure: call it again with more when it is incomplete. */
+/** Parses the header at the start of `bytes`. If the result is `incomplete`, call again with more bytes. */
 export function parseProxyHeader(bytes: Buffer): ProxyHeader {
   if (beginsAs(bytes, SIGNATURE)) return bytes.length < FIXED_BYTES ? INCOMPLETE : parseBinary(bytes);
   if (beginsAs(bytes, TEXT)) return parseText(bytes);
@@ -114,7 +118,7 @@ function verifiedName(values: Buffer): string | undefined {
   return name !== undefined && name.length > 0 && isUtf8(name) ? name.toString('utf8') : undefined;
 }
 
-/** The first value of a type; undefined where there is none, or where it is cut. */
+/** Returns the first TLV value of a type, or undefined if it is missing or truncated. */
 function firstOfType(type: number, values: Buffer): Buffer | undefined {
   for (let at = 0; at + 3 <= values.length; ) {
     const end = at + 3 + values.readUInt16BE(at + 1);
@@ -130,7 +134,7 @@ function textOf(address: Buffer): string {
   if (address.length === 4) return address.join('.');
   if (address.subarray(0, MAPPED.length).equals(MAPPED)) return address.subarray(MAPPED.length).join('.');
   const groups = Array.from({ length: 8 }, (_, group) => address.readUInt16BE(group * 2).toString(16));
-  return new URL(`http://[${groups.join(':')}]`).hostname.slice(1, -1); // in its shortest form, as sockets say it
+  return new URL(`http://[${groups.join(':')}]`).hostname.slice(1, -1); // canonical form, as sockets report it
 }
 
 function malformed(why: string): ProxyHeader {

@@ -1,10 +1,8 @@
-// MQTT over QUIC, the way EMQX and NanoSDK speak it: ALPN `mqtt`, TLS 1.3, and the first bidirectional stream of a
-// connection carries the packets. Node has no QUIC in its binaries; the package @matrixai/quic (Cloudflare's quiche)
-// is loaded when a listener asks for it, and only then.
+// MQTT over QUIC, compatible with EMQX and NanoSDK: ALPN `mqtt`, TLS 1.3, and packets on the first bidirectional
+// stream. Node has no built-in QUIC, so the package @matrixai/quic (Cloudflare's quiche) is loaded on demand.
 //
-//   - One connection carries one client: a second stream is cancelled, because the order of packets is a stream's.
-//   - When the client's stream is gone its connection is closed, and when none comes in time: nobody holds one without
-//     MQTT on it.
+//   - A connection carries one client. Further streams are cancelled, because packets are ordered only within a stream.
+//   - A connection is closed when its stream closes, or if no stream is opened before the connect timeout.
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { SecureContextOptions } from 'node:tls';
@@ -32,10 +30,10 @@ type Quic = typeof import('@matrixai/quic');
 const NO_IDLE_TIMEOUT = 0;
 /** Interval of PING frames, which keep the UDP flow in routers and reset the client's idle timer. [RFC 9000 §10.1.2] */
 const KEEP_ALIVE_MS = 30_000;
-/** Bytes a client may send before we take them: what a paused connection holds at most. */
+/** The flow control window, which limits the bytes that a paused connection buffers. */
 const RECEIVE_WINDOW_BYTES = 1_048_576;
 
-/** Binds and listens. Errors: ADDRESS_IN_USE, INVALID_OPTION, PACKAGE_MISSING, each with what to do. */
+/** Binds and listens. Errors: ADDRESS_IN_USE, INVALID_OPTION, PACKAGE_MISSING. */
 export async function listenQuic(
   options: Extract<ResolvedListener, { kind: 'quic' }>,
   deps: OpenListenerDeps,
@@ -61,7 +59,7 @@ export async function listenQuic(
       initialMaxStreamsUni: 0,
     },
     minIdleTimeout: deps.connectTimeoutMs,
-    logger: loggerFor(deps.logger) as never, // the methods of its Logger that are called
+    logger: loggerFor(deps.logger) as never, // implements only the methods in use
   });
   const clients = new QuicClients(quic, deps);
   server.addEventListener(
@@ -92,7 +90,7 @@ function listenerOf(
     renew: () => credentials.reload(),
     close: async () => {
       credentials.close();
-      // QUIC connections live on the listening socket: they cannot outlive it, as those of TCP do.
+      // Unlike TCP connections, QUIC connections use the listening socket and cannot outlive it.
       await server.stop({ force: true });
     },
   };
@@ -130,7 +128,7 @@ class QuicClients {
         if (isServed || stream.type !== 'bidi')
           stream.cancel(new MqttError('PROTOCOL_ERROR', 'one stream carries MQTT'));
         else {
-          deadline.cancel(); // from here on CONNECT has one
+          deadline.cancel(); // the CONNECT timeout applies from here
           this.#serve(stream, { connection, peer });
         }
         isServed = true;
@@ -148,7 +146,7 @@ class QuicClients {
   }
 }
 
-/** Probes by counting packets: a peer that exists acknowledges the PING frames of the server. */
+/** Detects a dead peer by counting received packets, since a live peer acknowledges the server's PING frames. */
 class QuicTransport extends StreamTransport {
   readonly #duplex: WebStreamDuplex;
   readonly #connection: QUICConnection;
@@ -176,7 +174,7 @@ class QuicTransport extends StreamTransport {
   }
 
   get #packetsReceived(): number {
-    return Reflect.get(this.#connection, 'conn').stats().recv; // the connection of quiche, which the types leave out
+    return Reflect.get(this.#connection, 'conn').stats().recv; // the untyped quiche connection
   }
 }
 
@@ -184,11 +182,11 @@ async function hangUp(connection: QUICConnection): Promise<void> {
   try {
     await connection.stop({ isApp: true, errorCode: 0, reason: Buffer.alloc(0), force: true });
   } catch {
-    // The other side has closed the stream meanwhile.
+    // The peer has already closed the stream.
   }
 }
 
-/** Signs the tokens that prove a client's address; of use within this process only. */
+/** Returns the signer for address validation tokens. The tokens are valid only in this process. */
 function tokenCrypto() {
   const key = randomBytes(32);
   const sign = async (secret: ArrayBuffer, data: ArrayBuffer) =>
@@ -215,7 +213,7 @@ function pem({ cert, key }: SecureContextOptions): { readonly cert: string; read
   return { cert: String(cert), key: String(key) };
 }
 
-/** Logs warnings of the QUIC package, and leaves out what it says of every connection. */
+/** Forwards the QUIC package's warnings and errors, and drops its per-connection messages. */
 function loggerFor(logger: Logger) {
   const quiet = () => {};
   const quicLogger = {

@@ -1,14 +1,13 @@
-// Sockets of a server on Node 20, for three quarters of what they cost.
+// Cuts the cost of accepting a socket by a quarter on Node 20.
 //
-// For every socket Node copies an object of options and adds to the copy. V8 before version 12 gives each such copy a
-// hidden class of its own, which is made anew and misses every inline cache that it meets. An object that has all names
-// from the beginning is copied as it is. Node has no way to bring one, so its function for new connections is replaced,
-// and does the same.
+// For every socket, Node copies an options object and adds properties to the copy. Before V8 12, each copy gets a new
+// hidden class and misses every inline cache. An object that already has all the properties avoids this. Node has no
+// API to pass one, so this module replaces Node's connection callback with an equivalent.
 
 import { channel } from 'node:diagnostics_channel';
 import { type Server, Socket } from 'node:net';
 
-/** Where a program follows the sockets of Node, Node itself accepts them. */
+/** If this diagnostics channel has subscribers, Node's own accept path is used. */
 const followers = channel('net.server.socket');
 const V8_MAJOR = Number.parseInt(process.versions.v8, 10);
 
@@ -21,7 +20,7 @@ interface AcceptedSocket extends Socket {
   _server?: Server;
 }
 
-/** Accepts the sockets of a server without the detours of Node. To be called when the server listens. */
+/** Installs the faster accept path. The server must be listening. */
 export function acceptQuickly(server: CountingServer): void {
   const handle: unknown = Reflect.get(server, '_handle');
   if (V8_MAJOR >= 12 || typeof handle !== 'object' || handle === null) return;
@@ -34,7 +33,7 @@ export function acceptQuickly(server: CountingServer): void {
       return;
     }
     const socket: AcceptedSocket = new Socket(optionsOf(client, allowHalfOpen));
-    server._connections++; // the socket takes itself off, and close() waits for it
+    server._connections++; // the socket decrements this, and close() waits for 0
     socket.server = server;
     socket._server = server;
     server.emit('connection', socket);
@@ -42,7 +41,7 @@ export function acceptQuickly(server: CountingServer): void {
   Reflect.set(handle, 'onconnection', onConnection);
 }
 
-/** Every name that Node 20 reads or writes in them, with what it would find or write. */
+/** Returns socket options with every property that Node 20 reads or writes, preset to the value that Node would use. */
 function optionsOf(handle: unknown, allowHalfOpen: boolean): object {
   return {
     handle,

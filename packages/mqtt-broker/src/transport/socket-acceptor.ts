@@ -1,11 +1,12 @@
-// The door that all sockets of a listener come through: it counts them, takes the PROXY header of load balancers off,
-// and hands them on to a server that does not listen.
+// Accepts all sockets of a listener: counts them, strips PROXY headers, and passes them to an inner server that does
+// not listen itself.
 //
-//   - A socket from a trusted address begins with a header or is closed. One from elsewhere is never asked for
-//     one: a header it sends is the client's own bytes, and no packet of any protocol behind this listener.
-//   - The header has a deadline and a bound; nobody else sees the socket before it is read.
-//   - A client is on this machine only when the proxy is, too: 127.0.0.1 behind another machine is that machine.
-//   - A socket beyond what the broker can hold is destroyed before it costs anything more.
+//   - A connection from a trusted address must start with a header, otherwise it is closed. A header from any other
+//     address is treated as client data, which is invalid in every supported protocol.
+//   - Reading the header has a timeout and a size limit. The inner server receives the socket only afterwards.
+//   - A client is local only if its proxy is also local, because 127.0.0.1 behind a remote proxy is the proxy's
+//     machine.
+//   - A socket over the connection limit is destroyed immediately.
 
 import { createServer, type Server, Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
@@ -23,39 +24,40 @@ type ReadHeader = Extract<ProxyHeader, { readonly kind: 'header' }>;
 
 export interface SocketAcceptorOptions {
   readonly sockets: OpenSockets;
-  /** Load balancers that speak for clients. */
+  /** Load balancers that send a PROXY header. */
   readonly trusted: TrustedAddresses;
-  /** Whether the certificates that load balancers have verified count as certificates that the broker has verified. */
+  /** Whether to trust client certificates that a load balancer has verified. */
   readonly certificates: 'ignored' | 'trusted';
-  /** Time limit from the accepted socket to a whole header, in milliseconds. */
+  /** Timeout for receiving the complete header, in milliseconds. */
   readonly timeoutMs: number;
   readonly clock: Clock;
   readonly refusals: RefusalLog;
 }
 
 export class SocketAcceptor {
-  /** The server to listen with. */
+  /** The listening server. */
   readonly server: Server;
-  /** A server to listen with at a second address. */
+  /** A server for an optional second address. */
   readonly second: Server;
   readonly #behind: Server;
   readonly #options: SocketAcceptorOptions;
-  /** Whom accepted sockets speak for, where a proxy said so. */
+  /** The client addresses from PROXY headers. */
   readonly #peers = new WeakMap<Socket, PeerAddress>();
   readonly #headerBytes = new WeakMap<Socket, number>();
   #inheritsNoDelay = false;
 
-  /** `behind` is a server that does not listen itself: of TCP, TLS or HTTP. */
+  /** `behind` is the inner TCP, TLS or HTTP server, which must not be listening. */
   constructor(behind: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: 'yes' | 'no' }) {
     assert(!behind.listening, 'clients come to a server through its acceptor, which counts them');
     this.#behind = behind;
     this.#options = options;
     const { sockets, trusted } = options;
-    behind.emit('listening'); // a server of HTTP begins to time requests then
+    behind.emit('listening'); // starts an HTTP server's request timeouts
     const allowHalfOpen = options.allowHalfOpen === 'yes';
     const take = (socket: Socket): void => {
       const address = plainAddress(socket.remoteAddress);
-      // Reset before it was accepted, as health checks do. Without an address nobody knows if a header comes first.
+      // The socket was reset before accept, as by a health check. Without an address it is unknown whether to expect a
+      // header.
       if (address === '' && !trusted.isEmpty) {
         socket.destroy();
         return;
@@ -81,14 +83,14 @@ export class SocketAcceptor {
     if (this.#inheritsNoDelay) acceptDirectly(this.server, { sockets, accept, isProxy: (host) => trusted.has(host) });
   }
 
-  /** Whom a socket that came through speaks for, also when it has ended. */
+  /** Returns the client address of an accepted socket, even after it has closed. */
   peerOf(socket: Socket): PeerAddress {
     const accepted = acceptedSocketOf(socket);
-    if (accepted === undefined) return { ...peerOfSocket(socket), scope: 'remote' }; // a proxy may have brought it
+    if (accepted === undefined) return { ...peerOfSocket(socket), scope: 'remote' }; // it may be proxied
     return this.#peers.get(accepted) ?? peerOfSocket(accepted);
   }
 
-  /** Whether a socket has sent nothing but its PROXY header, like a health check. */
+  /** Returns whether a socket has sent nothing but its PROXY header, like a health check. */
   isSilent(socket: Socket): boolean {
     const accepted = acceptedSocketOf(socket);
     return accepted !== undefined && accepted.bytesRead === (this.#headerBytes.get(accepted) ?? 0);
@@ -144,13 +146,13 @@ export class SocketAcceptor {
   }
 }
 
-/** Whom a socket speaks for when no proxy says so. */
+/** Returns the direct peer of a socket. */
 export function peerOfSocket(socket: Socket): PeerAddress {
   const address = plainAddress(socket.remoteAddress);
   return { address, port: socket.remotePort ?? 0, scope: scopeOf(address) };
 }
 
-/** Whom a proxy speaks for: 127.0.0.1 behind another machine is that machine. */
+/** Returns the client behind a proxy. The client is local only if the proxy is also local. */
 export function peerBehind(proxy: PeerAddress, source: Source | 'local' | 'unknown'): PeerAddress {
   if (source === 'local') return proxy;
   if (source === 'unknown') return { ...proxy, scope: 'remote' };
@@ -159,9 +161,9 @@ export function peerBehind(proxy: PeerAddress, source: Source | 'local' | 'unkno
 }
 
 /**
- * Sets the options of all accepted sockets at once. Linux gives the options of a listening socket to those it accepts,
- * so they cost no system calls for each client. Returns whether it is so here. Node has the calls for sockets only, and
- * an equal handle behind both.
+ * Sets TCP_NODELAY on the listening socket and returns whether that succeeded. On Linux accepted sockets inherit the
+ * option, which saves a system call per client. Node exposes the call only for sockets, but servers have the same
+ * handle type.
  */
 function setForAll(server: Server): boolean {
   const handle: unknown = Reflect.get(server, '_handle');
@@ -176,8 +178,8 @@ function take(socket: Socket): Buffer | undefined {
 }
 
 /**
- * The accepted socket behind a TLS socket. A destroyed TLS socket has no address, and the accepted one keeps the
- * address that was read. Node has no public name for it.
+ * Returns the TCP socket under a TLS socket, for which Node has no public API. It caches its address, whereas a
+ * destroyed TLS socket has none.
  */
 function acceptedSocketOf(socket: Socket): Socket | undefined {
   if (!(socket instanceof TLSSocket)) return socket;

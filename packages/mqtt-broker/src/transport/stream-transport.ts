@@ -8,10 +8,10 @@ const NOTHING = Buffer.alloc(0);
 type StreamKind = 'tcp' | 'tls' | 'quic' | 'memory';
 
 /**
- * A client's stream of bytes: a TCP or TLS socket, the stream of a QUIC connection, or one of the embedding program.
+ * A transport over a Duplex: a TCP or TLS socket, a QUIC stream, or a stream from the embedding application.
  *
- * The listeners of the socket are shared functions that find the transport through the socket, not closures: an idle
- * connection is paid for in every object it keeps.
+ * The event listeners are shared functions that find the transport through the socket. Closures would add memory to
+ * every idle connection.
  */
 export class StreamTransport implements ClientTransport {
   readonly kind: StreamKind;
@@ -39,10 +39,11 @@ export class StreamTransport implements ClientTransport {
     this.receiver = receiver;
     const socket: BoundSocket = this.#socket;
     socket[transportOf] = this;
-    // The receiver ends our half: what came before the end may still have to be served and answered.
+    // The receiver closes the write side, because it may still have to respond to packets received before the peer's
+    // close.
     socket.allowHalfOpen = true;
     socket.on('data', onData).on('end', onEnd).on('drain', onDrain).on('error', onError).on('close', onClose);
-    if (socket.closed) onClose.call(socket); // it does not say so again to who listens now
+    if (socket.closed) onClose.call(socket); // `close` will not be emitted again
   }
 
   admitted({ probeSeconds }: Liveness): void {
@@ -50,23 +51,26 @@ export class StreamTransport implements ClientTransport {
   }
 
   write(bytes: Buffer): void {
-    // otherwise it is gone, and Node makes an error of each write
+    // Without a receiver the socket is closed, and Node would create an error per write.
     if (this.receiver !== undefined) this.#socket.write(bytes);
   }
 
   writeAll(chunks: readonly Buffer[]): void {
     const socket = this.#socket;
-    if (socket.destroyed) return; // Node makes an error with its stack of each write, which may be thousands
+    if (socket.destroyed) return; // avoids an error with a stack trace for each of many writes
     socket.cork();
     for (const chunk of chunks) socket.write(chunk);
     socket.uncork(); // one writev
   }
 
-  /** Node says `drain` above its high-water mark only: a write of nothing behind all others says it for less. */
+  /**
+   * Node emits `drain` only after exceeding the high-water mark. Below it, the callback of an empty write serves
+   * instead.
+   */
   reportDrain(): void {
     if (this.#socket.writableNeedDrain) return;
     this.#socket.write(NOTHING, (error) => {
-      if (!error) this.receiver?.onDrain(); // with one the socket is gone, and nothing has left
+      if (!error) this.receiver?.onDrain(); // an error means that the socket is closed
     });
   }
 
@@ -83,7 +87,8 @@ export class StreamTransport implements ClientTransport {
   }
 
   /**
-   * A socket that has taken all bytes delivers them also when it is closed, for half of the system calls and events.
+   * Closes directly if the kernel has accepted all bytes. They are still delivered, with half the system calls and
+   * events.
    */
   leave(): void {
     if (this.kind === 'tcp' && this.unsentBytes === 0) this.#socket.destroy();
@@ -93,7 +98,7 @@ export class StreamTransport implements ClientTransport {
   destroy(): void {
     const socket = this.#socket;
     socket.destroy();
-    // A stream of the embedding program may never emit `close`, and the broker waits for that when it ends.
+    // An application's stream may never emit `close`, which the broker waits for on shutdown.
     if (this.kind === 'memory') queueMicrotask(() => onClose.call(socket));
   }
 }
@@ -123,13 +128,14 @@ function onDrain(this: BoundSocket): void {
 
 function onError(this: BoundSocket, error: Error): void {
   const transport = this[transportOf];
-  if (transport) transport.failure = error.message || error.name; // errors of QUIC have no message
+  if (transport) transport.failure = error.message || error.name; // QUIC errors have no message
 }
 
 function onClose(this: BoundSocket): void {
   const transport = this[transportOf];
   if (transport === undefined) return;
-  // Node reads on while a socket is paused, and does not hand that on any more: it may end with a DISCONNECT.
+  // Node buffers input while a socket is paused and drops it on close. Deliver it, because it may end with a
+  // DISCONNECT.
   const rest: Buffer | null = this.readableLength > 0 ? this.off('data', onData).read(this.readableLength) : null;
   if (rest !== null) transport.receiver?.onBytes(rest);
   transport.receiver?.onClose(transport.failure ?? 'the socket is closed');
@@ -137,12 +143,13 @@ function onClose(this: BoundSocket): void {
 }
 
 /**
- * Bytes in a socket's queue, and those of the write under way that the kernel has not taken. Node does not offer the
- * second number, but its own timeout of sockets uses it. Where it is missing, a large write is only seen to end.
+ * Returns the bytes queued in a socket plus the part of the current write that the kernel has not accepted. The latter
+ * is a private Node field, which Node's own socket timeout uses. Without it, a large write shows no progress until it
+ * completes.
  */
 export function unsentBytesOf(socket: Duplex): number {
   const handle: unknown = Reflect.get(socket, '_handle');
-  // The handle of TLS reports its encrypted buffer, which changes only when a write ends. Its parent is that of TCP.
+  // A TLS handle reports its encrypted buffer, which changes only when a write completes, so use the parent TCP handle.
   const queued: unknown = Object(Object(handle)._parent ?? handle).writeQueueSize;
   return socket.writableLength + (typeof queued === 'number' ? queued : 0);
 }

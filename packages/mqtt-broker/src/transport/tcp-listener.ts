@@ -9,7 +9,7 @@ import { StreamTransport } from './stream-transport.js';
 import { sayFailed, sayUntrusted } from './tls-refusals.js';
 import type { PeerAddress } from './transport.js';
 
-/** Binds and listens, with TLS where there are credentials. Errors: ADDRESS_IN_USE, with what to do. */
+/** Binds and listens, with TLS if `credentials` is set. Errors: ADDRESS_IN_USE. */
 export async function listenTcp(deps: ListenDeps, accept: Accept): Promise<Listener> {
   const { port, backlog, reusePort, credentials } = deps;
   const peerOf = (socket: Socket): PeerAddress => acceptor.peerOf(socket);
@@ -55,13 +55,13 @@ function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients, isSilent: (soc
   });
   server.on('tlsClientError', (error, socket) => {
     sayFailed(refusals, { error, socket, peer: peerOf(socket), isSilent: isSilent(socket) });
-    socket.destroy(); // Node leaves one open that has not said anything in time
+    socket.destroy(); // Node leaves the socket open after a handshake timeout
   });
   credentials.watch((standard) => server.setSecureContext(standard));
   return server;
 }
 
-/** The peer with its certificate or PSK identity; undefined for one that shows an untrusted certificate. */
+/** Returns the peer with its certificate or PSK identity, or undefined if its certificate is untrusted. */
 export function withCertificate(peer: PeerAddress, socket: TLSSocket): PeerAddress | undefined {
   const pskIdentity = pskIdentityOf(socket);
   if (pskIdentity !== undefined) return { ...peer, pskIdentity };
@@ -73,7 +73,10 @@ export function withCertificate(peer: PeerAddress, socket: TLSSocket): PeerAddre
 type Place = Address & Pick<ListenDeps, 'backlog' | 'reusePort'>;
 type Servers = Pick<SocketAcceptor, 'server' | 'second'>;
 
-/** `localhost` is 127.0.0.1 and, on a machine with IPv6, ::1: programs take either of them. */
+/**
+ * Binds the servers. `localhost` binds both 127.0.0.1 and, if IPv6 is available, ::1, because clients may resolve it to
+ * either.
+ */
 export async function listenAt(servers: Servers, place: Place): Promise<void> {
   const { server, second } = servers;
   if (place.host !== 'localhost') return await listening(server, place);
@@ -82,7 +85,7 @@ export async function listenAt(servers: Servers, place: Place): Promise<void> {
     await listening(second, { ...place, host: '::1', port: boundPort(server, place.port) });
   } catch (error) {
     const { code } = Object(error).cause;
-    if (code === 'EADDRNOTAVAIL' || code === 'EAFNOSUPPORT') return; // no IPv6 here
+    if (code === 'EADDRNOTAVAIL' || code === 'EAFNOSUPPORT') return; // IPv6 is unavailable
     await closed(servers);
     throw error;
   }
@@ -92,22 +95,22 @@ function listening(server: Server, options: Place): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', (error) => reject(bindError(options, error)));
     const { host, ...place } = options;
-    // Without a host Node listens on :: for IPv6 and IPv4, and on a machine without IPv6 on 0.0.0.0.
+    // Without a host, Node listens on :: (dual-stack), or on 0.0.0.0 if IPv6 is unavailable.
     server.listen(host === '::' ? place : options, () => {
       server.removeAllListeners('error');
-      // Errors of accept(2), such as no file descriptor left, concern one client: it tries again.
+      // An accept(2) error, such as running out of file descriptors, affects only one client, which retries.
       server.on('error', () => {});
       resolve();
     });
   });
 }
 
-/** Resolves when the servers listen no longer and their connections have ended. */
+/** Closes the servers and resolves when their connections have ended. */
 export async function closed({ server, second }: Servers): Promise<void> {
   await Promise.all([server, second].map((one) => new Promise<void>((resolve) => one.close(() => resolve()))));
 }
 
-/** `::` may have become `0.0.0.0`. */
+/** Returns the bound host. `::` falls back to `0.0.0.0` without IPv6. */
 export function boundHost(server: Server, asked: string): string {
   const address = server.address();
   return asked === '::' && typeof address === 'object' && address !== null ? address.address : asked;

@@ -1,12 +1,12 @@
-// The certificates of a TLS listener, and how they are replaced while it runs.
+// Loads the certificates of a TLS listener and reloads them at runtime.
 //
-//   - What is in force was loaded whole: every certificate with its key, and what clients are checked against.
-//   - A set that does not load is refused, and the one in force stays. At start there is none, so the start fails.
-//   - Files are compared by their bytes. Renewal tools replace files, directories or links, each in its own
-//     way; events of the file system miss some of them, and a read every half minute misses none.
-//   - A server forgets what a new set does not name, so each set names all that is in force.
-//   - OpenSSL wants a revocation list of every authority in the chain of a client, and Node reads one list from each
-//     buffer. What is missing or ends soon is said in time: the clients that are refused then have done nothing wrong.
+//   - Credentials are replaced atomically: all certificates, their keys, and the files for client verification.
+//   - If the new files fail to load, the current credentials stay in effect. At startup the failure is fatal.
+//   - Files are polled every 30 seconds and compared by content. Renewal tools replace files, directories or symlinks
+//     in different ways, and file system events miss some of them.
+//   - A server resets any option that a new context omits, so each context includes all options.
+//   - OpenSSL requires a revocation list for every CA in a client's chain, and Node reads only one list per buffer.
+//     Missing or expiring lists are logged early, because they cause valid clients to be refused.
 
 import { X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls';
@@ -23,30 +23,30 @@ import { keyFor, type PreSharedKeys, PSK_CONTEXT, parsePskFile } from './pre-sha
 
 export interface TlsOptions {
   /**
-   * PEM files. The first is shown to clients that name no server, or one that no certificate is for. May be empty with
-   * `pskFile`.
+   * PEM files. The first certificate is used if the client sends no server name or no certificate matches it. May be
+   * empty if `pskFile` is set.
    */
   readonly certificates: readonly { readonly cert: string; readonly key: string }[];
-  /** PEM file of the authorities that sign client certificates. Required when those are asked for. */
+  /** PEM file of the CAs that sign client certificates. Required if client certificates are requested. */
   readonly ca?: string | undefined;
-  /** PEM file of revoked client certificates: a list of every authority in the chain of a client. Default: none are. */
+  /** PEM file with a revocation list for every CA in a client's chain. Default: no revocation checks. */
   readonly crl?: string | undefined;
-  /** Whether clients show a certificate. Default `none`. One that is shown and not trusted is always refused. */
+  /** Whether clients must present a certificate. Default `none`. An untrusted certificate is always refused. */
   readonly clientCertificate?: 'none' | 'optional' | 'required';
-  /** A file of pre-shared keys, `identity:key` on each line with the key in hexadecimal digits. Default: none. */
+  /** A file of pre-shared keys, with one `identity:key` per line and the key in hexadecimal. Default: none. */
   readonly pskFile?: string | undefined;
-  /** Default TLSv1.2: older ones are broken. */
+  /** Default TLSv1.2, because older versions are insecure. */
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
 }
 
 export interface TlsCredentialsDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** 48 random bytes that several processes share, so that a client resumes its TLS session at any of them. */
+  /** 48 random bytes shared by several processes, so that a client can resume its TLS session on any of them. */
   readonly ticketKeys?: Buffer | undefined;
 }
 
-/** How often the files are read, in milliseconds: soon enough for a renewal, days before the old one ends. */
+/** The polling interval for the files. It is ample, because certificates are renewed days before they expire. */
 const CHECK_INTERVAL_MS = 30_000;
 
 interface Loaded {
@@ -63,7 +63,7 @@ export class TlsCredentials {
   readonly #deps: TlsCredentialsDeps;
   readonly #expiry: ExpiryReport;
   #loaded: Loaded;
-  /** The bytes that were refused last, so that they are complained of once. */
+  /** The file contents that last failed to load, so that the error is logged only once. */
   #refused: readonly Buffer[] | undefined;
   #timer: Timer | undefined;
   #onReplaced: ((standard: SecureContextOptions) => void) | undefined;
@@ -76,7 +76,7 @@ export class TlsCredentials {
     this.#report();
   }
 
-  /** Errors: INVALID_OPTION, with the file that does not fit. */
+  /** Loads the files. Errors: INVALID_OPTION, which names the invalid file. */
   static async load(options: TlsOptions, deps: TlsCredentialsDeps): Promise<TlsCredentials> {
     const asks = (options.clientCertificate ?? 'none') !== 'none';
     if (options.certificates.length === 0 && options.pskFile === undefined)
@@ -87,7 +87,7 @@ export class TlsCredentials {
     return new TlsCredentials(options, deps, build(options, await readAll(options), deps.ticketKeys));
   }
 
-  /** Options for a TLS server; clients that name a server are shown its certificate. */
+  /** Options for a TLS server, including certificate selection by SNI. */
   get serverOptions() {
     const { clientCertificate = 'none', pskFile } = this.#options;
     const pskCallback = (socket: TLSSocket, identity: string) => keyFor(this.#loaded.keys, socket, identity);
@@ -102,7 +102,7 @@ export class TlsCredentials {
     };
   }
 
-  /** Watches the files; `onReplaced` gets what a server shows to clients that name none. */
+  /** Starts polling the files. After a reload, `onReplaced` receives the new default context options. */
   watch(onReplaced: (standard: SecureContextOptions) => void): void {
     assert(this.#timer === undefined, 'certificates are of one listener, which is told when there are new ones');
     this.#onReplaced = onReplaced;
@@ -114,7 +114,7 @@ export class TlsCredentials {
     this.#onReplaced = undefined;
   }
 
-  /** Reads the files now. Never rejects: what does not load is logged, and changes nothing. */
+  /** Reloads the files immediately. Never rejects: a failure is logged and leaves the credentials unchanged. */
   async reload(): Promise<'replaced' | 'same' | 'refused'> {
     const { logger } = this.#deps;
     let bytes: readonly Buffer[] = [];
@@ -141,7 +141,7 @@ export class TlsCredentials {
     return 'replaced';
   }
 
-  /** Reports how clients are checked. OpenSSL wants a revocation list of every authority in their chain. */
+  /** Warns about expiring files and about CA or revocation list problems that would cause clients to be refused. */
   #report(): void {
     this.#sayExpiry();
     const { ca, crl } = this.#options;
@@ -192,7 +192,7 @@ const filesOf = ({ certificates, ca, crl, pskFile }: TlsOptions): readonly strin
 
 async function readAll(options: TlsOptions): Promise<readonly Buffer[]> {
   const contents: Buffer[] = [];
-  // One at a time, so that the error names the first file that is missing.
+  // Read sequentially, so that the error names the first missing file.
   for (const file of filesOf(options)) {
     try {
       contents.push(file === options.pskFile ? Buffer.from(await readTextFile(file)) : await readPemFile(file));
@@ -210,7 +210,7 @@ function build(given: TlsOptions, bytes: readonly Buffer[], ticketKeys: Buffer |
   assert(bytes.length === filesOf(given).length, 'each file of the options was read, in their order');
   let next = certificates.length * 2;
   const common: SecureContextOptions = {
-    minVersion, // a server forgets what a new set does not name
+    minVersion, // a new context resets omitted options
     ...(pskFile === undefined ? {} : PSK_CONTEXT),
     ...(ticketKeys === undefined ? {} : { ticketKeys }),
     ...(ca === undefined ? {} : { ca: bytes[next++] }),
@@ -234,7 +234,10 @@ function build(given: TlsOptions, bytes: readonly Buffer[], ticketKeys: Buffer |
   return { files: filesOf(given), bytes, keys, standard: each[0]?.options ?? common, contexts: each };
 }
 
-/** Splits a file into its revocation lists, as Node reads them. Errors: INVALID_OPTION, if OpenSSL refuses one. */
+/**
+ * Splits a file into revocation lists, because Node reads one per buffer. Errors: INVALID_OPTION if OpenSSL rejects a
+ * list.
+ */
 function listsIn(file: string, pem: Buffer): (string | Buffer)[] {
   const lists = partsOfPem(pem).filter(({ kind }) => kind === 'revocation list');
   const crl = lists.length === 0 ? [pem] : lists.map((list) => list.pem);
@@ -247,13 +250,16 @@ function listsIn(file: string, pem: Buffer): (string | Buffer)[] {
   }
 }
 
-/** The subjects of the certificates in a file whose issuer is not in it. OpenSSL trusts a chain only up to a root. */
+/**
+ * Returns the subjects of the certificates whose issuer is not in the file. OpenSSL trusts only chains that end in a
+ * root.
+ */
 function withoutIssuer(pem: Buffer): string[] {
   const certificates = partsOfPem(pem).flatMap((part) => {
     try {
       return [new X509Certificate(part.pem)];
     } catch {
-      return []; // a revocation list, or what mistakeInCertificates() reports
+      return []; // a revocation list, or an error that mistakeInCertificates() reports
     }
   });
   const subjects = new Set(certificates.map(({ subject }) => subject));

@@ -1,4 +1,4 @@
-// Logs clients that do not come through a TLS handshake: which, why, and what to do.
+// Logs failed TLS handshakes with the client's address, the cause and a suggested fix.
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
@@ -13,21 +13,21 @@ interface TlsClient {
 
 interface FailedClient extends TlsClient {
   readonly error: Error & { readonly code?: string };
-  /** Whether it has sent no byte of a handshake. */
+  /** Whether the client sent no handshake bytes. */
   readonly isSilent: boolean;
 }
 
-/** A client was let through the handshake, and its certificate is not trusted. */
+/** Logs a client that was refused because its certificate is untrusted. */
 export function sayUntrusted(refusals: RefusalLog, { socket, peer: { address } }: TlsClient): void {
   const error = distrustOf(socket);
   refusals.say({ address, error }, `a client was refused: ${whyDistrusted(error)}`);
 }
 
-/** The event `tlsClientError` of a server. */
+/** Logs a server's `tlsClientError` event. */
 export function sayFailed(refusals: RefusalLog, { error, socket, peer, isSilent }: FailedClient): void {
   if (isSilent && error.code === 'ECONNRESET') return; // a health check
   const { address } = peer;
-  // Node ends the connection of a client that must show a trusted certificate and does not, and calls that a reset.
+  // If a required certificate is untrusted, Node closes the connection and reports a reset.
   const isUntrusted = distrustOf(socket) !== undefined;
   const reason = pskFailureOf(socket, error.code) ?? FAILURES[error.code ?? ''];
   if (isUntrusted) sayUntrusted(refusals, { socket, peer });
@@ -35,15 +35,15 @@ export function sayFailed(refusals: RefusalLog, { error, socket, peer, isSilent 
   else refusals.say({ address, error: error.code }, reason);
 }
 
-/**
- * OpenSSL's name for what is wrong with the certificate of a client; undefined when nothing is, or none was looked at.
- */
+/** Returns OpenSSL's verification error for the client certificate, or undefined if it is valid or was not checked. */
 function distrustOf(socket: Socket): string | undefined {
   const error: unknown = socket instanceof TLSSocket && !socket.authorized ? socket.authorizationError : undefined;
   return error instanceof Error ? error.message : typeof error === 'string' ? error : undefined;
 }
 
-/** Lists that are over or missing refuse everybody: then it is not the client that must do something. */
+/**
+ * Messages by verification error. An expired or missing revocation list refuses all clients, so the operator must act.
+ */
 const REASONS: Readonly<Record<string, string>> = {
   CRL_HAS_EXPIRED:
     'the revocation list of the authority that signed its TLS certificate is over (crl): put a new one there',
@@ -64,9 +64,7 @@ const NOT_TLS =
   'a client was refused: it speaks without TLS, and this port is for TLS (a load balancer that sends PROXY headers must be in proxy_protocol)';
 const NO_CERTIFICATE = 'a client was refused: it showed no TLS certificate, and client_certificate is "required"';
 
-/**
- * Causes by Node's code of the error. Clients that do not trust a server say so in several ways, and some say nothing.
- */
+/** Messages by Node error code. Clients that distrust the server send various alerts, or none. */
 const FAILURES: Readonly<Record<string, string>> = {
   ERR_SSL_WRONG_VERSION_NUMBER: NOT_TLS,
   ERR_SSL_HTTP_REQUEST: NOT_TLS,

@@ -1,4 +1,4 @@
-// The bytes of one client, whatever carries them: a TCP socket, a WebSocket, a pair of buffers in a test.
+// The transport interface: one client's byte stream over a TCP socket, a WebSocket or an in-memory pair.
 
 import { isIPv4 } from 'node:net';
 
@@ -7,98 +7,98 @@ export interface PeerAddress {
   /** IP address without a port; `memory` for the in-memory transport. */
   readonly address: string;
   readonly port: number;
-  /** Bytes from this machine: 127.0.0.0/8, ::1 or the in-memory transport. Decides what anonymous clients may do. */
+  /** `loopback` for 127.0.0.0/8, ::1 and the in-memory transport. Determines the permissions of anonymous clients. */
   readonly scope: 'loopback' | 'remote';
-  /** Why the address is not that of the client, or does not make it one of this machine. */
+  /** The reason why the address is not the client's own, or why the client is not treated as local. */
   readonly through?: 'an HTTP proxy' | 'a web page of another machine' | undefined;
-  /** The name in the client's TLS certificate, where it showed one and an authority of ours has signed it. */
+  /** The client's TLS certificate, if it presented one signed by a configured CA. */
   readonly certificate?: PeerCertificate | undefined;
-  /** The identity of the pre-shared key that the client has proved in its TLS handshake. */
+  /** The PSK identity that the TLS handshake authenticated. */
   readonly pskIdentity?: string | undefined;
 }
 
-/** A client certificate that was verified. */
+/** A verified client certificate. */
 export interface PeerCertificate {
-  /** The CN of the subject; undefined when there is none, or more than one. */
+  /** The subject's CN. Undefined unless there is exactly one. */
   readonly commonName: string | undefined;
-  /** The names of the subject's alternative name, without their kinds: hosts, addresses, URIs, mail addresses. */
+  /** The subject alternative names (hosts, IP addresses, URIs, email addresses) without their type prefixes. */
   readonly alternativeNames: readonly string[];
-  /** SHA-256 of the certificate, as `AB:CD:…`; empty where a load balancer has told the common name alone. */
+  /** The certificate's SHA-256 hash, as `AB:CD:…`. Empty if a load balancer supplied only the common name. */
   readonly fingerprint: string;
 }
 
-/** Called by a transport. No method may throw. */
+/** Receives the events of a transport. The methods must not throw. */
 export interface TransportReceiver {
-  /** Bytes in the order they were sent. The buffer is the receiver's to keep. */
+  /** Receives bytes in order. The receiver owns the buffer. */
   onBytes(chunk: Buffer): void;
   /**
-   * For carriers that hand on whole messages: called when this many bytes of one have come. The transport may be paused
-   * for it.
+   * Called by message-based transports with the bytes received so far of an incomplete message. The receiver may pause
+   * the transport.
    */
   onGathering?(bytes: number): void;
   /**
-   * For carriers with frames of their own: called when one was read, whatever it holds. A frame takes a part of the
-   * client's turn as a packet does. The transport may be paused for it.
+   * Called by framed transports for every frame. A frame counts as a packet against the client's allowance per
+   * event-loop iteration. The receiver may pause the transport.
    */
   onFrame?(): void;
-  /** Called when everything handed to write() has left, after pendingBytes was above zero. */
+  /** Called when all written bytes have been sent after pendingBytes was above zero. */
   onDrain(): void;
   /**
-   * Called once when nothing more will be read, also when the peer only closed its half, and also while paused. The
-   * receiver ends our half. Without a cause the peer has closed.
+   * Called once at the end of input, including on a half-close and while paused. The receiver must close the write
+   * side. `cause` is undefined if the peer closed.
    */
   onEnd(cause?: string): void;
-  /** The transport is gone. Called exactly once; nothing follows. */
+  /** Called exactly once when the transport has closed. No events follow. */
   onClose(cause: string): void;
 }
 
 /**
- * A carrier that keeps what it was given although it counts as taken (pendingBytes is 0) copies buffers up to this
- * length: their memory is used again. Longer ones never change.
+ * Callers reuse buffers up to this length once pendingBytes is 0, so a transport that holds one longer must copy it.
+ * Larger buffers are never modified.
  */
 export const REUSED_BYTES_MAX = 8192;
 
-/** How a dead client is detected. A transport has no timeout of its own for a client that was accepted. */
+/** Settings for detecting a dead client. A transport has no timeout of its own for an accepted client. */
 export interface Liveness {
   /** The negotiated MQTT keep alive. */
   readonly keepAliveSeconds: number;
-  /** The transport probes the peer after this much silence, and closes if it does not respond; 0: it never does. */
+  /** Idle time after which the transport probes the peer and closes if there is no response. 0 disables probing. */
   readonly probeSeconds: number;
 }
 
 export interface ClientTransport {
-  /** `memory` for every carrier of the embedding program that is no socket. */
+  /** `memory` for any stream from the embedding application that is not a socket. */
   readonly kind: 'tcp' | 'tls' | 'ws' | 'wss' | 'quic' | 'memory';
   readonly peer: PeerAddress;
-  /** Bytes handed to write() that the kernel has not taken yet. */
+  /** Written bytes that the kernel has not accepted yet. */
   readonly pendingBytes: number;
-  /** Asks for onDrain() also where little is pending: for carriers that keep quiet about that. */
+  /** Requests onDrain() from a transport that would not call it for a small backlog. */
   reportDrain?(): void;
-  /** Falls while the kernel takes a large write, of which pendingBytes falls at the end only. */
+  /** Like pendingBytes, but decreases during a large write instead of only at its end. */
   readonly unsentBytes: number;
-  /** Begins delivery. Called once, at once after creation. */
+  /** Starts delivering events. Called once, immediately after creation. */
   open(receiver: TransportReceiver): void;
-  /** Writes in one system call where the carrier can. The buffers do not change while any of pendingBytes are left. */
+  /** Writes in one system call if possible. The caller must not modify the buffers while pendingBytes is above zero. */
   write(bytes: Buffer): void;
   writeAll(chunks: readonly Buffer[]): void;
-  /** For a carrier that joins writes: what follows is not to share a TLS record with what was written. */
+  /** Tells a transport that coalesces writes to start a new TLS record. */
   endRecord?(): void;
-  /** The client was let in: what it sends may be large from now on. */
+  /** Called when the client has been accepted. Lifts the size limit for unauthenticated clients. */
   admitted?(liveness: Liveness): void;
-  /** Stops and restarts onBytes. */
+  /** Pauses and resumes calls to onBytes. */
   pause(): void;
   resume(): void;
-  /** Sends what is pending, then closes this half. */
+  /** Flushes pending bytes, then closes the write side. */
   end(): void;
-  /** Like `end()`, for a client that has nothing more to say: some carriers have a shorter way then. */
+  /** Like `end()` when no more input is expected, which lets some transports close faster. */
   leave?(): void;
-  /** Drops what is pending and closes at once. */
+  /** Discards pending bytes and closes immediately. */
   destroy(): void;
 }
 
 /**
- * An address as people write it, and compare it. A socket that listens for IPv4 and IPv6 says `::ffff:192.0.2.7` of a
- * client that comes by IPv4. Empty for a client that has left already.
+ * Normalizes an IPv4-mapped address such as `::ffff:192.0.2.7`, which dual-stack sockets report, to plain IPv4. Returns
+ * an empty string if a closed socket has no address.
  */
 export function plainAddress(address = ''): string {
   return address.startsWith('::ffff:') && isIPv4(address.slice(MAPPED)) ? address.slice(MAPPED) : address;
@@ -106,13 +106,13 @@ export function plainAddress(address = ''): string {
 
 const MAPPED = '::ffff:'.length;
 
-/** Whether an address belongs to this machine. */
+/** Returns `loopback` for a loopback address, otherwise `remote`. */
 export function scopeOf(address: string): PeerAddress['scope'] {
   const plain = plainAddress(address);
   return plain === '::1' || plain.startsWith('127.') ? 'loopback' : 'remote';
 }
 
-/** The address with its port, which tells connections of one machine apart. */
+/** Formats the address with its port, which distinguishes connections from the same machine. */
 export function addressOf({ address, port }: Pick<PeerAddress, 'address' | 'port'>): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 }

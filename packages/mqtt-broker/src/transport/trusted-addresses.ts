@@ -2,12 +2,12 @@ import { BlockList, isIP } from 'node:net';
 import { MqttError } from '../protocol/errors.js';
 import { plainAddress } from './transport.js';
 
-/** Addresses and networks: `10.0.0.0/8`, `192.0.2.7`, `2001:db8::/32`. */
+/** A set of addresses and networks, such as `10.0.0.0/8`, `192.0.2.7` and `2001:db8::/32`. */
 export class TrustedAddresses {
   readonly #list = new BlockList();
   readonly #trusts: 'nobody' | 'some';
 
-  /** Errors: INVALID_OPTION for what is neither. */
+  /** Errors: INVALID_OPTION for an invalid address or network. */
   constructor(networks: readonly string[]) {
     this.#trusts = networks.length === 0 ? 'nobody' : 'some';
     for (const network of networks) this.#add(network);
@@ -17,9 +17,9 @@ export class TrustedAddresses {
     return this.#trusts === 'nobody';
   }
 
-  /** Understands IPv4 mapped into IPv6. */
+  /** Returns whether the set contains the address. Accepts IPv4-mapped IPv6 addresses. */
   has(address: string): boolean {
-    if (this.#trusts === 'nobody') return false; // on most listeners, for each client
+    if (this.#trusts === 'nobody') return false; // fast path for most listeners
     const plain = plainAddress(address);
     const version = isIP(plain);
     return version !== 0 && this.#list.check(plain, version === 4 ? 'ipv4' : 'ipv6');

@@ -8,14 +8,14 @@ import type {
 import { closedBecause } from './connection-closed.js';
 
 /**
- * A pair of web streams as the Duplex that transports and MQTT.js know.
+ * Adapts a pair of web streams to a Duplex for transports and MQTT.js.
  *
- * `Duplex.fromWeb()` of Node 20 does the same, with two faults that a broker cannot live with: destroyed while a
- * gathered write is under way, it throws where nobody catches, which ends the process; and it is not closed before that
- * write has ended, which for a peer that does not read is never.
+ * Node 20's `Duplex.fromWeb()` has two bugs when it is destroyed during a vectored write. It throws an uncaught
+ * exception, which crashes the process. It also stays open until the write completes, which never happens if the peer
+ * does not read.
  *
- *   - Every promise of the streams is heard here, and a reason may be anything.
- *   - Destroyed is closed: nothing is waited for.
+ *   - Every promise rejection from the streams is handled, whatever the type of its reason.
+ *   - destroy() closes the Duplex without waiting.
  */
 export class WebStreamDuplex extends Duplex {
   readonly #reader: ReadableStreamDefaultReader<Uint8Array>;
@@ -29,14 +29,14 @@ export class WebStreamDuplex extends Duplex {
     this.#reader = streams.readable.getReader();
     this.#writer = streams.writable.getWriter();
     const lost = (reason: unknown): void => void this.destroy(toError(reason));
-    this.#reader.closed.catch(lost); // also while nobody reads
+    this.#reader.closed.catch(lost); // also when no read is pending
     this.#writer.closed.catch(lost);
   }
 
   override _read(): void {
     this.#reader.read().then(
       ({ done, value }) => this.push(done ? null : value),
-      () => {}, // `closed` says the same
+      () => {}, // `closed` reports the same error
     );
   }
 

@@ -11,33 +11,32 @@ import { type UpgradeOptions, upgradesTo } from './websocket-upgrade.js';
 
 export interface WebSocketListenerOptions extends ListenDeps, UpgradeOptions, Pick<OpenListenerDeps, 'clock'> {}
 
-/**
- * How often Node looks for requests that are late, in milliseconds; its own half minute is three times what they have.
- */
+/** How often Node checks for timed-out requests. Its default of 30 seconds is three times the default timeout. */
 const LATE_REQUESTS_INTERVAL_MS = 1_000;
 
-/** The first byte of a client that speaks TLS, and of one that speaks plain MQTT. */
+/** The first byte of a TLS handshake and of plain MQTT. */
 const TLS_HANDSHAKE = 0x16;
 const MQTT_CONNECT = 0x10;
 
 interface RequestError extends Error {
   readonly code?: string;
-  /** The bytes that could not be read. */
+  /** The bytes that could not be parsed. */
   readonly rawPacket?: Buffer;
 }
 
-/** Answers to faulty requests, as Node sends them itself where no listener for errors of clients exists. */
+/** The statuses that Node itself sends for invalid requests if there is no `clientError` listener. */
 const STATUS_OF_ERROR: Readonly<Record<string, string>> = {
   ERR_HTTP_REQUEST_TIMEOUT: '408 Request Timeout',
   HPE_HEADER_OVERFLOW: '431 Request Header Fields Too Large',
 };
 
-/** Binds and listens, with TLS where there are credentials. Errors: ADDRESS_IN_USE, with what to do. */
+/** Binds and listens, with TLS if `credentials` is set. Errors: ADDRESS_IN_USE. */
 export async function listenWebSocket(options: WebSocketListenerOptions, accept: Accept): Promise<Listener> {
   const { port, backlog, reusePort, path, credentials, refusals } = options;
   const kind = credentials === undefined ? 'ws' : 'wss';
   const server = httpServer(options);
-  // Without TLS, as node:http has it. With TLS the end of a client would be noticed only after the handshake.
+  // Allow half-open sockets as node:http does, but not with TLS, where a close would be detected only after the
+  // handshake.
   const acceptor = options.acceptorFor(server, credentials === undefined ? 'yes' : 'no');
   const peerOf = (socket: Socket): PeerAddress => acceptor.peerOf(socket);
   const take = upgradesTo(accept, options);
@@ -70,14 +69,14 @@ export async function listenWebSocket(options: WebSocketListenerOptions, accept:
     close: async () => {
       credentials?.close();
       const free = closed(acceptor);
-      server.closeAllConnections(); // those that have not become WebSockets
-      server.close(); // ends its timer; it does not listen
+      server.closeAllConnections(); // connections that have not been upgraded
+      server.close(); // only stops its timer, since it does not listen
       await free;
     },
   };
 }
 
-/** What a client speaks whose request is no HTTP. */
+/** Returns an error message if a non-HTTP request belongs to a known protocol. */
 function mistakeIn(bytes: Buffer): string | undefined {
   if (bytes[0] === TLS_HANDSHAKE) return 'it speaks TLS, and this port is for clients without TLS';
   if (bytes[0] === MQTT_CONNECT)

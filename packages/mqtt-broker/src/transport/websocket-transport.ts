@@ -1,12 +1,14 @@
-// A client's WebSocket: MQTT packets in binary messages, cut anywhere. [MQTT-6.0.0-1] [MQTT-6.0.0-2]
+// The WebSocket transport. MQTT packets travel in binary messages and need not align with message boundaries.
+// [MQTT-6.0.0-1] [MQTT-6.0.0-2]
 //
-//   - `ws` hands on whole messages and holds them until then: their size is bounded, and for a stranger what it sends
-//     in all.
-//   - A client that does not read is not answered its pings: the answers would pile up here.
-//   - Pings that come together get one answer, and each frame takes of the client's part of a turn.
-//   - The broker pings a client to which it has sent nothing for a while: nginx and most other proxies close a WebSocket
-//     that is silent for 60 seconds, and most clients send their own PINGREQ only after 60 seconds.
-//   - What `ws` holds of a large message counts with the large packets of all clients.
+//   - `ws` buffers a message until it is complete. Message size is therefore limited, as is the total input of an
+//     unauthenticated client.
+//   - A client that does not read gets no pongs, because they would accumulate in memory.
+//   - Pings that arrive together get one pong. Every frame counts against the client's allowance per event-loop
+//     iteration.
+//   - The broker pings a client to which it has sent nothing for a while. nginx and most other proxies close a
+//     WebSocket after 60 idle seconds, and most clients send PINGREQ only after 60 seconds.
+//   - A partially received large message counts against the broker-wide memory limit for large packets.
 
 import type { Duplex } from 'node:stream';
 import { assert } from '@robustmq/stdx/assert';
@@ -20,12 +22,12 @@ const NORMAL_CLOSURE = 1000;
 const UNSUPPORTED_DATA = 1003;
 const MESSAGE_TOO_BIG = 1009;
 const BINARY = { binary: true } as const;
-/** A chunk that comes alone and is no longer than this may be a ping, which is no part of a message. */
+/** A single chunk up to this size may be a ping instead of part of a message. */
 const PING_BYTES_MAX = 131;
-/** A client that reads nothing is not answered its pings: the answers would pile up here. */
+/** No pongs are sent while more than this is pending, because they would accumulate in memory. */
 const PONG_PENDING_BYTES_MAX = 256 * 1024;
 
-/** How often the broker looks for silent clients, in milliseconds: a ping follows a message after two of these. */
+/** The interval of the idle check. A ping is sent at most two intervals after the last message. */
 const LOOK_EVERY_MS = 25_000;
 const PROXY_SILENCE_MS_MAX = 60_000;
 assert(2 * LOOK_EVERY_MS < PROXY_SILENCE_MS_MAX, 'the broker pings each client before a proxy closes its connection');
@@ -40,12 +42,12 @@ export interface WebSocketCarrier {
   readonly peer: PeerAddress;
   /** Whether the request has the headers of a proxy, or comes from this machine. */
   readonly mayBeProxied: boolean;
-  /** The stream that carries the frames. */
+  /** The underlying socket. */
   readonly stream: Duplex;
   readonly clock: Clock;
-  /** Bytes that a client may send before it is let in. */
+  /** Maximum bytes that a client may send before it is accepted. */
   readonly strangerBytesMax: number;
-  /** A stranger has sent more than that. */
+  /** Called when a client exceeds `strangerBytesMax` or the message size limit. */
   readonly onTooLarge: (peer: PeerAddress) => void;
 }
 
@@ -55,12 +57,12 @@ export class WebSocketTransport implements ClientTransport {
   #receiver: TransportReceiver | undefined;
   #failure: string | undefined;
   #strangerBytes = 0;
-  /** Pings the client if nothing was sent since this timer fired last. */
+  /** Pings the client if nothing has been sent since this timer last fired. */
   #look: Timer | undefined;
   #isSilent = true;
-  /** Bytes of the message that is under way, estimated. */
+  /** Estimated bytes received of the current message. */
   #gatheredBytes = 0;
-  /** The payload of the last ping, until it is answered. */
+  /** The payload of the last unanswered ping. */
   #lastPing: Buffer | undefined;
   readonly #sent = (error?: Error): void => {
     if (!error && this.#socket.bufferedAmount === 0) this.#receiver?.onDrain();
@@ -108,14 +110,14 @@ export class WebSocketTransport implements ClientTransport {
       // binaryType is nodebuffer: a message is one Buffer.
       if (isBinary) receiver.onBytes(message as Buffer);
       else {
-        socket.removeAllListeners('message'); // `ws` hands on what comes until the client has closed, too
+        socket.removeAllListeners('message'); // `ws` emits messages until the close completes
         socket.close(UNSUPPORTED_DATA, 'MQTT is binary'); // [MQTT-6.0.0-1]
         receiver.onEnd('it sent text, and MQTT is binary');
       }
     });
     socket.on('ping', (payload) => {
       receiver.onFrame?.();
-      if (this.#lastPing === undefined) queueMicrotask(() => this.#answerPing()); // after all that has come with it
+      if (this.#lastPing === undefined) queueMicrotask(() => this.#answerPing()); // after the rest of the chunk
       this.#lastPing = payload;
     });
     socket.on('pong', () => receiver.onFrame?.());
@@ -162,7 +164,7 @@ export class WebSocketTransport implements ClientTransport {
     this.#socket.terminate();
   }
 
-  /** Answers the last of several pings that came together: RFC 6455 §5.5.3 lets one answer stand for all. */
+  /** Sends one pong for the last of several pings, as RFC 6455 §5.5.3 allows. */
   #answerPing(): void {
     const payload = this.#lastPing;
     this.#lastPing = undefined;
@@ -171,7 +173,7 @@ export class WebSocketTransport implements ClientTransport {
 
   #lookLater(): void {
     this.#look = this.#carrier.clock.setTimer(LOOK_EVERY_MS, () => {
-      // bytes that wait to be sent show a proxy that the connection lives, as a ping would
+      // Pending output keeps a proxy's connection alive just as a ping would.
       if (this.#isSilent && this.#socket.bufferedAmount === 0) this.#socket.ping();
       this.#isSilent = true;
       this.#lookLater();

@@ -1,5 +1,4 @@
-// Turns the request of a WebSocket into a client that speaks MQTT through it, on a server of this broker or of the
-// embedding program.
+// Handles WebSocket upgrade requests for MQTT, on the broker's own server or that of the embedding application.
 
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -16,37 +15,38 @@ import { type WebSocketCarrier, WebSocketTransport } from './websocket-transport
 
 export interface UpgradeOptions extends Pick<WebSocketCarrier, 'strangerBytesMax' | 'onTooLarge'> {
   /**
-   * The path of the URL, with or without a slash behind it. Clients that name none ask for `/`, and get in; others are
-   * told.
+   * The URL path, with an optional trailing slash. `/` is also accepted, for clients that specify no path. Other paths
+   * get a 404.
    */
   readonly path: string;
   /**
-   * Values of the Origin header that are let in; undefined lets every page connect. Programs send none and always may.
+   * Allowed values of the Origin header. Undefined allows all. Non-browser clients send no origin and are always
+   * allowed.
    */
   readonly origins: readonly string[] | undefined;
-  /** HTTP proxies that say in X-Forwarded-For whom they speak for. */
+  /** HTTP proxies whose X-Forwarded-For header is trusted. */
   readonly trustedProxies: TrustedAddresses;
-  /** The largest WebSocket message, in bytes. */
+  /** Maximum WebSocket message size in bytes. */
   readonly messageBytesMax: number;
 }
 
-/** A server's event `upgrade`. */
+/** The arguments of a server's `upgrade` event. */
 export interface Upgrade {
   readonly request: IncomingMessage;
   readonly stream: Duplex;
   readonly head: Buffer;
 }
 
-/** The names under which browsers and programs ask for MQTT; the second is MQTT 3.1's. [MQTT-6.0.0-3] */
+/** The WebSocket subprotocol names for MQTT. The second is for MQTT 3.1. [MQTT-6.0.0-3] */
 const PROTOCOLS = ['mqtt', 'mqttv3.1'] as const;
-/** A WebSocket message is held until it is whole: so many packets of the largest size may be in one. */
+/** A WebSocket message is buffered until complete, so its size is limited to this many maximum-size packets. */
 const PACKETS_PER_MESSAGE = 4;
-/** A message of a WebSocket exceeds the largest packet by no more than this. */
+/** A WebSocket message may exceed the maximum packet size by at most this much. */
 const BEYOND_PACKET_BYTES = 64 * 1024 * 1024;
-/** Node reads so much at a time, so that this may come behind a CONNECT before anybody can stop it. */
+/** Node's read size. This much can arrive after a CONNECT before the socket can be paused. */
 const READ_BYTES = 64 * 1024;
 
-/** Limits of a WebSocket, so that its packets may have the size of all others. */
+/** Derives the WebSocket size limits from the packet size limits. */
 export function messageLimits({
   packetBytes: { ofClients, ofStrangers },
   reached,
@@ -66,7 +66,7 @@ export function messageLimits({
   };
 }
 
-/** Takes requests of WebSockets: hands on the clients, and tells the others what is wrong. */
+/** Returns an upgrade handler that passes valid clients to `accept` and rejects other requests with a reason. */
 export function upgradesTo(
   accept: Accept,
   options: UpgradeOptions & Pick<OpenListenerDeps, 'refusals' | 'clock'>,
@@ -76,8 +76,8 @@ export function upgradesTo(
     noServer: true,
     clientTracking: false,
     maxPayload: options.messageBytesMax,
-    perMessageDeflate: false, // a compressed message may be a bomb, and MQTT payloads rarely shrink
-    autoPong: false, // the transport answers
+    perMessageDeflate: false, // avoids decompression bombs; MQTT payloads rarely compress
+    autoPong: false, // the transport sends pongs
     handleProtocols: (offered) => PROTOCOLS.find((name) => offered.has(name)) ?? false, // [MQTT-6.0.0-4]
   });
   return ({ request, stream, head }, from) => {
@@ -109,29 +109,30 @@ export function upgradesTo(
 }
 
 /**
- * Hosts of this machine: `*.localhost` never leads elsewhere, and `0.0.0.0` is what some servers print as their
+ * Host names of this machine. `*.localhost` always resolves to loopback, and some servers print `0.0.0.0` as their
  * address.
  */
 const HERE = /^(?:(?:.+\.)?localhost|127(?:\.\d+){3}|0\.0\.0\.0|\[::1?\])$/;
 
 /**
- * Whether a browser connects for a page of another machine. It may be anybody's, so it is no client of this machine,
- * wherever the browser is; but for pages that were named. Programs send no origin, or that of the address they ask.
+ * Returns whether the request comes from a web page served by another machine. Such a page is not treated as local,
+ * even in a local browser, unless its origin is in `allowed`. Non-browser clients send no origin, or the origin of the
+ * target address.
  */
 function isForeignPage({ headers }: IncomingMessage, allowed: readonly string[] | undefined): boolean {
   const { origin, host } = headers;
   if (origin === undefined || allowed?.includes(origin)) return false;
-  if (host !== undefined && origin.endsWith(`://${host}`)) return false; // also `https://::1:8083`, which is no URL
-  if (!URL.canParse(origin)) return true; // `null`: a page that has none
+  if (host !== undefined && origin.endsWith(`://${host}`)) return false; // also the invalid URL `https://::1:8083`
+  if (!URL.canParse(origin)) return true; // `null`: an opaque origin
   const page = new URL(origin);
-  // others are files and programs of this machine: `file://`, `app://.`, `chrome-extension://…`
+  // Other schemes belong to local files and applications: `file://`, `app://.`, `chrome-extension://…`
   const isOfServer = page.protocol === 'http:' || page.protocol === 'https:';
   return isOfServer && !HERE.test(page.hostname) && page.host !== host;
 }
 
 interface Refusal {
   readonly status: '400 Bad Request' | '403 Forbidden' | '404 Not Found';
-  /** The reason for people who look for the fault, at the client and in the log. */
+  /** The reason, which is sent to the client and logged. */
   readonly why: string;
 }
 
@@ -154,7 +155,7 @@ function refusalOf(request: IncomingMessage, { path, origins }: UpgradeOptions):
   return { status: '400 Bad Request', why: asks }; // [MQTT-6.0.0-3]
 }
 
-/** The path of a request without its query. */
+/** Returns the path of a request without its query string. */
 export function pathOf(request: IncomingMessage): string {
   const [asked = ''] = originForm(request.url).split('?', 1);
   return asked;
@@ -164,10 +165,10 @@ export function withoutSlash(path: string): string {
   return path.endsWith('/') ? path.slice(0, -1) : path;
 }
 
-/** Answers, and closes the socket whether the client closes its half or not. */
+/** Sends the HTTP error, then closes the socket without waiting for the client. */
 export function refuse(stream: Duplex, { status, why }: Refusal): void {
   const body = `${why}\n`;
   const head = `HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Type: text/plain; charset=utf-8\r\n`;
-  stream.on('error', () => {}); // the client may be gone
+  stream.on('error', () => {}); // the client may have disconnected
   stream.end(`${head}Content-Length: ${Buffer.byteLength(body)}\r\n\r\n${body}`, () => stream.destroy());
 }

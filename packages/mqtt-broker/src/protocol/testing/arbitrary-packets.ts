@@ -1,4 +1,4 @@
-// Arbitrary packets for property tests: anything the types allow and the protocol does too.
+// Generators of valid packets for property tests.
 
 import fc from 'fast-check';
 import type {
@@ -22,7 +22,7 @@ const letters = fc.constantFrom('a', 'B', '0', '/', '$', ' ', 'é', '中', '🙂
 const name = fc.string({ unit: letters, minLength: 1, maxLength: 40 });
 const filter = fc.oneof(name, fc.constantFrom('#', '+', 'a/#', '+/b/+', '$share/g/a/#', '/'));
 const bytes = fc.uint8Array({ maxLength: 60 }).map((value) => Buffer.from(value));
-/** Now and then one that is not copied into its frame (publish-frame.ts). */
+/** Occasionally generates a payload too large to be inlined in its frame (publish-frame.ts). */
 const payload = fc.oneof({ weight: 9, arbitrary: bytes }, { weight: 1, arbitrary: fc.constant(Buffer.alloc(5000, 7)) });
 const packetId = fc.integer({ min: 1, max: 65_535 });
 const qos = fc.constantFrom<QoS>(0, 1, 2);
@@ -60,7 +60,7 @@ export function properties(place: PropertyPlace): fc.Arbitrary<Properties | unde
     const { authenticationData, ...rest } = record;
     const withMethod = 'authenticationMethod' in record && authenticationData !== undefined;
     const legal = withMethod ? record : rest;
-    return Object.keys(legal).length === 0 ? undefined : (legal as Properties); // built from the rules of its names
+    return Object.keys(legal).length === 0 ? undefined : (legal as Properties); // built from the property rules
   });
 }
 

@@ -1,12 +1,12 @@
 import type { ClientPacketHandler, ServerPacketHandler } from '../packets.js';
 
-/** What a decoder handed on: the name of the packet, then the packet or its fields. */
+/** A decoded packet: its name, followed by the packet or its fields. */
 export type Recorded = readonly [name: string, ...fields: readonly unknown[]];
 
-/** A handler of both sides that writes down what it gets. */
+/** A server and client packet handler that records every packet. */
 export class PacketRecorder implements ServerPacketHandler, ClientPacketHandler {
   readonly packets: Recorded[] = [];
-  /** Called after each packet is noted; a test pauses or throws here. */
+  /** Called after each packet is recorded, so that a test can pause or throw. */
   onEach: (packet: Recorded) => void = () => {};
 
   toleratesFlags(): boolean {

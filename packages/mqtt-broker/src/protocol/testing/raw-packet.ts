@@ -1,9 +1,12 @@
-// Writes packets byte by byte for tests, so that they can also be wrong. The encoder is not used: it
-// would make the same mistake as the decoder.
+// Builds packets byte by byte for tests, including invalid packets. It avoids the encoder, which could share a bug with
+// the decoder.
 
 export type Part = number | string | Buffer | readonly number[];
 
-/** A number is a byte, a string is UTF-8 with two bytes of length before it, bytes are bytes. */
+/**
+ * Concatenates the parts. A number becomes one byte, a string becomes UTF-8 with a two-byte length prefix, and bytes
+ * are copied as is.
+ */
 export function bytesOf(parts: readonly Part[]): Buffer {
   return Buffer.concat(
     parts.map((part) => {
@@ -26,13 +29,13 @@ export function varInt(value: number): number[] {
   return bytes;
 }
 
-/** A packet with the right remaining length. */
+/** Builds a packet with the correct remaining length. */
 export function rawPacket(first: number, ...parts: readonly Part[]): Buffer {
   const body = bytesOf(parts);
   return Buffer.concat([Buffer.from([first, ...varInt(body.length)]), body]);
 }
 
-/** A property length and the properties. */
+/** Builds a property section with its length prefix. */
 export function rawProperties(...parts: readonly Part[]): Buffer {
   const body = bytesOf(parts);
   return Buffer.concat([Buffer.from(varInt(body.length)), body]);
