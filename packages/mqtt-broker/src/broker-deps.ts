@@ -21,11 +21,11 @@ import { type ConnectionDeps, newConnectionCounters } from './connection/connect
 import { sharedByConnections } from './connection/shared-by-connections.js';
 import type { WaitingMemory } from './delivery/waiting-memory.js';
 import type { ObservedEngine } from './engine/engine.js';
+import type { ProgramMessages } from './in-process-pubsub.js';
 import { LimitReport } from './limits/limit-report.js';
 import { ProtocolChecks } from './limits/protocol-checks.js';
 import { OwnershipCheck } from './metadata/ownership-check.js';
 import type { ResolvedBrokerOptions } from './options.js';
-import type { ProgramMessages } from './program-messages.js';
 import type { OpenListener } from './transport/listener.js';
 
 export interface BrokerDeps<Opened = never> {

@@ -1,7 +1,7 @@
 import { systemClock } from '@robustmq/stdx/clock';
 import type { Broker } from './broker.js';
 import type { CreateBrokerOptions } from './create-broker-options.js';
-import { checkOptions } from './known-options.js';
+import { checkOptions } from './option-validation.js';
 import { resolveBrokerOptions } from './options.js';
 import { openStores } from './own-stores.js';
 import { loggerOf, standardLog } from './program-log.js';

@@ -3,7 +3,7 @@
 import type { MetricSample, MetricsRegistry } from '@robustmq/stdx/metrics';
 import { LIMIT_NAMES } from './limits/limit-report.js';
 import { PROTOCOL_CHECKS } from './limits/protocol-checks.js';
-import type { BrokerNumbers } from './sys/broker-numbers.js';
+import type { BrokerNumbers } from './sys/broker-stats.js';
 
 export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerNumbers): void {
   registerConnectionMetrics(metrics, numbers);

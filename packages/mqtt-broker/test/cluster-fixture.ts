@@ -11,7 +11,7 @@ import type { SessionEngine } from '../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { LimitReport } from '../src/limits/limit-report.js';
 import { OwnershipCheck } from '../src/metadata/ownership-check.js';
-import { KillableMeta, KillableStorage } from '../src/testing/killable.js';
+import { KillableMeta, KillableStorage } from '../src/testing/killable-stores.js';
 import { transportPair } from '../src/testing/transport-pair.js';
 import type { ClientTransport } from '../src/transport/transport.js';
 import { type ClientOptions, ScriptedClient } from './scripted-client.js';

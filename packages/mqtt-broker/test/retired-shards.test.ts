@@ -6,7 +6,7 @@ import { MemoryShardStorage, type ShardId } from '@robustmq/storage-adapter';
 import { ShardLayout } from '../src/cluster/shard-layout.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { openMessageShards } from '../src/log/message-shards.js';
-import { KillableMeta, KillableStorage } from '../src/testing/killable.js';
+import { KillableMeta, KillableStorage } from '../src/testing/killable-stores.js';
 import { Cluster, type Life } from './cluster-fixture.js';
 import { durable, settle } from './engine-fixture.js';
 

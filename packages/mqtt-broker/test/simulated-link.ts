@@ -2,8 +2,8 @@
 
 import type { ManualClock, Timer } from '@robustmq/stdx/clock';
 import { PacketType } from '../src/protocol/packets.js';
-import { heldElsewhere } from '../src/testing/held-elsewhere.js';
 import { type MemoryLink, memoryLink } from '../src/testing/memory-transport.js';
+import { heldElsewhere } from '../src/testing/simulated-listener-process.js';
 import type { TestBroker } from '../src/testing/test-broker.js';
 import { type ConnectFields, type Received, TestClient } from '../src/testing/test-client.js';
 

@@ -9,7 +9,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
-import { entriesBelow } from '../metadata/entries-below.js';
+import { entriesBelow } from '../metadata/read-prefix.js';
 import { type Changes, WatchedPrefix } from '../metadata/watched-prefix.js';
 import { MqttError } from '../protocol/errors.js';
 import { type AclRule, DENY_ALL, parseAclRule, parseStoredRule } from './acl-rule.js';

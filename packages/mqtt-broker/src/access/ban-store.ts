@@ -1,6 +1,6 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
-import { entriesBelow } from '../metadata/entries-below.js';
+import { entriesBelow } from '../metadata/read-prefix.js';
 import { MqttError } from '../protocol/errors.js';
 import { type Ban, banKey, bansPrefix, checkBan, decodeBan, encodeBan } from './ban.js';
 

@@ -49,7 +49,7 @@ import type { PublishPath } from '../publish/publish-path.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { LinkToClient } from '../session/session.js';
 import { acceptorOf, type DelayedEntry, type DelayedStore, type PublishedMark } from './delayed-store.js';
-import { HeldTopics } from './held-topics.js';
+import { HeldTopics } from './topic-retry-queue.js';
 
 export interface DelayedPublisherDeps {
   readonly store: DelayedStore;

@@ -8,7 +8,7 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { CurrentRights } from '../access/current-rights.js';
 import { endClient } from '../admin/disconnect-client.js';
-import { EngineInsight } from '../admin/engine-insight.js';
+import { EngineInsight } from '../admin/engine-queries.js';
 import { clusterOfOne } from '../cluster/cluster-of-one.js';
 import type { JoinedCluster } from '../cluster/joined-cluster.js';
 import { LogFloors } from '../cluster/log-floors.js';

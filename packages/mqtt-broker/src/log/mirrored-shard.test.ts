@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
-import { KillableStorage } from '../testing/killable.js';
+import { KillableStorage } from '../testing/killable-stores.js';
 import { MirroredShard, type MirroredShardOptions } from './mirrored-shard.js';
 
 type OwnRecords = MirroredShardOptions['ownRecords'];

@@ -9,7 +9,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { entriesBelow } from './entries-below.js';
+import { entriesBelow } from './read-prefix.js';
 
 const RETRY_MS = 1000;
 

@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { heldElsewhere } from '../testing/held-elsewhere.js';
 import { memoryLink } from '../testing/memory-transport.js';
+import { heldElsewhere } from '../testing/simulated-listener-process.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { CLIENT_BYTES_MAX, UNREAD_BYTES_MAX } from './flow.js';
 

@@ -4,7 +4,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards, type ShardStorage } from '@robustmq/storage-adapter';
 import { LimitReport } from '../limits/limit-report.js';
 import type { Message } from '../protocol/message.js';
-import { KillableStorage } from '../testing/killable.js';
+import { KillableStorage } from '../testing/killable-stores.js';
 import { RetainedStore } from './retained-store.js';
 
 let clock: ManualClock;

@@ -7,7 +7,7 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { filterInKey } from '../cluster/exclusive-filters.js';
-import { entriesBelow } from '../metadata/entries-below.js';
+import { entriesBelow } from '../metadata/read-prefix.js';
 import type { GroupName } from './share-groups.js';
 
 export class KeptGroups {

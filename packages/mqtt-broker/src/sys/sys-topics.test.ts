@@ -5,7 +5,7 @@ import type { Readings } from '../cluster/told-readings.js';
 import { newConnectionCounters } from '../connection/connection-deps.js';
 import { WriteTurn } from '../delivery/write-turn.js';
 import type { EngineStats } from '../engine-api/engine-contract.js';
-import type { BrokerNumbers } from './broker-numbers.js';
+import type { BrokerNumbers } from './broker-stats.js';
 import { SysTopics, type SysTopicsDeps } from './sys-topics.js';
 
 function sysTopics(clock: ManualClock, engine: SysTopicsDeps['engine']): SysTopics {

@@ -7,8 +7,8 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Readings, ToldReadings } from '../cluster/told-readings.js';
 import type { SessionEngine } from '../engine-api/engine-contract.js';
-import type { BrokerNumbers } from './broker-numbers.js';
-import { addUp } from './cluster-readings.js';
+import type { BrokerNumbers } from './broker-stats.js';
+import { addUp } from './cluster-stats.js';
 import { LoadAverages } from './load-averages.js';
 
 type ClusterReadings = Pick<ToldReadings, 'node' | 'tell' | 'ofOthers'>;

@@ -1,7 +1,7 @@
 export type { Duration } from '@robustmq/stdx/duration';
-export { type HeldElsewhereOptions, heldElsewhere } from './held-elsewhere.js';
 export { MEMORY_PEER, type MemoryLink, memoryLink } from './memory-transport.js';
 export type { Direction, PacketFault, PacketFaults, PacketName } from './packet-faults.js';
+export { type HeldElsewhereOptions, heldElsewhere } from './simulated-listener-process.js';
 export { TestBroker, type TestBrokerOptions } from './test-broker.js';
 export {
   type ConnectFields,

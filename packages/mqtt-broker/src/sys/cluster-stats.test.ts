@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { addUp } from './cluster-readings.js';
+import { addUp } from './cluster-stats.js';
 
 it('numbers of all brokers are added up, what they share counts once, and texts are those of this broker', () => {
   const own = { version: 'RobustMQ 2', 'clients/total': 3, 'load/sockets/1min': '1.50', 'store/messages/count': 9 };

@@ -27,7 +27,7 @@ import type { Dispatcher } from '../publish/dispatcher.js';
 import { type AskedMessage, type Fate, type ReceiversReport, reportReceivers } from '../publish/receivers.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import { type ComparedRights, compareRights, type RightChanges } from './acl-impact.js';
-import { BridgeInsight, type BridgeInsightDeps } from './bridge-insight.js';
+import { BridgeInsight, type BridgeInsightDeps } from './bridge-session-queries.js';
 import { type ClientDetails, ClientReports, type ClientsQuery } from './client-reports.js';
 import { RetainedReports } from './retained-reports.js';
 
