@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os';
 import { expect, it } from '@jest/globals';
-import { whyInWords } from '../src/cli/insight-commands.js';
+import { whyInWords } from '../src/cli/diagnostic-commands.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
 const KEPT = { properties: { sessionExpiryInterval: 3600 }, cleanStart: false } as const;

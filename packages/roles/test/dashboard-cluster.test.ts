@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { Cluster } from '../src/http-api/cluster.js';
+import { Cluster } from '../src/http-api/cluster-queries.js';
 import { findEvents } from '../src/http-api/routes/client-routes.js';
-import type { AllNodes, AskedNodes } from '../src/node/all-nodes.js';
+import type { AllNodes, AskedNodes } from '../src/node/cluster-fan-out.js';
 
 /** Node 2 times out on the questions for which `isSlow` holds. Its answers are not validated. */
 function clusterWith(isSlow: (question: string) => boolean, answer: object = {}) {

@@ -6,12 +6,12 @@ import { createMetrics, Health, loadConfig, startHttpServer } from '@robustmq/no
 import { nullLogger } from '@robustmq/stdx/logger';
 import { z } from 'zod';
 import { serveDashboard } from '../src/http-api/dashboard.js';
-import { History } from '../src/http-api/history.js';
 import { newCode } from '../src/http-api/logins.js';
-import { ownNode } from '../src/http-api/own-node.js';
-import { closedRoutes } from '../src/http-api/routes/closed-routes.js';
-import type { AllNodes, AskedNodes } from '../src/node/all-nodes.js';
+import { History } from '../src/http-api/metrics-history.js';
+import { ownNode } from '../src/http-api/query-handlers.js';
+import { closedRoutes } from '../src/http-api/routes/protected-routes.js';
 import type { BridgeReport } from '../src/node/bridge-report.js';
+import type { AllNodes, AskedNodes } from '../src/node/cluster-fan-out.js';
 import type { Node } from '../src/node/node.js';
 
 export interface FixtureOptions {

@@ -4,8 +4,8 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { loadConfig } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { Logins, newCode } from '../src/http-api/logins.js';
-import { closedRoutes } from '../src/http-api/routes/closed-routes.js';
 import { openLogins } from '../src/http-api/routes/login-routes.js';
+import { closedRoutes } from '../src/http-api/routes/protected-routes.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
 it('a link logs in once, at any node, and a logout ends it', async () => {

@@ -6,7 +6,7 @@ import { Health, loadConfig, type NodeRecord, type RpcServer, startRpcServer } f
 import { systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { Node } from '../src/node/node.js';
-import { introduce, refuseCopy } from '../src/start/refuse-copy.js';
+import { introduce, refuseCopy } from '../src/start/identity-conflicts.js';
 
 const servers: RpcServer[] = [];
 afterEach(async () => {

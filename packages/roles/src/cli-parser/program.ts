@@ -8,8 +8,8 @@ import yargs, {
   type Options,
   type PositionalOptions,
 } from 'yargs';
-import { explainMistake } from './mistakes.js';
-import { readTyped } from './typed-words.js';
+import { readTyped } from './split-arguments.js';
+import { explainMistake } from './usage-errors.js';
 
 export interface Example {
   /** The arguments after the program name. */

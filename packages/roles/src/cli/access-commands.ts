@@ -6,9 +6,9 @@ import { AccessStore, type BanKind, type User, type UserRole } from '@robustmq/m
 import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { decodeText } from '@robustmq/stdx/text-file';
-import { passwordSet, rulesRemoved, rulesSet, userRemoved } from '../node/change-words.js';
+import { passwordSet, rulesRemoved, rulesSet, userRemoved } from '../node/audit-messages.js';
 import { configuredUserWarning, nameWarning } from '../node/name-warning.js';
-import { askMetadata, changeMetadata } from './ask-metadata.js';
+import { askMetadata, changeMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
 
 /** The input and output of a command: a terminal or a pipe. */

@@ -4,10 +4,10 @@ import { type Ban, type BanKind, BanStore } from '@robustmq/mqtt-broker/access';
 import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { parseDuration } from '@robustmq/stdx/duration';
-import { banAdded, banLifted } from '../node/change-words.js';
+import { banAdded, banLifted } from '../node/audit-messages.js';
 import { nameWarning } from '../node/name-warning.js';
 import type { AccessFlags, AccessTerminal } from './access-commands.js';
-import { askMetadata, changeMetadata } from './ask-metadata.js';
+import { askMetadata, changeMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
 
 export async function addBan(config: Config, flags: AccessFlags, { print, remark }: AccessTerminal): Promise<ExitCode> {

@@ -25,7 +25,7 @@ export function bridgeCommands({ load, running, terminal }: BridgeCommandDeps): 
       args: {},
       flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
       examples: [{ typed: 'bridges list', does: 'of all nodes, from any of them' }],
-      run: async (flags) => (await import('./look-at-bridges.js')).listBridges(load(flags), flags, terminal),
+      run: async (flags) => (await import('./bridge-status-commands.js')).listBridges(load(flags), flags, terminal),
     }),
     command({
       typed: 'bridges check <name>',
@@ -34,7 +34,7 @@ export function bridgeCommands({ load, running, terminal }: BridgeCommandDeps): 
       flags: CONFIG_FLAGS,
       examples: [{ typed: 'bridges check cloud --config robust-server.toml', does: 'before you start the server' }],
       run: async ({ name, ...flags }) =>
-        (await import('./look-at-bridges.js')).tryBridge(load(flags).config, name, terminal),
+        (await import('./bridge-status-commands.js')).tryBridge(load(flags).config, name, terminal),
     }),
     command({
       typed: 'bridges deliver <name>',
@@ -43,7 +43,7 @@ export function bridgeCommands({ load, running, terminal }: BridgeCommandDeps): 
       flags: { ...CONFIG_FLAGS, to: { type: 'string', demandOption: true, describe: 'the bridge that sends it' } },
       examples: [{ typed: 'bridges deliver cloud --to head_office', does: 'after cloud was renamed to head_office' }],
       run: async ({ name, to, ...flags }) =>
-        (await import('./orphan-commands.js')).deliverQueue(await server(flags), { name, to }, terminal),
+        (await import('./orphaned-queue-commands.js')).deliverQueue(await server(flags), { name, to }, terminal),
     }),
     command({
       typed: 'bridges discard <name>',
@@ -52,7 +52,7 @@ export function bridgeCommands({ load, running, terminal }: BridgeCommandDeps): 
       flags: CONFIG_FLAGS,
       examples: [{ typed: 'bridges discard cloud', does: 'its messages are not sent' }],
       run: async ({ name, ...flags }) =>
-        (await import('./orphan-commands.js')).discardQueue(await server(flags), name, terminal),
+        (await import('./orphaned-queue-commands.js')).discardQueue(await server(flags), name, terminal),
     }),
     command({
       typed: 'bridges import <file>',

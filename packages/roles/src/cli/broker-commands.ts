@@ -13,16 +13,16 @@ import type { BrokerOrder, BrokerSummary } from '@robustmq/node-runtime/rpc-node
 import { systemClock } from '@robustmq/stdx/clock';
 import { forgetNode, type SilentNode } from '../claim/silent-nodes.js';
 import { type Command, command } from '../cli-parser/program.js';
-import type { OfAllNodes } from '../node/all-nodes.js';
-import { nodeOrdered } from '../node/change-words.js';
-import { ANSWER_OF_ALL_MS_MAX, askStatus, asRunning, fetchJson, httpAddress } from '../node/control.js';
-import { silentInWords } from '../node/in-words.js';
+import { nodeOrdered } from '../node/audit-messages.js';
+import type { OfAllNodes } from '../node/cluster-fan-out.js';
 import type { BridgesOfNode } from '../node/orphaned-queues.js';
+import { ANSWER_OF_ALL_MS_MAX, askStatus, asRunning, fetchJson, httpAddress } from '../node/server-control.js';
+import { silentInWords } from '../node/status-descriptions.js';
 import type { AccessTerminal } from './access-commands.js';
-import { askMetadata, changeMetadata } from './ask-metadata.js';
 import { balanceClients } from './client-balance.js';
 import { sayMissing } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
+import { askMetadata, changeMetadata } from './metadata-access.js';
 
 export const BROKER_GROUP = { brokers: 'the nodes that serve clients' };
 

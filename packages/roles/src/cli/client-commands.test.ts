@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { BanStore } from '@robustmq/mqtt-broker/access';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
-import type { ClientsOfAll } from '../node/all-nodes.js';
+import type { ClientsOfAll } from '../node/cluster-fan-out.js';
 import { kick, kickedInWords } from './client-commands.js';
 
 it('who disconnects a client hears whether it was connected, and where', () => {

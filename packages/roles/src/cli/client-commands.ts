@@ -14,12 +14,12 @@ import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import { type Command, command } from '../cli-parser/program.js';
-import type { ClientsOfAll, MissingNode } from '../node/all-nodes.js';
-import { ANSWER_OF_ALL_MS_MAX, askStatus, fetchJson, httpAddress } from '../node/control.js';
-import { KICK_MS, shortBan } from '../node/short-ban.js';
+import type { ClientsOfAll, MissingNode } from '../node/cluster-fan-out.js';
+import { KICK_MS, shortBan } from '../node/kick-ban.js';
+import { ANSWER_OF_ALL_MS_MAX, askStatus, fetchJson, httpAddress } from '../node/server-control.js';
 import type { AccessTerminal } from './access-commands.js';
-import { askMetadata } from './ask-metadata.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
+import { askMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
 
 export const CLIENT_GROUP = { clients: 'who is connected' };

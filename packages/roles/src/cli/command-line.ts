@@ -14,25 +14,25 @@ import {
   withVisibleMarks,
 } from '@robustmq/node-runtime';
 import { type Command, command, type Program, readCommand } from '../cli-parser/program.js';
-import { commandOf } from '../cli-parser/typed-command.js';
+import { commandOf } from '../cli-parser/suggested-command.js';
 import type { App } from '../node/app.js';
-import { asRunning, showStatus, stopNode } from '../node/control.js';
+import { asRunning, showStatus, stopNode } from '../node/server-control.js';
 import { ACCESS_GROUPS, accessCommands } from './access-command-line.js';
+import { tryRules, tryRulesCommand } from './acl-dry-run.js';
+import { changeCommands } from './audit-reload-commands.js';
 import { BRIDGE_GROUP, bridgeCommands } from './bridge-commands.js';
+import { retryCommands } from './bridge-retry-commands.js';
 import { BROKER_GROUP, brokerCommands } from './broker-commands.js';
-import { changeCommands } from './change-commands.js';
 import { CLIENT_GROUP, clientCommands, kickClient, listClients } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, START_FLAGS } from './config-flags.js';
 import { dashboardCommand, printLink } from './dashboard-command.js';
+import { insightCommands } from './diagnostic-commands.js';
 import { loadWithIdentity } from './directory-identity.js';
-import { insightCommands } from './insight-commands.js';
 import { JOURNAL_GROUP, journalCommands } from './journal-commands.js';
-import { localNode } from './local-node.js';
+import { localNode } from './local-cluster.js';
 import { META_GROUP, recoveryCommands } from './recovery/recovery-commands.js';
 import { RETAINED_GROUP, retainedCommands } from './retained-commands.js';
-import { retryCommands } from './retry-commands.js';
 import { sessionCommands } from './session-commands.js';
-import { tryRules, tryRulesCommand } from './try-rules.js';
 import { watchCommands } from './watch-commands.js';
 
 type Outcome = Promise<ExitCode | undefined>;

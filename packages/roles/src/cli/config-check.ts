@@ -20,8 +20,8 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { checkServerUrl } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
 import { serverOn } from '../data-directory/running-server.js';
-import { asRunning } from '../node/control.js';
 import type { AppIdentity } from '../node/node.js';
+import { asRunning } from '../node/server-control.js';
 import { metaClientFor } from '../rpc-clients/meta-client.js';
 import { checkBridges } from '../start/bridge-role.js';
 import { brokerOptions } from '../start/broker-role.js';
@@ -29,7 +29,7 @@ import { bridgeWarnings, filesInUrl } from '../start/configuration-warnings.js';
 import { whyUnreached } from '../start/meta-role.js';
 import { checkPlugins } from '../start/plugins.js';
 import { withSetting } from '../start/storage-role.js';
-import { askMetadata } from './ask-metadata.js';
+import { askMetadata } from './metadata-access.js';
 
 /** Prints warnings. Rejects with a CONFIG_INVALID error that lists all problems. */
 export async function checkConfig(

@@ -1,9 +1,9 @@
 import { EXIT_CODES, type ExitCode, formatAddress, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { type Command, command } from '../cli-parser/program.js';
-import { asRunning, httpAddress } from '../node/control.js';
+import { asRunning, httpAddress } from '../node/server-control.js';
 import type { AccessTerminal } from './access-commands.js';
-import { askMetadata } from './ask-metadata.js';
 import { CONFIG_FLAGS, type ConfigFlags } from './config-flags.js';
+import { askMetadata } from './metadata-access.js';
 
 export function dashboardCommand(run: (flags: ConfigFlags) => Promise<ExitCode>): Command<Promise<ExitCode>> {
   return command({

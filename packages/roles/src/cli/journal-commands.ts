@@ -11,8 +11,8 @@ import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/
 import { systemClock } from '@robustmq/stdx/clock';
 import { forgetNode } from '../claim/silent-nodes.js';
 import { type Command, command } from '../cli-parser/program.js';
-import { askMetadata } from './ask-metadata.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
+import { askMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
 import { awaitOffline, respondsWith } from './recovery/await-offline.js';
 

@@ -7,7 +7,7 @@ import { type Loss, LossStore } from '@robustmq/mqtt-broker/access';
 import { type Config, EXIT_CODES, type ExitCode } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import type { AccessFlags, AccessTerminal } from './access-commands.js';
-import { askMetadata, changeMetadata } from './ask-metadata.js';
+import { askMetadata, changeMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
 
 export async function listLosses(config: Config, { json }: AccessFlags, { print }: AccessTerminal): Promise<ExitCode> {

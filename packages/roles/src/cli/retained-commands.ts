@@ -3,9 +3,9 @@
 import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
 import type { Done, RetainedList } from '../api-schemas/index.js';
 import { type Command, command } from '../cli-parser/program.js';
-import { plural } from '../http-api/words.js';
+import { plural } from '../http-api/display-text.js';
 import type { AccessTerminal } from './access-commands.js';
-import { askApi } from './ask-api.js';
+import { askApi } from './api-client.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 
 export const RETAINED_GROUP = { retained: 'messages that the broker keeps for who subscribes later' };

@@ -4,9 +4,9 @@
 import { type LoadedConfig, limitedSignal, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import { asRunning } from '../node/control.js';
-import { type CountedCopies, countCopies, mostMissingFirst } from '../node/message-copies.js';
-import { askMetadata } from './ask-metadata.js';
+import { type CountedCopies, countCopies, mostMissingFirst } from '../node/replica-count.js';
+import { asRunning } from '../node/server-control.js';
+import { askMetadata } from './metadata-access.js';
 
 const WAIT_MS_MAX = 600_000;
 const LOOK_EVERY_MS = 2_000;

@@ -4,10 +4,10 @@ import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-run
 import type { Client, EndedClient } from '../api-schemas/index.js';
 import { type Command, command } from '../cli-parser/program.js';
 import type { AccessTerminal } from './access-commands.js';
-import { askApi } from './ask-api.js';
+import { askApi } from './api-client.js';
 import { sayMissing } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
-import { timeOf } from './insight-commands.js';
+import { timeOf } from './diagnostic-commands.js';
 
 interface SessionFlags extends ConfigFlags {
   readonly client: string;

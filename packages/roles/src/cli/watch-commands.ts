@@ -6,10 +6,10 @@ import { pause } from '@robustmq/stdx/pause';
 import type { LiveEvents, Payload, Topics, Trace, TraceEntry, TraceOf } from '../api-schemas/index.js';
 import { type Command, command } from '../cli-parser/program.js';
 import type { AccessTerminal } from './access-commands.js';
-import { logInToApi } from './ask-api.js';
+import { logInToApi } from './api-client.js';
 import { sayMissing } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
-import { timeOf } from './insight-commands.js';
+import { timeOf } from './diagnostic-commands.js';
 
 export interface WatchTerminal extends AccessTerminal {
   /** Aborts when the command must stop. */

@@ -10,11 +10,11 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn } from '@robustmq/stdx/pause';
 import type { z } from 'zod';
 import { Role } from '../api-schemas/index.js';
-import { Allowance } from './allowance.js';
 import { ApiFailure, asFailure, wrongInput } from './api-error.js';
-import { jsonText } from './json-text.js';
 import type { Identity } from './logins.js';
+import { Allowance } from './rate-limiter.js';
 import { checkHost, checkOrigin, jsonBody, queryOf } from './request-checks.js';
+import { jsonText } from './response-json.js';
 
 export const API = '/api/v1';
 

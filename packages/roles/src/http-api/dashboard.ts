@@ -5,20 +5,20 @@ import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { HttpHandler } from '@robustmq/node-runtime';
 import * as z from 'zod';
 import { Flow, FlowQuery, LivePong, LiveQuery, LiveStream, Overview, OverviewQuery } from '../api-schemas/index.js';
-import type { AllNodes } from '../node/all-nodes.js';
-import { ChangeLog } from '../node/change-log.js';
+import { ChangeLog } from '../node/audit-log.js';
+import type { AllNodes } from '../node/cluster-fan-out.js';
 import type { Node } from '../node/node.js';
 import { ApiFailure } from './api-error.js';
 import { type ApiRoute, route, serveApi } from './api-server.js';
-import { Cluster } from './cluster.js';
-import { flowNow } from './flow.js';
-import { LiveStreams } from './live.js';
-import { liveParts } from './live-parts.js';
+import { whyRoute } from './client-diagnosis.js';
+import { Cluster } from './cluster-queries.js';
+import { LiveStreams } from './event-stream.js';
+import { liveParts } from './event-stream-sources.js';
 import { type Identity, Logins } from './logins.js';
 import { MassDisconnects } from './mass-disconnect.js';
+import { flowNow } from './message-flow.js';
 import { withOpenApi } from './openapi.js';
 import { overview } from './overview.js';
-import { servePages } from './pages.js';
 import { accessRoutes } from './routes/access-routes.js';
 import { bridgeRetryRoutes } from './routes/bridge-retry-routes.js';
 import { bridgeRoute } from './routes/bridge-route.js';
@@ -28,8 +28,8 @@ import { nodeRoutes } from './routes/node-routes.js';
 import { retainedRoutes } from './routes/retained-routes.js';
 import { topicRoutes } from './routes/topic-routes.js';
 import { traceRoutes } from './routes/trace-routes.js';
+import { servePages } from './static-files.js';
 import { historyRoute } from './topic-history.js';
-import { whyRoute } from './why.js';
 
 export interface Dashboard {
   /** Handles the dashboard and API paths. */

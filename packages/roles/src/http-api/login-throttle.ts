@@ -4,9 +4,9 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import type { LoginRequest } from '../api-schemas/index.js';
-import { Allowance } from './allowance.js';
 import { ApiFailure } from './api-error.js';
 import type { Identity } from './logins.js';
+import { Allowance } from './rate-limiter.js';
 
 /** The limit of failed logins from one address, per user name and for login codes. */
 const PER_ACCOUNT = { times: 10, periodMs: 60_000 } as const;

@@ -4,8 +4,8 @@
 // that move to another node raise no alarm.
 
 import type { Problem } from '../api-schemas/index.js';
-import type { Cluster } from './cluster.js';
-import { int, sentence } from './words.js';
+import type { Cluster } from './cluster-queries.js';
+import { int, sentence } from './display-text.js';
 
 const WITHIN_MS = 30_000;
 /** A drop is a loss of a fifth of all clients, and of at least 10. A loss of 1,000 always counts. */

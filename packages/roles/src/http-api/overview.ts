@@ -3,16 +3,16 @@
 import type { Config } from '@robustmq/node-runtime';
 import type { Figures, NodeRow, Overview, OverviewNow, Problem } from '../api-schemas/index.js';
 import type { SilentNode } from '../claim/silent-nodes.js';
-import type { MissingNode } from '../node/all-nodes.js';
-import { clientsInWords } from '../node/in-words.js';
+import type { MissingNode } from '../node/cluster-fan-out.js';
 import { listenersOf } from '../node/listeners.js';
+import { clientsInWords } from '../node/status-descriptions.js';
 import { fromHere } from '../rpc-clients/local-address.js';
-import type { Cluster } from './cluster.js';
+import type { Cluster } from './cluster-queries.js';
+import { typedIn } from './display-text.js';
 import type { MassDisconnects } from './mass-disconnect.js';
-import { SPANS, wholeSteps } from './number-over-time.js';
 import { problemsOf } from './problems.js';
-import type { Answer, Input } from './questions.js';
-import { typedIn } from './words.js';
+import type { Answer, Input } from './query-schemas.js';
+import { SPANS, wholeSteps } from './time-series.js';
 
 export interface OverviewDeps {
   /** The name of the running program, for suggested commands. */

@@ -1,8 +1,8 @@
 // Builds the problem list at the top of the overview. Each problem has a cause, a consequence and a remedy.
 
 import type { NodeRow, Problem } from '../api-schemas/index.js';
-import type { Answer } from './questions.js';
-import { DROPS, DROPS_TODO, sentence } from './words.js';
+import { DROPS, DROPS_TODO, sentence } from './display-text.js';
+import type { Answer } from './query-schemas.js';
 
 /** The fields of a node's report that problems are derived from. */
 type Told = Pick<Answer<'node'>, 'remarks' | 'problems' | 'losing'> & { readonly node: number };

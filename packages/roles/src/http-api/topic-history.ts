@@ -5,9 +5,9 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { type HistoryPoint, HistoryQuery, TopicHistory } from '../api-schemas/index.js';
 import { ApiFailure } from './api-error.js';
 import { type ApiRoute, route } from './api-server.js';
-import type { Cluster } from './cluster.js';
-import { numberIn } from './number-in.js';
-import { type NumberStep, SPANS, wholeSteps } from './number-over-time.js';
+import type { Cluster } from './cluster-queries.js';
+import { numberIn } from './payload-number.js';
+import { type NumberStep, SPANS, wholeSteps } from './time-series.js';
 
 const POINTS_MAX = 500;
 /** The maximum messages read per response. This takes at most a second, and yields between pages. */

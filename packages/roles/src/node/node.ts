@@ -34,13 +34,13 @@ import { carryOutRecovery } from '../recovery/apply-recovery.js';
 import { mendWithoutLoss } from '../recovery/lossless-repair.js';
 import { OrderWatch } from '../recovery/recovery-request.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
-import type { AllNodes } from './all-nodes.js';
 import type { BridgeReport } from './bridge-report.js';
-import type { MessageCopies } from './message-copies.js';
+import type { AllNodes } from './cluster-fan-out.js';
 import { registerHealthMetric } from './metrics.js';
 import type { OrphanReport } from './orphaned-queues.js';
 import { preloadPlugins } from './plugin-modules.js';
 import { type Reload, type Reloadable, reloadOnHangUp } from './reload.js';
+import type { MessageCopies } from './replica-count.js';
 
 /** A dashboard file, as bundled by scripts/pages.mjs. */
 export interface Page {
@@ -64,7 +64,7 @@ export interface Node {
   readonly app: AppIdentity;
   readonly loaded: LoadedConfig;
   readonly config: Config;
-  /** The effective roles. A broker drops the journal role if other nodes store the messages (keeps-messages.ts). */
+  /** The effective roles. A broker drops the journal role if other nodes store the messages (journal-placement.ts). */
   readonly roles: Set<Config['roles'][number]>;
   readonly log: NodeLogger;
   readonly metrics: NodeMetrics;

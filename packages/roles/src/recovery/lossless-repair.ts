@@ -4,7 +4,7 @@
 import { createLogger, type LoadedConfig, NotDamaged, RuntimeError } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nodeDisk } from '@robustmq/wal';
-import { typedForStopped } from '../cli-parser/typed-command.js';
+import { typedForStopped } from '../cli-parser/suggested-command.js';
 import { type DirectoryDamage, repairDirectory } from './repair-directory.js';
 
 /** Error codes that indicate corrupt data. */

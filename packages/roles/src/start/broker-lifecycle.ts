@@ -12,13 +12,13 @@ import { StorageError } from '@robustmq/storage-adapter';
 import { STAND_BY_MS_MAX } from '../claim/broker-claim.js';
 import { describeRollback } from '../claim/rollback-cause.js';
 import type { Node } from '../node/node.js';
-import { STEPS } from '../node/steps.js';
+import { STEPS } from '../node/startup-steps.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
 import { mayComeUp } from '../rpc-clients/retry-until-ready.js';
 import { claimBroker, startBrokerRole } from './broker-role.js';
 import type { JournalRole } from './journal-role.js';
-import { reportServingAgain } from './listening.js';
 import type { MetaRole } from './meta-role.js';
+import { reportServingAgain } from './node-startup.js';
 import { startStorageRole } from './storage-role.js';
 
 /**

@@ -17,7 +17,7 @@ export async function startListenerProcesses(
   if (why !== undefined) deps.logger.warn(why);
   if (processes === 1) return undefined;
   const { ListenerProcesses: Processes, registerProcessMetrics } = await import('@robustmq/mqtt-broker/processes');
-  const { startProcess: start } = await import('./start-process.js');
+  const { startProcess: start } = await import('./spawn-listener.js');
   const started = new Processes({ ...deps, count: processes - 1, socketsMax: socketsWithin(), here, start });
   registerProcessMetrics(deps.metrics, () => started.numbers);
   return started;

@@ -18,7 +18,7 @@ import { ETCD_ALARMS, MetadataWrites } from '../health/metadata-writes.js';
 import { watchMissingPeers } from '../health/missing-peers.js';
 import { closesWhenRecalled, type Node, pathOf, takesPart } from '../node/node.js';
 import { metaClientFor } from '../rpc-clients/meta-client.js';
-import { refuseCopy } from './refuse-copy.js';
+import { refuseCopy } from './identity-conflicts.js';
 import { RestoreWatch } from './restore-watch.js';
 
 export interface MetaRole extends AsyncDisposable {

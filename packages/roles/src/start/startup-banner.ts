@@ -2,13 +2,13 @@
 // one screen; otherwise each item is a log line.
 
 import { relative } from 'node:path';
-import { typedCommand } from '../cli-parser/typed-command.js';
+import { typedCommand } from '../cli-parser/suggested-command.js';
 import { linkTo, newCode } from '../http-api/logins.js';
-import { brokersInWords, clientsInWords, messagesInWords } from '../node/in-words.js';
 import { listenersOf } from '../node/listeners.js';
-import type { MessageCopies } from '../node/message-copies.js';
 import type { Node } from '../node/node.js';
-import { type Row, rows } from '../node/rows.js';
+import type { MessageCopies } from '../node/replica-count.js';
+import { brokersInWords, clientsInWords, messagesInWords } from '../node/status-descriptions.js';
+import { type Row, rows } from '../node/text-table.js';
 import { fromHere } from '../rpc-clients/local-address.js';
 
 export type ShownNode = Pick<Node, 'app' | 'loaded' | 'config' | 'addresses' | 'firstSteps' | 'facts'>;

@@ -26,7 +26,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { type Disk, directoryHolder, isHeldElsewhere, nodeDisk } from '@robustmq/wal';
 import { forgetHolders } from '../../claim/claim-record.js';
-import { asRunning } from '../../node/control.js';
+import { asRunning } from '../../node/server-control.js';
 import { carryOutRecovery } from '../../recovery/apply-recovery.js';
 import { nothingToRecover, type Survey, whoIsLost } from '../../recovery/lost-nodes.js';
 import { metaRefusal } from '../../recovery/meta-directory-error.js';
@@ -34,7 +34,7 @@ import { goneOnWithout } from '../../recovery/recovered-nodes.js';
 import { orderPath, type RecoveryOrder, writeOrder } from '../../recovery/recovery-request.js';
 import { type LoneMetadata, openAlone } from '../../recovery/standalone-metadata.js';
 import { answeringNodes } from '../../rpc-clients/node-probe.js';
-import { askMetadata } from '../ask-metadata.js';
+import { askMetadata } from '../metadata-access.js';
 import type { RecoverFlags } from './recovery-flags.js';
 
 export interface RecoverTerminal {

@@ -9,7 +9,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { forgetNode } from '../../claim/silent-nodes.js';
 import { reachable } from '../../rpc-clients/local-address.js';
-import { changeMetadata } from '../ask-metadata.js';
+import { changeMetadata } from '../metadata-access.js';
 import { awaitOffline, respondsWith } from './await-offline.js';
 
 /** The command fails if re-replication makes no progress for this long. */

@@ -17,7 +17,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { type Disk, directoryHolder, nodeDisk } from '@robustmq/wal';
 import { forgetAllHolders } from '../../claim/claim-record.js';
-import { copiesOfNewShards } from '../../node/message-copies.js';
+import { copiesOfNewShards } from '../../node/replica-count.js';
 import { metaRefusal } from '../../recovery/meta-directory-error.js';
 import { removeOrder, writeOrder } from '../../recovery/recovery-request.js';
 import { openAlone } from '../../recovery/standalone-metadata.js';

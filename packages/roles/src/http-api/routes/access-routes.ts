@@ -19,7 +19,7 @@ import {
   TriedRules,
   Users,
 } from '../../api-schemas/index.js';
-import type { ChangeLog } from '../../node/change-log.js';
+import type { ChangeLog } from '../../node/audit-log.js';
 import {
   banAdded,
   banLifted,
@@ -28,12 +28,12 @@ import {
   rulesRemoved,
   rulesSet,
   userRemoved,
-} from '../../node/change-words.js';
+} from '../../node/audit-messages.js';
 import { configuredUserWarning, nameWarning } from '../../node/name-warning.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { Cluster } from '../cluster.js';
-import { plural, rightInWords, rightsInWords } from '../words.js';
+import type { Cluster } from '../cluster-queries.js';
+import { plural, rightInWords, rightsInWords } from '../display-text.js';
 
 const CHANGES_SHOWN = 200;
 

@@ -3,9 +3,9 @@
 import { BridgeName, Done } from '../../api-schemas/index.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { Cluster } from '../cluster.js';
-import type { Answer, Input } from '../questions.js';
-import { plural } from '../words.js';
+import type { Cluster } from '../cluster-queries.js';
+import { plural } from '../display-text.js';
+import type { Answer, Input } from '../query-schemas.js';
 
 export function bridgeRetryRoutes(cluster: Cluster): ApiRoute[] {
   return [

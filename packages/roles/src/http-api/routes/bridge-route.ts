@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { Bridges } from '../../api-schemas/index.js';
 import { orphansOfAll } from '../../node/orphaned-queues.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { Cluster } from '../cluster.js';
+import type { Cluster } from '../cluster-queries.js';
 
 export function bridgeRoute(cluster: Cluster): ApiRoute {
   return route({

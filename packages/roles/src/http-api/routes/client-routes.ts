@@ -15,14 +15,14 @@ import {
   EventsQuery,
 } from '../../api-schemas/index.js';
 import type { SilentNode } from '../../claim/silent-nodes.js';
-import type { MissingNode } from '../../node/all-nodes.js';
-import { clientEnded } from '../../node/change-words.js';
-import { banShortly, KICK_MS } from '../../node/short-ban.js';
+import { clientEnded } from '../../node/audit-messages.js';
+import type { MissingNode } from '../../node/cluster-fan-out.js';
+import { banShortly, KICK_MS } from '../../node/kick-ban.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { Cluster } from '../cluster.js';
-import type { Answer, Input } from '../questions.js';
-import { eventOf, stateInWords } from '../words.js';
+import type { Cluster } from '../cluster-queries.js';
+import { eventOf, stateInWords } from '../display-text.js';
+import type { Answer, Input } from '../query-schemas.js';
 
 const EVENTS_OF_CLIENT_MAX = 20;
 /** The MQTT session expiry interval that means "never". */

@@ -3,8 +3,8 @@
 import { givenSettings, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import * as z from 'zod';
 import { BrokerOrder, Done, Reloaded, Settings } from '../../api-schemas/index.js';
-import type { AllNodes } from '../../node/all-nodes.js';
-import { nodeOrdered } from '../../node/change-words.js';
+import { nodeOrdered } from '../../node/audit-messages.js';
+import type { AllNodes } from '../../node/cluster-fan-out.js';
 import type { Reload } from '../../node/reload.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';

@@ -2,11 +2,11 @@
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { Done, RemoveRetainedQuery, RetainedList, RetainedQuery } from '../../api-schemas/index.js';
-import { retainedRemoved } from '../../node/change-words.js';
+import { retainedRemoved } from '../../node/audit-messages.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import { payloadOf } from '../as-json.js';
-import { plural } from '../words.js';
+import { plural } from '../display-text.js';
+import { payloadOf } from '../message-json.js';
 
 const VALUE_BYTES_MAX = 1024;
 

@@ -14,9 +14,9 @@ import {
 } from '../../api-schemas/index.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { Cluster } from '../cluster.js';
-import type { Answer } from '../questions.js';
-import { OUTCOMES, plural, publishedInWords } from '../words.js';
+import type { Cluster } from '../cluster-queries.js';
+import { OUTCOMES, plural, publishedInWords } from '../display-text.js';
+import type { Answer } from '../query-schemas.js';
 
 /** The number of receivers listed in a publish response. All receivers are counted. */
 const RECEIVERS_MAX = 100;

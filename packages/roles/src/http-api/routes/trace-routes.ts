@@ -4,10 +4,10 @@ import { randomBytes } from 'node:crypto';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
 import { BeginTrace, Done, EndTraceQuery, Trace, TraceEntries, TraceQuery, Traces } from '../../api-schemas/index.js';
-import { traceBegun } from '../../node/change-words.js';
+import { traceBegun } from '../../node/audit-messages.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { Cluster } from '../cluster.js';
+import type { Cluster } from '../cluster-queries.js';
 
 /** The maximum entries per node in one response. */
 const ENTRIES_MAX = 1_000;

@@ -43,7 +43,7 @@ export namespace BrokerChange {
 }
 
 export interface AskRequest {
-  /** One of packages/roles/src/http-api/questions.ts. */
+  /** One of packages/roles/src/http-api/query-schemas.ts. */
   question: string;
   /** JSON. */
   input: string;

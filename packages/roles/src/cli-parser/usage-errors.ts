@@ -1,0 +1,118 @@
+// Builds usage error messages that suggest the closest command or flag, name a missing argument, and point to the help.
+// Pure.
+
+import { editDistance, nearestKey } from '@robustmq/stdx/nearest-key';
+import { type FlagTable, knownFlag, readTyped, type Typed } from './split-arguments.js';
+
+/** The parts of a program definition that error messages need. */
+export interface KnownCommands {
+  readonly name: string;
+  readonly groups: Readonly<Record<string, string>>;
+  readonly commands: readonly KnownCommand[];
+}
+
+interface KnownCommand {
+  readonly typed: string;
+  readonly args: Readonly<Record<string, { readonly describe?: string | undefined }>>;
+  readonly flags: FlagTable;
+}
+
+/** `found` is the parser's own message, which has no suggestions and does not name missing arguments. */
+export function explainMistake(program: KnownCommands, argv: readonly string[], found = ''): string {
+  const typed = readTyped(argv, Object.assign({}, ...program.commands.map(({ flags }) => flags)));
+  const [first, second] = typed.words;
+  const firstWords = [...new Set(program.commands.map((command) => wordOf(command, 0)))];
+  if (first === undefined) return readOn(program, `say what to do: ${listOf(firstWords)}`);
+  if (!firstWords.includes(first)) return unknownCommand(program, first, { among: firstWords });
+  const isGroup = program.groups[first] !== undefined;
+  if (isGroup) {
+    const among = program.commands.filter((one) => wordOf(one, 0) === first).map((one) => wordOf(one, 1));
+    if (second === undefined) return readOn(program, `say what to do with ${first}: ${listOf(among)}`, first);
+    if (!among.includes(second)) return unknownCommand(program, second, { among, group: first });
+  }
+  const name = isGroup ? `${first} ${second}` : first;
+  const command = program.commands.find(({ typed: whole }) => whole === name || whole.startsWith(`${name} `));
+  const what =
+    command &&
+    (unknownFlag(command, typed) ??
+      missingEquals(argv) ??
+      wrongNumber(command, typed.words.slice(isGroup ? 2 : 1)) ??
+      inWords(command, found));
+  return readOn(program, what ?? found, name);
+}
+
+const wordOf = ({ typed }: KnownCommand, at: number): string => typed.split(' ')[at] ?? '';
+
+/** Terminates a sentence, unless it is a question, and appends a pointer to the help. */
+function readOn({ name }: KnownCommands, sentence: string, command = ''): string {
+  const help = [name, command, '--help'].filter((word) => word !== '').join(' ');
+  return `${sentence}${sentence.endsWith('?') ? '' : '.'} See ${help}`;
+}
+
+/** Returns the known word that was probably meant: one that starts with the input or differs by one letter. */
+function nearestWord(typed: string, known: readonly string[]): string | undefined {
+  const isNear = (word: string) => word.startsWith(typed) || (typed.length > 1 && editDistance(typed, word) === 1);
+  return nearestKey(typed, known) ?? known.find(isNear);
+}
+
+function listOf(words: readonly string[]): string {
+  return words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} or ${words.at(-1)}`;
+}
+
+function unknownCommand(
+  program: KnownCommands,
+  word: string,
+  { among, group }: { readonly among: readonly string[]; readonly group?: string },
+): string {
+  const within = group === undefined ? '' : `${group} `;
+  const nearest = nearestWord(word, among);
+  const hint = nearest === undefined ? `, only ${among.join(', ')}` : `; did you mean "${within}${nearest}"?`;
+  return readOn(program, `there is no command "${within}${word}"${hint}`, group);
+}
+
+function unknownFlag({ typed: whole, flags }: KnownCommand, { flags: given }: Typed): string | undefined {
+  const unknown = given.find((flag) => knownFlag(flags, flag) === undefined);
+  if (unknown === undefined) return undefined;
+  const known = Object.keys(flags);
+  const [firstPart] = unknown.split('-');
+  const nearest = nearestWord(unknown, ['help', ...known]) ?? known.find((flag) => flag.startsWith(`${firstPart}-`));
+  const asSetting =
+    'set' in flags ? `: a setting is written --set ${unknown.includes('.') ? unknown : 'KEY'}=VALUE` : '';
+  const hint = nearest === undefined ? asSetting : `; did you mean --${nearest}?`;
+  return `"${whole.replace(/ <.*/, '')}" has no flag ${unknown.length === 1 ? '-' : '--'}${unknown}${hint}`;
+}
+
+/** Detects `--set key value`, a form that many other tools accept. */
+function missingEquals(argv: readonly string[]): string | undefined {
+  const at = argv.findIndex((word, i) => word === '--set' && argv[i + 1]?.includes('=') === false);
+  const [key, value] = argv.slice(at + 1, at + 3);
+  const isSeparate = at !== -1 && value !== undefined && !value.startsWith('-');
+  return isSeparate ? `there is no = behind --set ${key}: write --set ${key}=${value}` : undefined;
+}
+
+/** Detects too few or too many arguments. */
+function wrongNumber({ typed: whole }: KnownCommand, given: readonly string[]): string | undefined {
+  const needed = whole.match(/<[^>]+>/g) ?? [];
+  const optional = whole.match(/\[[^\]]+\]/g) ?? [];
+  const missing = needed.slice(given.length);
+  if (missing.length > 0) return `${missing.join(' and ')} ${missing.length === 1 ? 'is' : 'are'} missing: ${whole}`;
+  const extra = given[needed.length + optional.length];
+  return extra === undefined || whole.includes('..>') ? undefined : `"${extra}" is too much: ${whole}`;
+}
+
+/** Rewords the remaining parser messages, which concern values. */
+function inWords({ args, flags }: KnownCommand, found: string): string {
+  const withoutValue = /^Not enough arguments following: (.+)$/.exec(found)?.[1];
+  if (withoutValue !== undefined) return `--${withoutValue} needs a value${aboutOf(flags, withoutValue)}`;
+  const missing = /^Missing required arguments?: (.+)$/.exec(found)?.[1];
+  if (missing !== undefined) return `--${missing} is missing${aboutOf(flags, missing)}`;
+  const [, name = '', value = '', choices = ''] = /Argument: (.+), Given: "?(.*?)"?, Choices: (.+)/.exec(found) ?? [];
+  if (name === '') return found.replace(/\s+/g, ' ');
+  const label = name in args ? `<${name}>` : `--${name}`;
+  return `${label} must be ${listOf(choices.replaceAll('"', '').split(', '))}, not "${value}"`;
+}
+
+function aboutOf(flags: FlagTable, name: string): string {
+  const about = flags[name]?.describe;
+  return typeof about === 'string' ? `: ${about}` : '';
+}

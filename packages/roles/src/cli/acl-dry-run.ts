@@ -1,0 +1,45 @@
+import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
+import type { SetRules, TriedRules } from '../api-schemas/index.js';
+import { type Command, command } from '../cli-parser/program.js';
+import type { AccessTerminal } from './access-commands.js';
+import { askApi } from './api-client.js';
+import { sayMissing } from './client-commands.js';
+import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
+
+type TryFlags = ConfigFlags & {
+  readonly name: string;
+  readonly rules?: readonly string[] | undefined;
+  readonly json?: boolean | undefined;
+};
+
+export function tryRulesCommand(run: (flags: TryFlags) => Promise<ExitCode>): Command<Promise<ExitCode>> {
+  return command({
+    typed: 'acl try <name> [rules..]',
+    about: 'say which clients `acl set` would stop or let in; without rules, which ones `acl remove` would',
+    args: {
+      name: { type: 'string', demandOption: true, describe: 'as for acl set' },
+      rules: { type: 'string', array: true, describe: 'as for acl set' },
+    },
+    flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+    examples: [{ typed: "acl try 05-secret 'deny all secret/#'", does: 'changes nothing' }],
+    run,
+  });
+}
+
+export async function tryRules(
+  loaded: LoadedConfig,
+  { name, rules = [], json }: TryFlags,
+  { print, remark }: AccessTerminal,
+): Promise<ExitCode> {
+  const body: SetRules = { name, rules: [...rules] };
+  const answer = await askApi<TriedRules>(loaded, { method: 'POST', path: '/rules/try', body });
+  if (json) print(JSON.stringify(answer, undefined, 2));
+  else {
+    print(answer.say);
+    for (const { change, say } of answer.items) print(`  ${change === 'lost' ? '-' : '+'} ${say}`);
+    for (const warning of answer.warnings?.slice(1) ?? []) remark(`warning: ${warning}`);
+    if (answer.more > 0) remark(`and ${answer.more} more`);
+  }
+  sayMissing(answer.missing, remark);
+  return EXIT_CODES.ok;
+}

@@ -1,0 +1,61 @@
+// The `audit` and `reload` commands.
+
+import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import type { Reloaded } from '../api-schemas/index.js';
+import { type Command, command } from '../cli-parser/program.js';
+import { type Change, ChangeLog } from '../node/audit-log.js';
+import { asRunning } from '../node/server-control.js';
+import type { AccessTerminal } from './access-commands.js';
+import { askApi } from './api-client.js';
+import { CONFIG_FLAGS, type ConfigFlags } from './config-flags.js';
+import { askMetadata } from './metadata-access.js';
+
+const LISTED_MAX = 200;
+
+type Work = (loaded: LoadedConfig, flags: AuditFlags, terminal: AccessTerminal) => Promise<ExitCode>;
+type Run = (work: Work) => (flags: AuditFlags) => Promise<ExitCode>;
+
+interface AuditFlags extends ConfigFlags {
+  readonly json?: boolean | undefined;
+}
+
+export function changeCommands(run: Run): Command<Promise<ExitCode>>[] {
+  return [
+    command({
+      typed: 'audit',
+      about: `say who has changed what, in the dashboard or with a command: the last ${LISTED_MAX} changes`,
+      args: {},
+      flags: { ...CONFIG_FLAGS, json: { type: 'boolean', describe: 'as JSON, for programs' } },
+      examples: [{ typed: 'audit', does: 'users, rules, bans and nodes; the newest last' }],
+      run: run(listChanges),
+    }),
+    command({
+      typed: 'reload',
+      about: 'have the server read its configuration again, and say what has changed and what waits for a restart',
+      args: {},
+      flags: CONFIG_FLAGS,
+      examples: [{ typed: 'reload', does: 'ends with 78, and changes nothing, where the configuration is wrong' }],
+      run: run(reload),
+    }),
+  ];
+}
+
+const listChanges: Work = async (loaded, { json }, { print, remark }) => {
+  const changes = await askMetadata(await asRunning(loaded), (meta) =>
+    new ChangeLog(meta, systemClock).newest(LISTED_MAX),
+  );
+  if (json) print(JSON.stringify(changes, undefined, 2));
+  else for (const change of changes.toReversed()) print(changeInWords(change));
+  if (changes.length === 0) remark('nobody has changed anything yet');
+  return EXIT_CODES.ok;
+};
+
+export const changeInWords = ({ atMs, who, from, what }: Change): string =>
+  `${new Date(atMs).toISOString()}  ${who}, from ${from}, ${what}`;
+
+const reload: Work = async (loaded, _flags, { print }) => {
+  const { say } = await askApi<Reloaded>(loaded, { method: 'POST', path: '/reload', body: {} });
+  print(say);
+  return EXIT_CODES.ok;
+};

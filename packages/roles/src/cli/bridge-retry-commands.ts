@@ -1,0 +1,39 @@
+// `bridges retry` and `bridges resend`.
+
+import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
+import type { Done } from '../api-schemas/index.js';
+import { type Command, command } from '../cli-parser/program.js';
+import type { AccessTerminal } from './access-commands.js';
+import { askApi } from './api-client.js';
+import { CONFIG_FLAGS, type ConfigFlags } from './config-flags.js';
+
+export function retryCommands(
+  load: (flags: ConfigFlags) => LoadedConfig,
+  { print }: Pick<AccessTerminal, 'print'>,
+): Command<Promise<ExitCode>>[] {
+  const args = {
+    name: { type: 'string', demandOption: true, describe: 'the name of its table in the configuration' },
+  } as const;
+  const post =
+    (path: string) =>
+    async ({ name, ...flags }: ConfigFlags & { readonly name: string }) => {
+      print((await askApi<Done>(load(flags), { method: 'POST', path, body: { name } })).say);
+      return EXIT_CODES.ok;
+    };
+  return [
+    command({
+      typed: 'bridges retry <name>',
+      about: 'have a waiting or held bridge retry at once',
+      ...{ args, flags: CONFIG_FLAGS },
+      examples: [{ typed: 'bridges retry history', does: 'after you have fixed the target' }],
+      run: post('/bridge/retry'),
+    }),
+    command({
+      typed: 'bridges resend <name>',
+      about: 'send the dead letters of a bridge to its target again',
+      ...{ args, flags: CONFIG_FLAGS },
+      examples: [{ typed: 'bridges resend history', does: 'those that were not resent before' }],
+      run: post('/bridge/resend'),
+    }),
+  ];
+}

@@ -1,0 +1,28 @@
+import { expect, it } from '@jest/globals';
+import { allBridges } from './bridge-status-commands.js';
+
+it('names a queue without a bridge and its commands, unless a node of an earlier version runs that bridge', () => {
+  const cloud = { name: 'cloud', filters: ['s/#'], queued: 100, behindMs: 5000, isGrowing: false };
+  const holder = { node: 1, bridges: [], orphaned: [cloud] };
+  expect(allBridges({ answers: [], bridges: [holder] }, [])).toMatchObject([
+    { ...cloud, state: 'orphaned', say: expect.stringMatching(/up to 100 .*deliver cloud --to.*discard cloud/) },
+  ]);
+  const earlier = { node: 2, bridges: [{ name: 'cloud', state: 'connected', behindMs: 0, refused: 0 } as const] };
+  expect(allBridges({ answers: [], bridges: [holder, earlier] }, [])).toMatchObject([{ state: 'connected' }]);
+});
+
+it('names the dead letters of a removed bridge whose queue is empty', () => {
+  const cloud = { name: 'cloud', filters: [], queued: 0, behindMs: 0, isGrowing: false, deadLetters: 3 };
+  const [row] = allBridges({ answers: [], bridges: [{ node: 1, bridges: [], orphaned: [cloud] }] }, []);
+  expect(row?.say).toMatch(/^cloud {2}not configured {2}it has 3 dead letters: `bridges deliver cloud/);
+});
+
+it('names bridges that no node has, as on a node that is cut off', () => {
+  const erp = { name: 'erp', state: 'connected', behindMs: 0, refused: 0 } as const;
+  expect(allBridges({ answers: [], bridges: [{ node: 1, bridges: [erp] }] }, ['cloud', 'erp'])).toEqual([
+    { name: 'cloud', say: 'cloud  no node that answers has it: `brokers list` says which nodes serve' },
+    { ...erp, node: 1, say: 'erp  connected  0 s behind' },
+  ]);
+  expect(allBridges({ answers: [] }, ['cloud'])).toHaveLength(1);
+  expect(allBridges({ answers: [] }, [])).toEqual([]);
+});

@@ -1,0 +1,238 @@
+// GET /live: server-sent events for one browser tab.
+//
+// Each part is polled at its own interval and is sent only if it has changed. Nothing is queued for a browser that
+// stops reading; it gets the latest state when it resumes.
+
+import { randomUUID } from 'node:crypto';
+import type { ServerResponse } from 'node:http';
+import type { Clock } from '@robustmq/stdx/clock';
+import { nextTurn, pause } from '@robustmq/stdx/pause';
+import { type LiveEvents, LivePart, type LiveQuery, type Role } from '../api-schemas/index.js';
+import { ApiFailure, asFailure } from './api-error.js';
+import { type Caller, checkRole } from './api-server.js';
+import { jsonText } from './response-json.js';
+
+/** The maximum number of streams on this node. */
+const STREAMS_MAX = 32;
+/** The limit per user. The remaining streams are reserved for other users. */
+const USER_STREAMS_MAX = 24;
+/**
+ * A stalled reader goes unnoticed until the socket buffers fill, which takes hours at a stream's data rate. So while a
+ * limit is reached, readers must reply to pings.
+ */
+const PING = { everyMs: 15_000, answerMs: 15_000 } as const;
+/** How often a stream checks that its login is still valid. */
+const LOGIN_CHECK_MS = 3_000;
+const TICK_MS = 250;
+/**
+ * Backoff for slow parts. A part is polled so that it is in flight at most 1/20 of the time, but its interval grows at
+ * most fourfold.
+ */
+const SLOWER = { timesTook: 20, timesEvery: 4 } as const;
+/** The keepalive interval. The server and proxies close connections that are idle for longer. */
+const SILENCE_MS = 15_000;
+
+export type LiveInput = Omit<LiveQuery, 'of' | 'open' | 'sort' | 'filter' | 'group'> & {
+  /** Part names, possibly including those of a later version. */
+  readonly of: readonly string[];
+  readonly open: readonly string[];
+  readonly sort: 'name' | 'rate';
+  readonly filter: string;
+  readonly group: boolean;
+};
+
+/** Returns the next update of a part, or undefined if nothing has changed. */
+export type Teller<Part extends LivePart> = () => Promise<LiveEvents[Part] | undefined>;
+
+export interface LivePartDeps<Part extends LivePart> {
+  /** The poll interval. */
+  readonly everyMs: number;
+  /** The role required for this part. By default any logged-in user may see it. */
+  readonly role?: Role;
+  /** Starts the part for one stream. */
+  readonly begin: (input: LiveInput, caller: Caller) => Teller<Part>;
+}
+
+interface Listener {
+  readonly response: ServerResponse;
+  /** Returns the user's current role, or undefined after a logout. */
+  readonly roleNow: () => Promise<Role | undefined>;
+}
+
+interface Stream {
+  readonly id: string;
+  readonly caller: Caller;
+  /** When the stream was opened, or last received a pong. */
+  confirmedMs: number;
+  /** When the outstanding ping was sent. */
+  pingedMs: number | undefined;
+}
+
+export type LiveParts = { readonly [Part in LivePart]?: LivePartDeps<Part> };
+
+/** Serves the live streams of one node. */
+export class LiveStreams {
+  readonly #clock: Clock;
+  readonly #parts: LiveParts;
+  /** Aborts when the node stops, so that streams do not delay shutdown. */
+  readonly #stopping: AbortSignal;
+  readonly #streams = new Map<string, Stream>();
+
+  constructor(clock: Clock, { parts, stopping }: { readonly parts: LiveParts; readonly stopping: AbortSignal }) {
+    this.#clock = clock;
+    this.#parts = parts;
+    this.#stopping = stopping;
+  }
+
+  /** Resolves when the stream has ended. Calls `roleNow` periodically. Errors: TOO_MANY. */
+  async serve(input: LiveInput, caller: Caller, { response, roleNow }: Listener): Promise<void> {
+    const limit = this.#limitFor(caller.name);
+    if (limit !== undefined)
+      throw new ApiFailure('TOO_MANY', limit, {
+        ...{ retryAfterS: 10, todo: 'Close a tab, or open the dashboard of another node.' },
+      });
+    const { tellers, refused } = this.#begin(input, caller);
+    const stream: Stream = { id: randomUUID(), caller, confirmedMs: this.#clock.now(), pingedMs: undefined };
+    this.#streams.set(stream.id, stream);
+    const closed = new AbortController();
+    response.once('close', () => closed.abort());
+    if (response.destroyed) closed.abort(); // the client disconnected during the login check
+    const end = AbortSignal.any([closed.signal, this.#stopping]);
+    try {
+      response.writeHead(200, {
+        'content-type': 'text/event-stream; charset=utf-8',
+        'cache-control': 'no-store',
+        'x-accel-buffering': 'no', // otherwise nginx buffers the events
+      });
+      response.write('retry: 2000\n\n');
+      for (const { body } of refused) response.write(eventOf('trouble', body));
+      if (response.req.method !== 'HEAD') await this.#run(tellers, { response, end, roleNow, stream });
+    } finally {
+      this.#streams.delete(stream.id);
+    }
+    if (!response.destroyed) await new Promise<void>((resolve) => response.once('close', resolve).end());
+  }
+
+  /** Records a reply to a ping. Ignores the id of a closed stream. */
+  pong(id: string): void {
+    const stream = this.#streams.get(id);
+    if (stream === undefined) return;
+    stream.confirmedMs = this.#clock.now();
+    stream.pingedMs = undefined;
+  }
+
+  /** Describes the limit that prevents this user from opening another stream, if any. */
+  #limitFor(user: string): string | undefined {
+    if (this.#streams.size >= STREAMS_MAX) return `${STREAMS_MAX} pages are live on this node, which is its limit.`;
+    const own = [...this.#streams.values()].filter(({ caller }) => caller.name === user);
+    if (own.length < USER_STREAMS_MAX) return undefined;
+    return `${user} has ${USER_STREAMS_MAX} live pages on this node, which is the limit for one user.`;
+  }
+
+  /** Sends a ping if one is due. Returns whether the reader is considered alive. */
+  #checkReader(stream: Stream, write: (text: string) => void): boolean {
+    const nowMs = this.#clock.now();
+    if (stream.pingedMs !== undefined) return nowMs - stream.pingedMs < PING.answerMs;
+    if (nowMs - stream.confirmedMs >= PING.everyMs && this.#limitFor(stream.caller.name) !== undefined) {
+      stream.pingedMs = nowMs;
+      write(eventOf('ping', { id: stream.id }));
+    }
+    return true;
+  }
+
+  /** Starts all known parts of a stream. A newer dashboard may request parts that this server does not have. */
+  #begin(input: LiveInput, caller: Caller) {
+    const tellers: RunningPart[] = [];
+    const refused: ApiFailure[] = [];
+    for (const name of new Set(input.of))
+      try {
+        tellers.push(this.#beginPart(name, input, caller));
+      } catch (error) {
+        refused.push(asFailure(error));
+      }
+    const [first] = refused;
+    if (first !== undefined && tellers.length === 0) throw first;
+    return { tellers, refused };
+  }
+
+  #beginPart(name: string, input: LiveInput, caller: Caller): RunningPart {
+    const { success, data: part } = LivePart.safeParse(name);
+    const deps = success ? this.#parts[part] : undefined;
+    if (part === undefined || deps === undefined)
+      throw new ApiFailure('WRONG_INPUT', `This server has no live part ${JSON.stringify(name)}.`, {
+        todo: `It has: ${LivePart.options.join(', ')}.`,
+      });
+    if (deps.role !== undefined) checkRole(deps.role, caller);
+    return { part, everyMs: deps.everyMs, tell: deps.begin(input, caller), dueMs: 0, isBusy: false };
+  }
+
+  async #run(
+    parts: readonly RunningPart[],
+    { response, end, roleNow, stream }: Listener & { readonly end: AbortSignal; readonly stream: Stream },
+  ): Promise<void> {
+    let writtenMs = this.#clock.now();
+    const roleOf = watchRole(this.#clock, stream.caller.role, roleNow);
+    const write = (text: string) => {
+      if (end.aborted || response.writableEnded) return; // a poll may complete after the stream has ended
+      response.write(text);
+      writtenMs = this.#clock.now();
+    };
+    while (!end.aborted) {
+      const nowMs = this.#clock.now();
+      for (const one of parts) {
+        if (one.isBusy || one.dueMs > nowMs || response.writableNeedDrain) continue;
+        one.dueMs = nowMs + one.everyMs;
+        one.isBusy = true; // an unresponsive node blocks only this part
+        void one
+          .tell()
+          .then((data) => {
+            if (data !== undefined) write(eventOf(one.part, data));
+          })
+          .catch((error: unknown) => {
+            write(eventOf('trouble', asFailure(error).body));
+          })
+          .finally(() => {
+            const tookMs = this.#clock.now() - nowMs;
+            const pauseMs = Math.min(SLOWER.timesTook * tookMs, SLOWER.timesEvery * one.everyMs);
+            one.dueMs = Math.max(one.dueMs, nowMs + pauseMs);
+            one.isBusy = false;
+          });
+        await nextTurn(this.#clock); // yield; a part's first poll takes milliseconds to compile
+      }
+      if (nowMs - writtenMs >= SILENCE_MS && !response.writableNeedDrain) write(':\n\n');
+      const role = roleOf();
+      if (role === undefined) write(eventOf('end', { say: 'You are logged out.' }));
+      if (role !== stream.caller.role) return; // the browser reconnects with its new permissions
+      if (!this.#checkReader(stream, write)) response.destroy();
+      await pause(this.#clock, TICK_MS, end);
+    }
+  }
+}
+
+/**
+ * Returns the last known role and refreshes it in the background, so that stalled metadata does not stall the stream.
+ */
+function watchRole(clock: Clock, first: Role, roleNow: Listener['roleNow']): () => Role | undefined {
+  let role: Role | undefined = first;
+  let dueMs = clock.now() + LOGIN_CHECK_MS;
+  const check = async (): Promise<void> => {
+    dueMs = Number.POSITIVE_INFINITY;
+    role = await roleNow().catch((error: unknown) => ([401, 403].includes(asFailure(error).status) ? undefined : role));
+    dueMs = clock.now() + LOGIN_CHECK_MS;
+  };
+  return () => {
+    if (clock.now() >= dueMs) void check();
+    return role;
+  };
+}
+
+interface RunningPart {
+  readonly part: LivePart;
+  readonly everyMs: number;
+  readonly tell: () => Promise<object | undefined>;
+  dueMs: number;
+  isBusy: boolean;
+}
+
+/** Serialized JSON has no line breaks, so one `data` line is enough. */
+const eventOf = (name: string, data: object): string => `event: ${name}\ndata: ${jsonText(data)}\n\n`;

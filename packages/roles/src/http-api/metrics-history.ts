@@ -1,0 +1,122 @@
+// Records one day of this node's metrics, and of the topic values that users have viewed.
+
+import type { EngineStats } from '@robustmq/mqtt-broker';
+import { RecordTime } from '@robustmq/stdx/record-time';
+import type { Node } from '../node/node.js';
+import type { Answer, Input } from './query-schemas.js';
+import { NumberOverTime, SPANS, wholeSteps } from './time-series.js';
+import { TopicNumbers } from './topic-value-recorder.js';
+
+/** All nodes sample at multiples of this interval, so that their samples can be summed. */
+const EVERY_MS = SPANS['15min'].everyMs;
+
+const FIGURES = ['clients', 'in', 'out', 'ackMs'] as const;
+type FigureName = (typeof FIGURES)[number];
+type Rates = Answer<'node'>['now'];
+type NodeWithNumbers = Pick<Node, 'clock' | 'facts' | 'recalled'>;
+type Counts = Pick<EngineStats, 'messagesFromClients' | 'messagesDelivered' | 'acks'>;
+
+interface Reading {
+  readonly atMs: number;
+  readonly counts: Counts;
+}
+
+/** The metrics history of one run of a node. */
+export class History {
+  readonly topics: TopicNumbers;
+  readonly #node: NodeWithNumbers;
+  readonly #time: RecordTime;
+  readonly #sinceMs: number;
+  readonly #figures: Readonly<Record<FigureName, NumberOverTime>> = {
+    clients: new NumberOverTime(),
+    in: new NumberOverTime(),
+    out: new NumberOverTime(),
+    ackMs: new NumberOverTime(),
+  };
+  /** The last two counter readings. */
+  #readings: readonly (Reading | undefined)[] = [];
+
+  constructor(node: NodeWithNumbers) {
+    this.#node = node;
+    this.#time = new RecordTime(node.clock);
+    this.#sinceMs = this.#time.now();
+    this.topics = new TopicNumbers(node.clock, this.#time);
+    this.#next();
+  }
+
+  /** Returns the node's metrics at each step of a span. */
+  of(span: Input<'history'>['span']): Answer<'history'> {
+    const nowMs = this.#time.now();
+    const behindMs = this.#time.behindMs();
+    const stepsBehindMs = wholeSteps(behindMs, span);
+    const valuesOf = (name: FigureName) =>
+      new Map(this.#figures[name].steps(span, nowMs).map(({ atMs, value }) => [atMs - stepsBehindMs, value]));
+    const [inward, outward, ackMs] = [valuesOf('in'), valuesOf('out'), valuesOf('ackMs')];
+    const points = Array.from(valuesOf('clients'), ([atMs, clients]) => ({
+      ...{ atMs, clients, in: inward.get(atMs) ?? 0, out: outward.get(atMs) ?? 0 },
+      ackMs: ackMs.get(atMs) ?? null,
+    }));
+    return { sinceMs: this.#sinceMs - behindMs, nowMs: nowMs - behindMs, points };
+  }
+
+  /** Returns the rates over the last five to ten seconds. */
+  now(): Rates {
+    return ratesBetween(this.#readings[0] ?? this.#readings[1], this.#read());
+  }
+
+  #next(): void {
+    const { clock, recalled } = this.#node;
+    const passedMs = clock.wallTime() % EVERY_MS;
+    const leftMs = (passedMs > EVERY_MS / 2 ? 2 : 1) * EVERY_MS - passedMs; // a timer may fire slightly early
+    clock.setTimer(leftMs, () => {
+      if (recalled.aborted) return;
+      this.#note();
+      this.#next();
+    });
+  }
+
+  #note(): void {
+    const { facts } = this.#node;
+    const [, before] = this.#readings;
+    const reading = this.#read();
+    this.#readings = [before, reading];
+    const atMs = Math.round(this.#time.now() / EVERY_MS) * EVERY_MS;
+    const figures = { clients: facts.connections?.() ?? 0, ...ratesBetween(before, reading) };
+    for (const name of FIGURES) {
+      const value = figures[name];
+      if (value !== null) this.#figures[name].add(value, atMs);
+    }
+  }
+
+  #read(): Reading | undefined {
+    const { clock, facts } = this.#node;
+    return facts.broker && { counts: facts.broker.stats, atMs: clock.now() };
+  }
+}
+
+/** The counters of a restarted broker start at 0. */
+function ratesBetween(before: Reading | undefined, now: Reading | undefined): Rates {
+  const seconds = ((now?.atMs ?? 0) - (before?.atMs ?? 0)) / 1000;
+  const perSecond = (name: 'messagesFromClients' | 'messagesDelivered'): number =>
+    before === undefined || now === undefined || seconds <= 0
+      ? 0
+      : Math.max(0, (now.counts[name] - before.counts[name]) / seconds);
+  return {
+    in: perSecond('messagesFromClients'),
+    out: perSecond('messagesDelivered'),
+    ackMs: ackMs(before?.counts.acks, now?.counts.acks),
+  };
+}
+
+/**
+ * Returns the mean acknowledgement latency, or null if nothing was acknowledged. An acknowledgement sent in the same
+ * event-loop iteration as its packet counts as 0.
+ */
+function ackMs(before: EngineStats['acks'] | undefined, now: EngineStats['acks'] | undefined): number | null {
+  if (before === undefined || now === undefined) return null;
+  const since = (name: keyof EngineStats['acks']) => now[name] - before[name];
+  const timed = since('timed');
+  const later = timed > 0 ? since('later') : 0;
+  const all = later + since('atOnce');
+  return all > 0 ? ((later / all) * since('timedMs')) / Math.max(1, timed) : null;
+}

@@ -1,0 +1,67 @@
+// Reports this node's state for the overview: its metrics, its disk usage, and the clients that are losing messages.
+
+import { statfs } from 'node:fs/promises';
+import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
+import { healthProblems } from '../node/health-problems.js';
+import type { Node } from '../node/node.js';
+import type { History } from './metrics-history.js';
+import type { Answer } from './query-schemas.js';
+
+export interface NodeWithHistory extends Pick<Node, 'app' | 'clock' | 'config' | 'facts' | 'health'> {
+  readonly history: History;
+  readonly summary: () => Promise<BrokerSummary>;
+}
+
+export async function nodeNow(node: NodeWithHistory): Promise<Answer<'node'>> {
+  const { app, clock, config, facts, health, history, summary } = node;
+  const [{ state, clients, sessions }, { checks }, diskUsed] = await Promise.all([
+    summary(),
+    health.report(),
+    fullestDisk([config.data_path, ...config.journal.data_dirs]),
+  ]);
+  const isReady = state === 'serves';
+  return {
+    ...{ isReady, clients, version: app.version, roles: [...config.roles] },
+    ...{ now: history.now(), diskUsed },
+    state: isReady ? 'ready' : state,
+    isDrained: facts.isDrained?.() ?? false,
+    away: Math.max(0, sessions - (facts.broker?.stats.sessionsOnline ?? 0)),
+    remarks: Object.values(checks).flatMap((check) => (check.ok && check.detail !== undefined ? [check.detail] : [])),
+    problems: healthProblems({ checks }),
+    losing: facts.broker === undefined ? [] : losing(facts.broker, clock.wallTime()),
+  };
+}
+
+/** Returns the usage of the fullest disk from 0 to 1, or undefined if no disk reports it. */
+async function fullestDisk(directories: readonly string[]): Promise<number | undefined> {
+  const used = await Promise.all(
+    directories.map(async (directory) => {
+      const { bavail, blocks } = await statfs(directory).catch(() => ({ bavail: 0, blocks: 0 }));
+      return blocks === 0 ? [] : [1 - bavail / blocks];
+    }),
+  );
+  return used.flat().sort((one, other) => other - one)[0];
+}
+
+/**
+ * Drop reasons which mean that a client cannot keep up or accept a message. Expired or withheld messages are not
+ * problems.
+ */
+const TROUBLES: ReadonlySet<string> = new Set(['congested', 'queueFull', 'tooLarge']);
+const TROUBLE_MS = 30_000;
+const LOSING_MAX = 5;
+
+type Losing = NonNullable<Answer<'node'>['losing']>;
+
+function losing({ insight }: RunningBroker, nowMs: number): Losing {
+  const lost = insight.events({ kind: 'dropped', sinceMs: nowMs - TROUBLE_MS, limit: Number.POSITIVE_INFINITY });
+  const byClient = new Map<string, Losing[number]>();
+  for (const { client, reason, count, atMs } of lost) {
+    if (client === undefined || !TROUBLES.has(reason)) continue;
+    const known = byClient.get(client);
+    const sinceMs = Math.min(atMs, known?.sinceMs ?? atMs);
+    byClient.set(client, { client, reason: known?.reason ?? reason, count: count + (known?.count ?? 0), sinceMs });
+  }
+  return [...byClient.values()].sort((one, other) => other.count - one.count).slice(0, LOSING_MAX);
+}

@@ -1,0 +1,82 @@
+import { PerformanceObserver } from 'node:perf_hooks';
+import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
+import { MiB } from '@robustmq/stdx/byte-size';
+import type { Clock } from '@robustmq/stdx/clock';
+import { onAbort } from '@robustmq/stdx/on-abort';
+import { collector, growHeapIn, type Steps } from './gc-tuning.js';
+
+const LOOK_EVERY_MS = 2000;
+/** A server that allocates less per interval is idle. V8 shrinks the young generation below 1 MB/s. */
+const QUIET_BYTES = 2 * MiB;
+/** A smaller young generation is not worth shrinking, because an idle server allocates this much in a minute. */
+const WORTH_RETURNING_BYTES = 8 * MiB;
+
+/**
+ * Larger heaps always grow in large steps. In small steps, a burst that reaches the limit makes V8 mark the whole heap
+ * in one pause, at 1 ms of CPU time per MiB.
+ */
+const SMALL_HEAP_BYTES = 128 * MiB;
+
+export interface Heap {
+  usedBytes(): number;
+  young(): { readonly usedBytes: number; readonly residentBytes: number };
+  collectYoung(): void;
+  growIn(steps: Steps): void;
+  /** Calls the listener after each garbage collection until the signal aborts. */
+  onCollected(listener: () => void, signal: AbortSignal): void;
+}
+
+/**
+ * Makes V8 return memory to the operating system when the server is idle after a burst of messages or clients.
+ *
+ * The young generation, up to 64 MiB, shrinks only in a collection, and V8 collects only after heavy allocation. So a
+ * minor GC is forced, which takes 1 to 2 ms because few objects are live. The old generation shrinks incrementally once
+ * V8 optimizes for size. Otherwise its garbage, a third of it after 20,000 clients, stays until as much is allocated
+ * again.
+ *
+ * In small steps a burst costs a third more CPU time, so the first collection of a burst switches back to large steps.
+ * This avoids waking an idle process to poll for bursts.
+ */
+export function returnMemory(clock: Clock, signal: AbortSignal, heap = ofThisProcess()): void {
+  let before = heap.young().usedBytes;
+  let steps: Steps = 'large steps';
+  heap.growIn(steps);
+  const growIn = (next: Steps): void => {
+    if (next !== steps) heap.growIn(next);
+    steps = next;
+  };
+  const isQuiet = (): boolean => {
+    const allocatedBytes = heap.young().usedBytes - before; // negative after a GC, which implies load
+    return allocatedBytes >= 0 && allocatedBytes < QUIET_BYTES;
+  };
+  const look = (): void => {
+    if (signal.aborted) return;
+    const steady = isQuiet();
+    growIn(steady && heap.usedBytes() < SMALL_HEAP_BYTES ? 'small steps' : 'large steps');
+    if (steady && heap.young().residentBytes > WORTH_RETURNING_BYTES) heap.collectYoung();
+    before = heap.young().usedBytes;
+    clock.setTimer(LOOK_EVERY_MS, look);
+  };
+  clock.setTimer(LOOK_EVERY_MS, look);
+  heap.onCollected(() => {
+    if (steps === 'small steps' && !isQuiet()) growIn('large steps');
+  }, signal);
+}
+
+function ofThisProcess(): Heap {
+  const collect = collector();
+  return {
+    usedBytes: () => getHeapStatistics().used_heap_size,
+    young: () => {
+      const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
+      return { usedBytes: space?.space_used_size ?? 0, residentBytes: space?.physical_space_size ?? 0 };
+    },
+    collectYoung: () => collect({ type: 'minor' }),
+    growIn: growHeapIn,
+    onCollected: (listener, signal) => {
+      const observer = new PerformanceObserver(listener);
+      observer.observe({ entryTypes: ['gc'] });
+      onAbort(signal, () => observer.disconnect());
+    },
+  };
+}

@@ -1,0 +1,75 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { expect, it, jest } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import type { Config } from '@robustmq/node-runtime';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { AllNodes } from './cluster-fan-out.js';
+
+it('a node that has not heard the metadata yet does not answer for the others', async () => {
+  const address = { host: '127.0.0.1', port: 1228 };
+  const meta = { peers: new Map([1, 2, 3].map((id) => [id, address])) };
+  const config = { node_id: 2, grpc: {}, meta } as unknown as Config; // what is read of it
+  const own = {
+    broker: () => Promise.reject(new Error('nobody asks')),
+    clients: () => ({ total: 0, clients: [] }),
+    ask: () => Promise.reject(new Error('nobody asks')),
+  };
+  const reason = expect.stringContaining('the metadata has not yet told');
+  expect(await new AllNodes({ config, tls: undefined, clock: new ManualClock() }, own).clients('')).toEqual({
+    total: 0,
+    clients: [],
+    missing: [
+      { node: 1, reason },
+      { node: 3, reason },
+    ],
+  });
+});
+
+it('a node that has fallen silent is named while it may still have clients, and one that has ended is not', async () => {
+  const clock = new ManualClock();
+  const meta = createMemoryMeta({ clock });
+  const [mute, closed] = [createServer((socket) => socket.destroy()), createServer()];
+  for (const [index, server] of [mute, closed].entries()) {
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const { port } = server.address() as AddressInfo; // it listens
+    const record = { nodeId: index + 2, incarnation: 'a', roles: ['broker'], version: '1', startedAt: '' };
+    const addresses = { grpc: `127.0.0.1:${port}` };
+    await meta.put(`nodes/${record.nodeId}`, Buffer.from(JSON.stringify({ ...record, addresses })));
+  }
+  closed.close();
+  const config = { node_id: 1, grpc: {}, meta: { peers: new Map() } } as unknown as Config; // what is read of it
+  const own = {
+    broker: () => Promise.reject(new Error('nobody asks')),
+    clients: () => ({ total: 0, clients: [] }),
+    ask: () => Promise.reject(new Error('nobody asks')),
+  };
+  const all = new AllNodes({ config, tls: undefined, clock }, own, meta);
+  const end = new AbortController();
+  const following = all.follow(end.signal);
+  const whoIsMissing = async () => (await all.clients('')).missing.map(({ node }) => node);
+  await clock.advanceAndSettle(1);
+  expect(await whoIsMissing()).toEqual([2, 3]);
+
+  await meta.delete({ prefix: 'nodes/' }); // as when their leases run out
+  await clock.advanceAndSettle(14_000);
+  expect(await whoIsMissing()).toEqual([2]);
+  await clock.advanceAndSettle(7_000);
+  expect(await whoIsMissing()).toEqual([]);
+  end.abort();
+  await following;
+  mute.close();
+});
+
+it('waits for unavailable metadata in the first question only', async () => {
+  const clock = new ManualClock();
+  const meta = createMemoryMeta({ clock });
+  const range = jest.spyOn(meta, 'range').mockRejectedValueOnce(new Error('no leader'));
+  const config = { node_id: 1, grpc: {}, meta: { peers: new Map() } } as unknown as Config; // what is read of it
+  const unasked = () => Promise.reject(new Error('nobody asks'));
+  const own = { broker: unasked, clients: () => ({ total: 7, clients: [] }), ask: unasked };
+  const all = new AllNodes({ config, tls: undefined, clock }, own, meta);
+  expect((await all.clients('')).total).toBe(7);
+  range.mockReturnValue(new Promise(() => {}));
+  expect((await all.clients('')).total).toBe(7);
+});

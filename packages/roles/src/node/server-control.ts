@@ -1,0 +1,220 @@
+// Queries and stops a server from another process. The server is located by its data directory, or by its HTTP address
+// if only the address is given.
+
+import { get, type RequestOptions } from 'node:http';
+import { text } from 'node:stream/consumers';
+import {
+  type Address,
+  type Config,
+  EXIT_CODES,
+  type ExitCode,
+  formatAddress,
+  type LoadedConfig,
+  limitedSignal,
+  parseAddress,
+  RuntimeError,
+} from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { pause } from '@robustmq/stdx/pause';
+import { directoryHolder, isHeldElsewhere } from '@robustmq/wal';
+import { readAdminToken } from '../data-directory/admin-token.js';
+import {
+  isNamedByDirectory,
+  isOnlyThatOfDirectory,
+  type RunningServer,
+  serverOn,
+} from '../data-directory/running-server.js';
+import { reachable } from '../rpc-clients/local-address.js';
+import { type ServerStatus, statusInWords } from './status-output.js';
+
+export interface StatusOptions {
+  readonly print: (text: string) => unknown;
+  /** `words` is human-readable; `json` is machine-readable. */
+  readonly format: 'words' | 'json';
+}
+
+/** The request timeout. A slower response means that the server's event loop is stalled. */
+const ANSWER_MS_MAX = 3000;
+
+/** The timeout for requests that cover all nodes. The server waits for the metadata and for unreachable nodes. */
+export const ANSWER_OF_ALL_MS_MAX = 15_000;
+
+/** The poll interval while waiting for a process to exit. */
+const LOOK_EVERY_MS = 50;
+
+/** Prints the server's status. The exit code is 0 if the server is ready or on standby. */
+export async function showStatus(loaded: LoadedConfig, { print, format }: StatusOptions): Promise<ExitCode> {
+  const status = await askStatus(await httpAddress(loaded));
+  print(
+    format === 'json'
+      ? JSON.stringify(status, null, 2)
+      : statusInWords(status, systemClock.wallTime(), process.stdout.columns).join('\n'),
+  );
+  return status.health.status === 'not ready' ? EXIT_CODES.unavailable : EXIT_CODES.ok;
+}
+
+/** Signals the server to stop, and waits until it has exited. */
+export async function stopNode(loaded: LoadedConfig, print: StatusOptions['print']): Promise<ExitCode> {
+  const { config } = loaded;
+  const { pid, dataPath } = await whomToStop(loaded);
+  if (pid === undefined) {
+    if (await isHeldElsewhere(dataPath))
+      throw new RuntimeError('USAGE', `the server on ${dataPath} runs in a container: stop it there`);
+    print(`nothing runs on ${dataPath}`);
+    return EXIT_CODES.ok;
+  }
+  const { stopMsMax = config.shutdown.deadline_ms, isStopping } = (await serverOn(dataPath)) ?? {};
+  print(isStopping ? `process ${pid} is stopping already …` : `stopping process ${pid} …`);
+  if (!isStopping) process.kill(pid, 'SIGTERM');
+  const deadlineMs = systemClock.now() + stopMsMax + 1000;
+  while (systemClock.now() < deadlineMs) {
+    if ((await directoryHolder(dataPath)) !== pid) {
+      print('stopped');
+      return EXIT_CODES.ok;
+    }
+    await pause(systemClock, LOOK_EVERY_MS);
+  }
+  throw new RuntimeError('STOP_DEADLINE', `process ${pid} is still there after ${stopMsMax} ms: see its log`);
+}
+
+/**
+ * Finds the server to stop. Only a process that has locked a local data directory qualifies, whichever server responds
+ * at the address.
+ */
+async function whomToStop(
+  loaded: LoadedConfig,
+): Promise<{ readonly pid: number | undefined; readonly dataPath: string }> {
+  const { data_path: dataPath, http } = loaded.config;
+  if (http.bind === 'off' || isNamedByDirectory(loaded, 'http.bind'))
+    return { pid: await directoryHolder(dataPath), dataPath };
+  const server = await serverOn(dataPath);
+  if (server?.addresses['http'] === formatAddress(http.bind)) return { pid: server.pid, dataPath };
+  const found = await askStatus({ ...reachable(http.bind), token: await readAdminToken(dataPath) });
+  const holder = await directoryHolder(found.dataPath);
+  if (holder === found.pid) return { pid: holder, dataPath: found.dataPath };
+  throw new RuntimeError(
+    'USAGE',
+    `the server at ${formatAddress(http.bind)} runs on another machine or in a container: stop it there`,
+  );
+}
+
+/** The HTTP address of a node, with the admin token from its data directory. */
+export interface ServerAddress extends Address {
+  readonly token: string | undefined;
+}
+
+export async function httpAddress(loaded: LoadedConfig): Promise<ServerAddress> {
+  const { data_path: dataPath, http } = loaded.config;
+  const token = await readAdminToken(dataPath);
+  const server = isNamedByDirectory(loaded, 'http.bind') ? await serverOn(dataPath) : undefined;
+  const noted = parseAddress(server?.addresses['http'] ?? '');
+  if (noted) return { ...reachable(noted), token };
+  if (http.bind === 'off')
+    throw new RuntimeError('USAGE', 'http.bind is "off": a server without HTTP cannot be asked for its status');
+  const address = { ...reachable(http.bind), token };
+  if (isOnlyThatOfDirectory(loaded, 'http.bind') && !(await isServerOf(dataPath, address)))
+    throw await silent(dataPath, server);
+  return address;
+}
+
+/**
+ * Whether the server at the address uses this data directory. The server is queried because the directory may be
+ * readable only by the service user.
+ */
+async function isServerOf(dataPath: string, address: ServerAddress): Promise<boolean> {
+  return await askStatus(address).then(
+    (status) => status.dataPath === dataPath,
+    () => false,
+  );
+}
+
+async function silent(dataPath: string, server: RunningServer | undefined): Promise<RuntimeError> {
+  return new RuntimeError('NO_ANSWER', await whySilent(dataPath, server));
+}
+
+/** Explains why the server's address is unknown, and what to do. */
+async function whySilent(dataPath: string, server: RunningServer | undefined): Promise<string> {
+  if (server)
+    return `process ${server.pid} on ${dataPath} does not say where it listens: it has only just begun to start, or this user may not read that directory`;
+  try {
+    if (await isHeldElsewhere(dataPath)) return `the server on ${dataPath} runs in a container: type this there`;
+  } catch (error) {
+    return `${dataPath} cannot be read (${errorMessage(error)}): type this as the user of the server`;
+  }
+  return `nothing runs on ${dataPath}: start that server, or name the directory of another one (--data-path)`;
+}
+
+/**
+ * Returns the configuration with the gRPC address of the running server. Errors: NO_ANSWER if the server is identified
+ * by its directory and is not running.
+ */
+export async function asRunning(loaded: LoadedConfig): Promise<Config> {
+  const { config } = loaded;
+  const { data_path: dataPath, http, meta } = config;
+  const server = isNamedByDirectory(loaded, 'grpc.bind') ? await serverOn(dataPath) : undefined;
+  const noted = parseAddress(server?.addresses['grpc'] ?? '');
+  if (noted) return { ...config, grpc: { ...config.grpc, bind: noted } };
+  const isNamedElsewhere = meta.backend === 'etcd' || meta.peers.size > 0;
+  if (isNamedElsewhere || !isOnlyThatOfDirectory(loaded, 'grpc.bind')) return config;
+  if (http.bind === 'off') throw await silent(dataPath, server);
+  const { addresses } = await askStatus(await httpAddress(loaded));
+  const told = parseAddress(addresses['grpc'] ?? '');
+  if (!told) throw await silent(dataPath, server);
+  return { ...config, grpc: { ...config.grpc, bind: told } };
+}
+
+export async function askStatus(address: ServerAddress): Promise<ServerStatus> {
+  const at = `http://${formatAddress(address)}`;
+  const answers = ['/status', '/health/ready'].map((path) => fetchJson(`${at}${path}`, address));
+  const [status, health] = await Promise.all(answers).catch((error: unknown) => {
+    throw new RuntimeError('NO_ANSWER', `nothing answers at ${at}: ${errorMessage(error)}. ${ADVICE}`, {
+      cause: error,
+    });
+  });
+  if (status && 'code' in status && status.code === 'LOGIN_NEEDED')
+    throw new RuntimeError(
+      'NO_ANSWER',
+      `the server at ${at} tells its state only to who is logged in (http.open): type this as the user of the server, with its data directory (--data-path)`,
+    );
+  // the same in every version
+  if (status && 'dataPath' in status && health && 'status' in health) return { ...status, health } as ServerStatus;
+  throw new RuntimeError('NO_ANSWER', `another program answers at ${at}. ${ADVICE}`);
+}
+
+const ADVICE =
+  'Is the server started? Name it by its data directory (--data-path), or with the settings it was started with';
+
+/** Fetches JSON. Returns undefined if the response is not JSON. Throws if the response is incomplete at the timeout. */
+export async function fetchJson(
+  url: string,
+  {
+    atMostMs = ANSWER_MS_MAX,
+    token,
+  }: { readonly atMostMs?: number | undefined; readonly token?: string | undefined } = {},
+): Promise<object | undefined> {
+  const limit = limitedSignal({ afterMs: atMostMs, clock: systemClock });
+  try {
+    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+    return parsedJson(await fetchText(url, { headers, signal: limit.signal }));
+  } catch (error) {
+    throw limit.signal.aborted ? new RuntimeError('NO_ANSWER', `no answer within ${atMostMs} ms`) : error;
+  } finally {
+    limit.end();
+  }
+}
+
+function fetchText(url: string, options: RequestOptions): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const request = get(url, options, (response) => text(response).then(resolve, reject));
+    request.on('error', reject);
+  });
+}
+
+function parsedJson(answer: string): object | undefined {
+  try {
+    return JSON.parse(answer);
+  } catch {
+    return undefined;
+  }
+}

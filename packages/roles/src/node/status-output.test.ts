@@ -1,0 +1,97 @@
+import { expect, it } from '@jest/globals';
+import { type ServerStatus, statusInWords } from './status-output.js';
+
+const READY: ServerStatus = {
+  ...{ app: 'robust-server', version: '1.2.3', pid: 7, cluster: 'c', node: 1, dataPath: '/d', activity: 'serving' },
+  addresses: { mqtt: '[::]:1883', ws: '0.0.0.0:8083', tls: '192.0.2.7:8883', http: '[::]:8080' },
+  ...{ dashboard: true, connections: 3, messages: 'on disk', clients: 'from this machine' },
+  health: { status: 'ready', checks: { storage: { ok: true } } },
+};
+
+const NOW_MS = new Date(2026, 11, 22, 2, 18).getTime();
+const first = (change: Partial<ServerStatus>) => statusInWords({ ...READY, ...change }, NOW_MS)[0];
+
+it('says how a ready server is in seven lines', () => {
+  expect(statusInWords(READY, NOW_MS)).toEqual([
+    'ready',
+    '  Server     robust-server 1.2.3, node 1 of c, process 7',
+    '  MQTT       port 1883, 192.0.2.7:8883 (TLS), port 8083 (WebSocket)',
+    '  Messages   on disk',
+    '  Clients    3 connected; from this machine',
+    '  Dashboard  http://127.0.0.1:8080; `robust-server dashboard` prints a link that logs in',
+    '  Metrics    http://127.0.0.1:8080/metrics',
+  ]);
+});
+
+it('begins with what a server does that is not', () => {
+  const waits = { status: 'standing by', waitsFor: 'node 3 is the broker', checks: {} } as const;
+  const unready = { status: 'not ready', checks: { metadata: { ok: false, reason: 'no leader' } } } as const;
+  const stopping = { status: 'not ready', checks: { process: { ok: false, reason: 'it is stopping' } } } as const;
+  const activity = 'standing by: node 3 is the broker';
+  expect(first({ activity, health: waits, activeBroker: { node: 3, mqtt: 'h:1883' } })).toBe(
+    'stand-by; node 3 is the active broker (h:1883)',
+  );
+  expect(first({ activity, health: waits })).toBe('stand-by; node 3 is the broker');
+  expect(first({ activity, health: unready })).toBe('not ready; no leader');
+  const cannotCheck = 'standing by: cannot check which nodes are brokers: The time limit passed.';
+  expect(first({ activity: cannotCheck, health: unready })).toBe('not ready; no leader');
+  expect(first({ activity: 'starting meta', waitingFor: 'waiting for node 2 (h:1)', health: unready })).toBe(
+    'starting meta; waiting for node 2 (h:1)',
+  );
+  expect(first({ activity: 'closing broker', health: stopping })).toBe('stopping (closing broker)');
+  expect(statusInWords({ ...READY, health: unready }, NOW_MS)).toContain('  metadata: no leader');
+});
+
+it('says in the first line why writes fail and what to do, whether the node is ready or not', () => {
+  const checks = {
+    registration: { ok: false, reason: 'no heartbeat' },
+    metadata: { ok: false, reason: 'no quorum. Start nodes 1 and 2' },
+    listeners: { ok: false, reason: 'not started yet' },
+  } as const;
+  for (const activity of ['serving', 'starting ready', 'standing by: the other brokers have taken over'])
+    expect(first({ activity, health: { status: 'not ready', checks } })).toBe(
+      'not ready; no quorum. Start nodes 1 and 2',
+    );
+  const health = {
+    status: 'ready',
+    checks: { storage: { ok: true, degraded: true, detail: 'it is full. Free space' } },
+  } as const;
+  expect(first({ health })).toBe('ready, with 1 problem: it is full. Free space');
+  expect(first({ health, silentNodes: [{ node: 3, since: new Date(NOW_MS).toISOString() }] })).toBe(
+    'ready, with 2 problems: it is full. Free space. Also: node 3 silent since 02:18 (0 min)',
+  );
+});
+
+it('says ready during the last step of a start', () => {
+  expect(first({ activity: 'starting ready' })).toBe('ready');
+});
+
+it('breaks no line for a terminal that says it has 0 columns', () => {
+  expect(statusInWords(READY, NOW_MS, 0)).toEqual(statusInWords(READY, NOW_MS));
+});
+
+it('says in the first line who is silent, since when, and what to do', () => {
+  const silent = (node: number, ...since: [day: number, hour: number]) => {
+    const [day, hour] = since;
+    return { node, since: new Date(2026, 11, day, hour, 14).toISOString() };
+  };
+  expect(first({ silentNodes: [] })).toBe('ready');
+  expect(first({ silentNodes: [silent(3, 22, 2)] })).toBe(
+    'ready, with 1 problem: node 3 silent since 02:14 (4 min). If it runs, look at its network: it comes back by itself. If not, start it. Replace it when its disk is lost; `brokers forget 3` if node 3 is not to come back',
+  );
+  const four = [silent(2, 21, 23), silent(3, 20, 9), silent(4, 1, 9), silent(5, 22, 2)];
+  expect(first({ silentNodes: four })).toMatch(
+    /^ready, with 4 problems: node 2 silent since 2026-12-21 23:14 \(3 h\), node 3 silent since 2026-12-20 09:14 \(41 h\), node 4 silent since 2026-12-01 09:14 \(20 days\), 1 more \(`brokers list`\)\. Those that run come back/,
+  );
+});
+
+it('counts the processes of the server, and says which was replaced last', () => {
+  const listener = { state: 'listens', clients: 5, cpuSeconds: 1, restarts: 0, lastEnd: undefined } as const;
+  const one = { ...listener, name: 'listener process 1' };
+  const atMs = new Date(2026, 11, 22, 2, 14).getTime();
+  const two = { ...listener, name: 'listener process 2', restarts: 1, lastEnd: { atMs, how: 'killed by SIGKILL' } };
+  const cores = (processes: NonNullable<ServerStatus['processes']>) =>
+    statusInWords({ ...READY, processes }, NOW_MS).find((line) => line.includes('Cores'));
+  expect(cores([one])).toMatch(/ 2 processes$/);
+  expect(cores([one, two])).toContain('3 processes; listener process 2 was replaced at 02:14 (killed by SIGKILL)');
+});

@@ -1,0 +1,125 @@
+// Formats the output of `status`: the server state on the first line, then addresses, details and reasons. Pure.
+
+import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
+import { type HealthReport, isWildcard, parseAddress } from '@robustmq/node-runtime';
+import type { SilentNode } from '../claim/silent-nodes.js';
+import { fromHere } from '../rpc-clients/local-address.js';
+import { healthProblems, NOT_STARTED } from './health-problems.js';
+import { AWAITING_READINESS } from './startup-steps.js';
+import { brokersInWords, processesInWords, type ServingTogether, silentInWords } from './status-descriptions.js';
+import { type Row, rows } from './text-table.js';
+
+/** The merged responses of /status and /health/ready. Earlier versions omit the optional fields. */
+export interface ServerStatus {
+  readonly app: string;
+  readonly version: string;
+  readonly pid: number;
+  readonly cluster: string;
+  readonly node: number;
+  readonly dataPath: string;
+  readonly addresses: Readonly<Record<string, string>>;
+  /** `serving`, `starting journal`, `closing broker`, `standing by: …`. */
+  readonly activity: string;
+  /** What the step in progress waits for: `waiting for node 2 (…)`. */
+  readonly waitingFor?: string;
+  /** The active broker while this node is on standby, with its MQTT address. */
+  readonly activeBroker?: { readonly node: number; readonly mqtt?: string };
+  /** Clients connected to this node. */
+  readonly connections?: number;
+  /** The brokers of a multi-broker cluster, and those that this node cannot reach. */
+  readonly brokers?: ServingTogether;
+  /** The listener processes, if the server has any. */
+  readonly processes?: readonly ProcessNumbers[];
+  /** Brokers that became unreachable without a graceful shutdown. */
+  readonly silentNodes?: readonly Pick<SilentNode, 'node' | 'since'>[];
+  /** Descriptions of how messages are stored and who may connect. */
+  readonly messages?: string;
+  readonly clients?: string;
+  /** Whether the HTTP server has a dashboard. */
+  readonly dashboard?: boolean;
+  readonly health: HealthReport;
+}
+
+/** `columns` is the terminal width. */
+export function statusInWords(status: ServerStatus, nowMs: number, columns?: number): string[] {
+  const { app, version, pid, cluster, node, addresses, connections, clients, messages, dataPath, brokers, dashboard } =
+    status;
+  const { http } = addresses;
+  const { mqtt, tls, ws, wss, quic } = Object.fromEntries(
+    Object.entries(addresses).map(([kind, at]) => [kind, placeOf(at)]),
+  );
+  const listeners = [mqtt, tls && `${tls} (TLS)`, ws && `${ws} (WebSocket)`, wss && `${wss} (WebSocket, TLS)`, quic];
+  const count = connections === undefined ? undefined : `${connections} connected`;
+  const web = http === undefined ? undefined : `http://${fromHere(http)}`;
+  const shown: Row[] = [
+    ['Server', `${app} ${version}, node ${node} of ${cluster}, process ${pid}`],
+    ['Data', messages === undefined ? dataPath : ''],
+    ['MQTT', listeners.filter((one) => one !== undefined).join(', ')],
+    ['Brokers', brokers === undefined ? '' : brokersInWords(brokers)],
+    ['Cores', status.processes === undefined ? '' : processesInWords(status.processes, nowMs)],
+    ['Messages', messages ?? ''],
+    ['Clients', [count, clients].filter((one) => one !== undefined).join('; ')],
+    ['Dashboard', web === undefined || !dashboard ? '' : `${web}; \`${app} dashboard\` prints a link that logs in`],
+    ['Metrics', web === undefined ? '' : `${web}/metrics`],
+  ];
+  return [headline(status, nowMs), ...rows(shown, columns), ...remarks(status)];
+}
+
+/** Shows only the port of a wildcard address. */
+function placeOf(text: string): string {
+  const address = parseAddress(text);
+  return address !== undefined && isWildcard(address.host) ? `port ${address.port}` : text;
+}
+
+/** Returns the node's state, followed by its most serious problem and the remedy. */
+function headline(status: ServerStatus, nowMs: number): string {
+  const { activity, health, silentNodes = [] } = status;
+  if (health.checks['process']?.ok === false || activity.startsWith('closing ')) return `stopping (${activity})`;
+  const isStarted = activity === 'serving' || activity === AWAITING_READINESS || activity.startsWith(STANDING_BY);
+  const problems = isStarted ? healthProblems(health) : [];
+  const [worst] = problems;
+  const silent = silentNodes.length === 0 ? undefined : describeSilent(silentNodes, nowMs);
+  const also = silent === undefined ? '' : `${worst?.endsWith('?') ? '' : '.'} Also: ${silent.who}`;
+  if (worst !== undefined && health.status === 'not ready') return `not ready; ${worst}${also}`;
+  const text = worst === undefined ? silent && `${silent.who}. ${silent.todo}` : `${worst}${also}`;
+  if (text === undefined) return stateOf(status);
+  const count = problems.length + silentNodes.length;
+  return `${stateOf(status)}, with ${count === 1 ? '1 problem' : `${count} problems`}: ${text}`;
+}
+
+function stateOf({ activity, waitingFor, activeBroker, health }: ServerStatus): string {
+  if (activity.startsWith(STANDING_BY) && health.status === 'standing by') {
+    if (!activeBroker) return `stand-by; ${activity.slice(STANDING_BY.length)}`;
+    const where = activeBroker.mqtt === undefined ? '' : ` (${activeBroker.mqtt})`;
+    return `stand-by; node ${activeBroker.node} is the active broker${where}`;
+  }
+  if (activity.startsWith(STANDING_BY)) return `not ready; ${activity.slice(STANDING_BY.length)}`;
+  // The activity and the health come from separate requests, and startup may finish between them.
+  if (activity === 'serving' || activity === AWAITING_READINESS || health.status === 'ready') return health.status;
+  return waitingFor === undefined ? activity : `${activity}; ${waitingFor}`;
+}
+
+/** The maximum number of unreachable nodes named on the first line. */
+const NAMED_MAX = 3;
+
+function describeSilent(silentNodes: NonNullable<ServerStatus['silentNodes']>, nowMs: number) {
+  const first = silentNodes[0]?.node;
+  const named = silentNodes.slice(0, NAMED_MAX).map((silent) => silentInWords(silent, nowMs));
+  const more = silentNodes.length - named.length;
+  const who = [...named, ...(more > 0 ? [`${more} more (\`brokers list\`)`] : [])].join(', ');
+  const todo =
+    silentNodes.length === 1
+      ? 'If it runs, look at its network: it comes back by itself. If not, start it. Replace it when its disk is lost'
+      : 'Those that run come back by themselves: look at their network. Start the others. Replace those whose disks are lost';
+  return { who, todo: `${todo}; \`brokers forget ${first}\` if node ${first} is not to come back` };
+}
+
+const STANDING_BY = 'standing by: ';
+
+/** Returns a line for each health check that has a failure reason or a detail. */
+function remarks({ health }: ServerStatus): string[] {
+  return Object.entries(health.checks).flatMap(([name, check]) => {
+    const text = check.ok ? check.detail : check.reason;
+    return text === undefined || text === NOT_STARTED || name === 'process' ? [] : [`  ${name}: ${text}`];
+  });
+}

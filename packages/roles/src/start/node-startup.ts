@@ -1,0 +1,311 @@
+// Startup steps that every node runs: starting the gRPC and HTTP servers, registering with the cluster, and reporting
+// readiness.
+
+import { JOURNAL_SERVICES, REPLICA_SERVICES } from '@robustmq/journal-engine';
+import { META_OPEN_METHODS, META_SERVICES } from '@robustmq/meta-raft';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import {
+  bindFlag,
+  formatAddress,
+  listNodes,
+  loadHttpTls,
+  type NodeRegistration,
+  type RpcServer,
+  RuntimeError,
+  registerNode,
+  startHttpServer,
+  startRpcServer,
+} from '@robustmq/node-runtime';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { pause } from '@robustmq/stdx/pause';
+import { SilentNodes } from '../claim/silent-nodes.js';
+import { writeAdminToken } from '../data-directory/admin-token.js';
+import { noteServer } from '../data-directory/running-server.js';
+import { serveDashboard } from '../http-api/dashboard.js';
+import { History } from '../http-api/metrics-history.js';
+import { ownNode } from '../http-api/query-handlers.js';
+import { closedRoutes } from '../http-api/routes/protected-routes.js';
+import { ageLiveObjects, ageNewClients } from '../memory/gc-tuning.js';
+import { returnMemory } from '../memory/idle-memory-release.js';
+import { SharedAddress } from '../node/address-conflicts.js';
+import { AllNodes } from '../node/cluster-fan-out.js';
+import { type Node, takesPart } from '../node/node.js';
+import { clientsInWords, messagesInWords } from '../node/status-descriptions.js';
+import { whenThere } from '../rpc-clients/retry-until-ready.js';
+import { ownAnswers, summaryOf } from './broker-requests.js';
+import { watchCore } from './cpu-saturation.js';
+import { introduce, refuseCopy } from './identity-conflicts.js';
+import type { JournalRole } from './journal-role.js';
+import { whyUnreached } from './meta-role.js';
+import { withAllTakenPorts } from './port-conflicts.js';
+import { adviceFor, thisMachine } from './process-count.js';
+import { followRemovedNodes } from './removed-nodes.js';
+import { dashboardLink, firstScreen, hasDashboard, showScreen, terminalScreen, tookInWords } from './startup-banner.js';
+
+/**
+ * How long a started node may take to become ready. An election takes one or two seconds, or longer on a busy machine.
+ */
+const READY_MS_MAX = 30_000;
+const LOOK_MS = 100;
+
+/** Starts the gRPC server. Services that are not mounted yet respond with UNAVAILABLE. */
+export async function startGrpc(node: Node): Promise<RpcServer> {
+  const { config, log, clock, health, steps } = node;
+  const history = new History(node);
+  node.facts.ask = ownNode({ ...node, history, summary: () => summaryOf(node) });
+  const services = [
+    ...(takesPart(node, 'meta') ? META_SERVICES : []),
+    ...(takesPart(node, 'journal') ? [...JOURNAL_SERVICES, ...REPLICA_SERVICES] : []),
+  ];
+  const rpc = await startRpcServer(
+    {
+      bind: config.grpc.bind,
+      secret: config.grpc.secret,
+      tls: node.tls?.server,
+      services,
+      openMethods: META_OPEN_METHODS,
+      processId: node.processId,
+      directoryId: node.directory.id,
+      node: { clusterName: config.cluster_name, nodeId: config.node_id },
+    },
+    { log: log.child({ part: 'grpc' }), clock, health, answers: ownAnswers(node), activity: () => steps.activity },
+  ).catch(async (error: unknown) => {
+    throw await withAllTakenPorts(error, config, node.addresses.values());
+  });
+  node.addresses.set('grpc', formatAddress(rpc.address));
+  const unreached = whyUnreached(config);
+  if (unreached !== undefined) log.warn(unreached);
+  return rpc;
+}
+
+/**
+ * Serves health, status and metrics for the whole lifetime of the node. If the default port is in use, falls back to a
+ * free port instead of failing startup.
+ */
+export async function startHttp(node: Node): Promise<AsyncDisposable | undefined> {
+  const { config, loaded, log, clock, health, metrics } = node;
+  const { bind } = config.http;
+  if (bind === 'off') {
+    await noteServer(node);
+    return undefined;
+  }
+  // before the metadata is available
+  const allNodes = () => node.facts.allNodes ?? new AllNodes(node, ownAnswers(node));
+  const dashboard = serveDashboard(node, allNodes);
+  const token = await writeAdminToken(config.data_path).catch((error: unknown) => {
+    log.debug(`admin.token was not written: ${errorMessage(error)}`);
+    return undefined;
+  });
+  const deps = {
+    ...{ log: log.child({ part: 'http' }), clock, health, metrics },
+    status: () => statusOf(node),
+    clients: (matching: string) => allNodes().clients(matching),
+    brokers: async () => {
+      const isBridging = node.facts.orphanedQueues !== undefined;
+      const [all, silent, asked] = await Promise.all([
+        allNodes().brokers(),
+        node.facts.silentNodes?.list() ?? [],
+        isBridging && allNodes().ask('bridges', () => ({}), { whom: 'brokers', without: [] }),
+      ]);
+      const hasAnswered = new Set(all.answers.map((answer) => answer.node)); // such a node has only lost the metadata
+      const silentNodes = silent.filter((one) => !hasAnswered.has(one.node));
+      return { ...all, silentNodes, ...(asked ? { bridges: asked.answers } : {}) };
+    },
+    others: dashboard.handler,
+    refuses: closedRoutes({ config, token, identify: dashboard.identify }),
+  };
+  const tls = await loadHttpTls(config.http.tls);
+  const http = await startHttpServer({ bind, tls }, deps).catch(async (error: unknown) => {
+    const isTaken = error instanceof RuntimeError && error.code === 'PORT_IN_USE';
+    if (!isTaken || loaded.given.has('http.bind'))
+      throw await withAllTakenPorts(error, config, node.addresses.values());
+    const elsewhere = await startHttpServer({ bind: { ...bind, port: 0 }, tls }, deps);
+    log.warn(
+      `another program listens on ${formatAddress(bind)}, so health, status and metrics are at http://${formatAddress(elsewhere.address)} until this server stops. For an address that stays: ${bindFlag('http.bind', { ...bind, port: bind.port + 1 })}`,
+    );
+    return elsewhere;
+  });
+  node.reloadable.push({
+    settings: [],
+    apply: async (next) => {
+      const renewed = await loadHttpTls(next.http.tls);
+      if (renewed) http.useCertificate(renewed);
+    },
+  });
+  node.addresses.set('http', formatAddress(http.address));
+  await noteServer(node);
+  return http;
+}
+
+async function statusOf(node: Node): Promise<object> {
+  const { app, config, roles, addresses, steps, directory, health, facts } = node;
+  const isBroker = facts.connections !== undefined;
+  return {
+    app: app.name,
+    version: app.version,
+    pid: process.pid,
+    cluster: config.cluster_name,
+    node: config.node_id,
+    roles: [...roles],
+    storage: config.storage.type,
+    dataPath: directory.path,
+    addresses: Object.fromEntries(addresses),
+    activity: health.standsBy === undefined ? (steps.activity ?? 'serving') : `standing by: ${health.standsBy}`,
+    waitingFor: health.standsBy === undefined ? steps.waitingFor : undefined,
+    activeBroker: facts.activeBroker,
+    connections: facts.connections?.(),
+    brokers: facts.brokers?.(),
+    processes: facts.processes?.(),
+    silentNodes: await facts.silentNodes?.listAgain(),
+    dashboard: hasDashboard(node),
+    ...(isBroker
+      ? {
+          messages: messagesInWords({ ...config, roles: [...roles] }, await facts.copies?.()),
+          clients: clientsInWords(config),
+        }
+      : {}),
+  };
+}
+
+/** Returns the addresses to register. The gRPC address uses the advertised host. */
+function advertised({ config, addresses }: Node): Record<string, string> {
+  const grpc = addresses.get('grpc')?.split(':').at(-1);
+  const reached =
+    grpc === undefined ? {} : { grpc: formatAddress({ host: config.advertise_host, port: Number(grpc) }) };
+  return { ...Object.fromEntries(addresses), ...reached };
+}
+
+/**
+ * Registers the node, so that the cluster can detect its failure. On shutdown the journal hands over its shards before
+ * the node deregisters.
+ */
+export async function startRegistration(
+  node: Node,
+  meta: MetaClient,
+  { signal, journal }: { readonly signal: AbortSignal; readonly journal?: JournalRole | undefined },
+): Promise<NodeRegistration> {
+  const { app, config, context, clock, log, health, directory, steps } = node;
+  const removed = () => node.facts.removedMembers?.() ?? [];
+  if (!takesPart(node, 'meta')) {
+    const registered = await listNodes(meta, { signal }).catch(() => []); // registerNode() waits for the metadata
+    await refuseCopy(node, registered.find(({ nodeId }) => nodeId === config.node_id)?.addresses['grpc']);
+    await introduce(node, registered);
+  }
+  const registration = await registerNode(
+    {
+      node: {
+        nodeId: config.node_id,
+        cluster: config.cluster_name,
+        dataDirectoryId: directory.id,
+        roles: [...node.roles],
+        addresses: advertised(node),
+        version: app.version,
+      },
+      signal,
+    },
+    {
+      ...{ meta, clock, log: log.child({ part: 'registration' }) },
+      onReplaced: (error) => context.fail(error),
+      note: steps.note,
+      beforeLeaving: async () => {
+        const isOrdered = context.stopSignal.reason?.kind === 'signal'; // a graceful shutdown, not a failure
+        await Promise.all([journal?.handOver(removed), isOrdered ? node.facts.silentNodes?.leave(config) : undefined]);
+      },
+    },
+  );
+  health.bind('registration', () => registration.check());
+  node.facts.meta = meta;
+  node.facts.allNodes = new AllNodes(node, ownAnswers(node), meta);
+  node.facts.silentNodes = new SilentNodes({ meta, clock, log, removed });
+  const untilStopped = AbortSignal.any([context.stopSignal, node.recalled]);
+  const address = new SharedAddress(config, (text) => log.warn(text));
+  void node.facts.allNodes.follow(untilStopped, (nodes) => address.look(nodes));
+  void node.facts.silentNodes.follow(untilStopped);
+  if (journal) void followRemovedNodes({ meta, clock, removed }, untilStopped);
+  return registration;
+}
+
+/** Updates the registered addresses. Clients are served while this waits for the metadata. */
+async function tellAddresses(node: Node, registration: NodeRegistration): Promise<void> {
+  const signal = AbortSignal.any([node.context.stopSignal, node.recalled]);
+  const open = async () => {
+    await registration.update({ addresses: advertised(node) });
+    if (takesPart(node, 'broker')) await node.facts.silentNodes?.expect({ ...node.config, roles: [...node.roles] });
+  };
+  await whenThere(node, 'the metadata', { signal, open });
+}
+
+/** Reports that the broker has restarted and is listening again. */
+export async function reportServingAgain(node: Node, registration: NodeRegistration): Promise<void> {
+  await tellAddresses(node, registration);
+  node.steps.note(undefined);
+  if (node.health.standsBy !== undefined) return; // the broker was replaced again
+  await noteServer(node);
+  node.log.info(Object.fromEntries(node.addresses), 'this node serves clients again');
+}
+
+interface Missing {
+  readonly why: string;
+  /** `unknown` means that the machine is too busy to complete the checks. */
+  readonly serves: 'reads' | 'nothing' | 'unknown';
+}
+
+/**
+ * Returns undefined when the node is ready. Retries failed checks for a while, because an election may be in progress.
+ */
+async function whatIsMissing({ health, clock, steps }: Node): Promise<Missing | undefined> {
+  const untilMs = clock.now() + READY_MS_MAX;
+  for (;;) {
+    const { status, checks } = await health.report();
+    if (status === 'ready') return undefined;
+    const failing = Object.entries(checks).flatMap(([name, check]) => (check.ok ? [] : [{ name, ...check }]));
+    const why = failing.map(({ name, reason }) => `${name}: ${reason}`).join('; ');
+    if (failing.every(({ serves }) => serves === 'reads')) return { why, serves: 'reads' };
+    if (clock.now() >= untilMs || health.standsBy !== undefined)
+      return { why, serves: failing.some(({ serves }) => serves === undefined) ? 'nothing' : 'unknown' };
+    steps.note(why);
+    await pause(clock, LOOK_MS);
+  }
+}
+
+/**
+ * Registers the listener addresses and shows the startup banner. Startup succeeds if the health checks pass, if only
+ * disk space is lacking, or if the machine is too busy to check. Exiting in the last two cases would not help any
+ * client.
+ */
+export async function reportReady(node: Node, registration: NodeRegistration): Promise<void> {
+  returnMemory(node.clock, node.recalled);
+  ageLiveObjects();
+  if (node.facts.connections !== undefined)
+    ageNewClients(node.clock, () => node.facts.connections?.() ?? 0, node.recalled);
+  adviseCores(node);
+  await tellAddresses(node, registration);
+  const missing = await whatIsMissing(node);
+  if (node.health.standsBy !== undefined) return; // another broker took over; reportServingAgain() reports later
+  if (missing?.serves === 'nothing')
+    throw new RuntimeError('START_FAILED', `everything is started, and not ready: ${missing.why}`);
+  const state = missing?.serves === 'reads' ? 'started for reading only' : 'started, and not ready';
+  if (missing) node.log.warn(`${state}, until that ends: ${missing.why}`);
+  const copies = await node.facts.copies?.();
+  if (node.log.show) {
+    const columns = process.stdout.columns || undefined; // some terminals have no size
+    const dashboard = await dashboardLink(node);
+    showScreen(
+      node,
+      terminalScreen(asItServes(node), { state: `is ready${tookInWords(node)}`, copies, dashboard, columns }),
+    );
+  } else for (const line of firstScreen(asItServes(node), copies)) node.log.info(line);
+}
+
+function adviseCores({ facts, clock, log, context, recalled }: Node): void {
+  const advice = adviceFor(thisMachine());
+  if (advice === undefined || facts.connections === undefined || facts.processes !== undefined) return;
+  const cpuMs = () => {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1000;
+  };
+  watchCore({ clock, cpuMs, onBusy: () => log.warn(advice) }, AbortSignal.any([context.stopSignal, recalled]));
+}
+
+/** Returns the node with its effective roles, which may be fewer than the configured roles. */
+const asItServes = (node: Node): Node => ({ ...node, config: { ...node.config, roles: [...node.roles] } });

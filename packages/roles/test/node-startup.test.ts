@@ -1,0 +1,113 @@
+// A port that another program has taken: no reason to serve no messages, unless somebody chose it.
+
+import { once } from 'node:events';
+import { createServer, type Server } from 'node:net';
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { createMetrics, Health, loadConfig, type NodeRegistration, StartSteps } from '@robustmq/node-runtime';
+import { ManualClock, systemClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
+import type { Node } from '../src/node/node.js';
+import { reportReady, startHttp } from '../src/start/node-startup.js';
+
+let squatter: Server;
+let port: number;
+
+beforeEach(async () => {
+  squatter = createServer().listen(0, '127.0.0.1');
+  await once(squatter, 'listening');
+  port = (squatter.address() as { port: number }).port; // it listens
+});
+
+afterEach(() => void squatter.close());
+
+function nodeOn(given: ReadonlyMap<string, unknown>): { readonly node: Node; readonly warnings: string[] } {
+  const { config, ...loaded } = loadConfig({ set: [`http.bind=127.0.0.1:${port}`] });
+  const warnings: string[] = [];
+  const log = { ...nullLogger, warn: (text: unknown) => void warnings.push(String(text)) };
+  const node = {
+    ...{
+      config,
+      log: { ...log, child: () => log },
+      clock: systemClock,
+      metrics: createMetrics(),
+      addresses: new Map(),
+    },
+    ...{
+      health: new Health({ checks: [] }),
+      steps: new StartSteps({ deadlineMs: 1000 }),
+      facts: {},
+      app: { name: 'robust-server' },
+      ...{ firstSteps: [], reloadable: [], roles: new Set(config.roles) },
+      recalled: new AbortController().signal,
+      context: { stopSignal: new AbortController().signal },
+    },
+    loaded: { ...loaded, config, given },
+    disk: { open: () => Promise.reject(new Error('no disk')) },
+  };
+  return { node: node as unknown as Node, warnings }; // all that it needs of one
+}
+
+it('has HTTP listen elsewhere, and says where and how to choose', async () => {
+  const { node, warnings } = nodeOn(new Map());
+  const http = await startHttp(node);
+  const address = node.addresses.get('http');
+  expect((await fetch(`http://${address}/health/live`)).status).toBe(200);
+  expect(warnings).toEqual([expect.stringContaining(`another program listens on 127.0.0.1:${port}`)]);
+  expect(warnings[0]).toContain(`http://${address}`);
+  expect(warnings[0]).toContain(`--set http.bind=127.0.0.1:${port + 1}`);
+  await http?.[Symbol.asyncDispose]();
+});
+
+it('is an error where somebody chose it', async () => {
+  const { node } = nodeOn(new Map([['http.bind', `127.0.0.1:${port}`]]));
+  await expect(startHttp(node)).rejects.toMatchObject({ code: 'PORT_IN_USE' });
+});
+
+it('is no failed start when another broker has taken over before this one was ready', async () => {
+  const clock = new ManualClock();
+  const node = { ...nodeOn(new Map()).node, clock };
+  node.health.bind('listeners', () => ({ ok: false, reason: 'no listener is open' }));
+  const registration = { update: async () => {} } as unknown as NodeRegistration;
+  const refused = expect(reportReady(node, registration)).rejects.toMatchObject({ code: 'START_FAILED' });
+  await clock.advanceAndSettle(31_000);
+  await refused;
+  node.health.standBy('another broker has taken over');
+  await reportReady(node, registration);
+});
+
+it('waits while the other nodes elect', async () => {
+  const clock = new ManualClock();
+  const node = { ...nodeOn(new Map()).node, clock };
+  let isElected = false;
+  node.health.bind('metadata', () => (isElected ? { ok: true } : { ok: false, reason: 'no leader is known' }));
+  const ready = reportReady(node, { update: async () => {} } as unknown as NodeRegistration);
+  await clock.advanceAndSettle(1_000);
+  isElected = true;
+  await clock.advanceAndSettle(1_000);
+  await ready;
+});
+
+it('is no failed start when a busy machine does not answer in time', async () => {
+  const clock = new ManualClock();
+  const { node, warnings } = nodeOn(new Map());
+  const busy = { ...node, clock, health: new Health({ checks: [], clock }) };
+  busy.health.bind('storage', () => new Promise(() => {}));
+  const ready = reportReady(busy, { update: async () => {} } as unknown as NodeRegistration);
+  await clock.advanceAndSettle(35_000);
+  await ready;
+  expect(warnings).toEqual(['started, and not ready, until that ends: storage: no response within 1000 ms']);
+});
+
+it('counts the clients of the broker that serves now, and forgets those before it', async () => {
+  const clock = new ManualClock();
+  const node = { ...nodeOn(new Map()).node, clock, recalled: new AbortController().signal };
+  const [first, next] = [jest.fn(() => 0), jest.fn(() => 0)];
+  node.facts.connections = first;
+  node.health.standBy('another broker has taken over');
+  await reportReady(node, { update: async () => {} } as unknown as NodeRegistration);
+  first.mockClear();
+  node.facts.connections = next;
+  await clock.advanceAndSettle(1_000);
+  expect(first).not.toHaveBeenCalled();
+  expect(next).toHaveBeenCalled();
+});

@@ -1,0 +1,78 @@
+// What commands hear from a server that does not answer as it should.
+
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { createServer, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it } from '@jest/globals';
+import { loadConfig, openDataDirectory, type RunContext } from '@robustmq/node-runtime';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { nodeDisk } from '@robustmq/wal';
+import { noteServer, serverOn } from '../src/data-directory/running-server.js';
+import { runNode } from '../src/node/node.js';
+import { fetchJson } from '../src/node/server-control.js';
+
+async function ask(answer: (response: ServerResponse) => void, atMostMs?: number): Promise<unknown> {
+  const server = createServer((_request, response) => answer(response)).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  try {
+    return await fetchJson(`http://127.0.0.1:${port}/`, { atMostMs });
+  } finally {
+    server.closeAllConnections();
+    server.close();
+  }
+}
+
+it('an answer that is whole is read, and none is waited for without end', async () => {
+  expect(await ask((response) => response.end('{"status":"ready"}'))).toEqual({ status: 'ready' });
+  expect(await ask((response) => response.end('hello'))).toBeUndefined();
+  const cutShort = ask((response) => response.write('{"status":', () => response.destroy()));
+  await expect(cutShort).rejects.toMatchObject({ code: 'ECONNRESET' });
+  const half = ask((response) => response.write('{"status":'), 100);
+  await expect(half).rejects.toMatchObject({ code: 'NO_ANSWER', message: 'no answer within 100 ms' });
+});
+
+it('who stops a server learns from its directory how long that may take', async () => {
+  const path = await mkdtemp(join(tmpdir(), 'robustmq-control-'));
+  const { config } = loadConfig({ set: [`data_path=${path}`, 'shutdown.deadline_ms=60000'] });
+  const disk = nodeDisk();
+  {
+    await using _held = await openDataDirectory(
+      { path, clusterName: 'test', nodeId: 1, metadata: 'embedded' },
+      { disk },
+    );
+    const addresses = new Map([['http', '127.0.0.1:1']]);
+    const context = { stopSignal: new AbortController().signal };
+    await noteServer({ disk, config, log: nullLogger, addresses, context });
+    expect(await serverOn(path)).toEqual({
+      pid: process.pid,
+      addresses: { http: '127.0.0.1:1' },
+      stopMsMax: 60_000,
+      isStopping: false,
+    });
+  }
+  expect(await serverOn(path)).toBeUndefined();
+  await rm(path, { recursive: true });
+});
+
+it('a server that has just started is not said to stop because the one before it with its pid was', async () => {
+  const path = await mkdtemp(join(tmpdir(), 'robustmq-control-'));
+  const load = () => loadConfig({ set: [`data_path=${path}`, 'log.level=error'] });
+  const loaded = load();
+  const heard: unknown[] = [];
+  const context: Required<RunContext> = {
+    environment: { settings: {}, noColor: true, debug: false },
+    stopSignal: AbortSignal.abort(),
+    shutdownRequested: async () => ({ kind: 'signal', signal: 'SIGTERM' }),
+    ...{ onHangUp: () => {}, fail: () => {}, adopt: () => {} },
+  };
+  const serve = async () => void heard.push(await serverOn(path));
+  const life = () => runNode({ app: { name: 'test', version: '1', serve }, context, loaded, load });
+  await life(); // says at its end that it stops
+  await life();
+  expect(heard).toEqual([1, 2].map(() => ({ pid: process.pid, addresses: {} })));
+  await rm(path, { recursive: true });
+});

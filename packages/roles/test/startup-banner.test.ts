@@ -1,0 +1,236 @@
+// What people read when a server is ready: nothing that would be refused, and nothing that is not so.
+
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { describe, expect, it } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { AccessStore } from '@robustmq/mqtt-broker/access';
+import { loadConfig } from '@robustmq/node-runtime';
+import { commandOf, typedCommand } from '../src/cli-parser/suggested-command.js';
+import { copiesOfNewShards, countCopies } from '../src/node/replica-count.js';
+import { firstSteps } from '../src/start/example-commands.js';
+import { firstScreen, terminalScreen } from '../src/start/startup-banner.js';
+
+const app = { name: 'robust-server', version: '1.2.3' };
+const environment = { settings: {}, noColor: true, debug: false };
+const load = (set: readonly string[]) => loadConfig({ set, environment });
+
+interface Shown {
+  readonly mqtt?: string;
+  readonly rules?: readonly string[];
+  readonly hasMosquitto?: boolean;
+}
+
+async function nodeWith(set: readonly string[], { mqtt = '[::]:1884', rules = [], hasMosquitto = true }: Shown) {
+  const loaded = load(set);
+  const meta = createMemoryMeta();
+  if (rules.length > 0) await new AccessStore(meta).setRules('10', rules);
+  const node = { app, loaded, config: loaded.config, addresses: new Map([['mqtt', mqtt]]), facts: {} };
+  const steps = await firstSteps(node, meta, hasMosquitto);
+  await meta.close();
+  return { ...node, firstSteps: steps };
+}
+
+async function screenOf(set: readonly string[], shown: Shown = {}): Promise<string> {
+  return terminalScreen(await nodeWith(set, shown), { state: 'is ready (0.4 s)' }).join('\n');
+}
+
+describe('The first screen', () => {
+  it('has eight lines', async () => {
+    expect((await screenOf(['data_path=./data'])).split('\n')).toEqual([
+      'robust-server 1.2.3 is ready (0.4 s)',
+      '',
+      '  MQTT        mqtt://127.0.0.1:1884',
+      '  Messages    on disk in ./data, also after power loss',
+      '  Clients     from this machine without a password; from others with a user',
+      '  Add a user  robust-server users add NAME',
+      "  Try         mosquitto_sub -p 1884 -t 'hello/#' -v",
+      "              mosquitto_pub -p 1884 -t hello/world -m 'it works'",
+    ]);
+  });
+
+  it('breaks texts between words where the terminal is narrow, and commands nowhere', async () => {
+    const node = await nodeWith(['data_path=./data', 'storage.type=memory'], {
+      mqtt: '[::]:1884',
+      hasMosquitto: false,
+    });
+    const screen = terminalScreen(node, { state: 'is ready', columns: 40 });
+    expect(screen.slice(2)).toEqual([
+      '  MQTT        mqtt://127.0.0.1:1884',
+      '  Messages    in memory: NOTHING is kept',
+      '              when this process ends',
+      '  Clients     from this machine without',
+      '              a password; from others',
+      '              with a user',
+      '  Add a user  robust-server users add NAME',
+      "  Try         npx mqtt sub -p 1884 -t 'hello/#' -v",
+      "              npx mqtt pub -p 1884 -t hello/world -m 'it works'",
+    ]);
+  });
+
+  it('fits a terminal of 80 columns', async () => {
+    const screen = await screenOf(['data_path=./data'], { hasMosquitto: false });
+    for (const line of screen.split('\n')) expect(line.length).toBeLessThanOrEqual(80);
+  });
+
+  it('is a line of the log for each where no terminal is', async () => {
+    expect(firstScreen(await nodeWith([], {}))).toEqual([
+      'listening: MQTT at [::]:1884',
+      expect.stringMatching(/^storage: on disk in /),
+      expect.stringMatching(/^who may connect: .*: robust-server users add NAME$/),
+      expect.stringMatching(/^try: mosquitto_sub .* and in another window: mosquitto_pub /),
+    ]);
+  });
+
+  it.each([
+    ['memory', [], /in memory: NOTHING is kept/],
+    ['level', [], /on disk in/],
+    ['redis', ['storage.redis.url=redis://:hidden@h'], /in Redis: what is acknowledged may be lost/],
+    ['postgres', ['storage.postgres.url=postgres://u:hidden@h/d'], /in PostgreSQL/],
+    ['s3', ['storage.s3.bucket=letters'], /in the bucket letters/],
+  ])('says how safe messages are in the storage %s', async (type, set, wanted) => {
+    const screen = await screenOf([`storage.type=${type}`, ...set]);
+    expect(screen).toMatch(wanted);
+    expect(screen).not.toContain('hidden');
+  });
+
+  it('has the clients say who they are where that is needed', async () => {
+    expect(await screenOf(['mqtt.auth.anonymous=nowhere'])).toContain('mosquitto_sub -p 1884 -u NAME -P PASSWORD');
+    expect(await screenOf([], { mqtt: '192.0.2.1:1883' })).toContain('mosquitto_sub -h 192.0.2.1 -u NAME -P PASSWORD');
+    expect(await screenOf(['mqtt.auth.anonymous=everywhere'])).not.toContain('Add a user');
+  });
+
+  it('names clients that Node brings where there is no Mosquitto', async () => {
+    expect(await screenOf([], { hasMosquitto: false })).toContain("npx mqtt sub -p 1884 -t 'hello/#'");
+  });
+
+  it('suggests nothing that access rules may refuse', async () => {
+    expect(await screenOf(['mqtt.acl.default=deny'])).not.toContain('Try');
+    expect(await screenOf(['mqtt.acl.rules=["allow all x"]'])).not.toContain('Try');
+    expect(await screenOf([], { rules: ['allow all x'] })).not.toContain('Try');
+  });
+});
+
+describe('The copies of messages', () => {
+  const put = (meta: ReturnType<typeof createMemoryMeta>, key: string, value: object) =>
+    meta.put(key, Buffer.from(JSON.stringify(value)));
+
+  it('are those on nodes that take part, of the shard that has the fewest', async () => {
+    const meta = createMemoryMeta();
+    const count = () => countCopies(meta, new AbortController().signal);
+    expect(await count()).toBeUndefined(); // one node has nobody to tell that it lives
+    for (const node of [1, 2, 3]) await put(meta, `journal/live/${node}`, {});
+    expect(await count()).toEqual({ least: 3, planned: 3, nodes: [1, 2, 3] });
+    for (const [uid, nodes] of [
+      [1, [1, 2, 3]],
+      [2, [2, 3, 4]],
+    ] as const) {
+      await put(meta, `journal/shards/mqtt/default/messages/${uid}`, { uid, epoch: 7, replication: 3 });
+      const segment = `journal/segments/${String(uid).padStart(10, '0')}/${'7'.padStart(10, '0')}`;
+      await put(meta, segment, { replicas: nodes.map((node) => ({ node, incarnation: 'x' })) });
+    }
+    const relaxed = { uid: 3, epoch: 7, config: { durability: { kind: 'relaxed' } } };
+    await put(meta, 'journal/shards/mqtt/default/streams/3', relaxed); // stays with the node that had it alone
+    expect(await count()).toEqual({ least: 2, planned: 3, nodes: [1, 2, 3] }); // node 4 is gone
+    await put(meta, 'journal/nodes/3', { incarnation: 'x', mode: 'drains' });
+    expect(await count()).toEqual({ least: 1, planned: 3, nodes: [1, 2] });
+    await put(meta, 'journal/live/2', { full: true });
+    expect(await count()).toEqual({ least: 0, planned: 3, nodes: [1] });
+    await put(meta, 'journal/live/1', { full: true, disks: [{ full: true }, {}] }); // one of its disks has space
+    expect(await count()).toMatchObject({ nodes: [1] });
+    await put(meta, 'journal/live/1', { full: true });
+    expect(await count()).toEqual({ least: 2, planned: 3, nodes: [1, 2, 3] });
+    await meta.close();
+  });
+
+  it.each([
+    [3, 3, [1, 2, 3], '3 copies on disk, on nodes 1, 2 and 3: what is acknowledged survives the loss of 1 node'],
+    [1, 3, [2], '1 copy on disk, on node 2. 3 are wanted: that needs 2 more journal nodes with space'],
+    [2, 3, [1, 2], '2 copies on disk, on nodes 1 and 2. 3 are wanted: that needs 1 more journal node with space'],
+    [2, 3, [1, 2, 4], '2 copies on disk, on nodes 1, 2 and 4: 3 are wanted, and the others are being made'],
+    [
+      1,
+      1,
+      [1, 2, 4],
+      '1 copy on disk, on nodes 1, 2 and 4: 3 are wanted, and some shards are on one node until that starts again',
+    ],
+  ])('are %i of %i, and the screen says why they are fewer than wanted', async (least, planned, nodes, words) => {
+    const node = await nodeWith(['journal.replication_factor=3'], {});
+    const screen = terminalScreen(node, { state: 'is ready', copies: { least, planned, nodes } }).join('\n');
+    expect(screen).toContain(words);
+  });
+
+  it.each([
+    [2, [4, 5], 2, '2 copies on disk, on nodes 4 and 5: what is acknowledged survives the loss of 1 node'],
+    [1, [5], 2, '1 copy on disk, on node 5. 2 are wanted: that needs 1 more journal node'],
+    [3, [4, 5, 6], 3, '3 copies on disk, on nodes 4, 5 and 6: what is acknowledged survives the loss of 1 node'],
+  ])('are %i on the brokers %j where no other node keeps messages', async (copies, live, brokers, words) => {
+    const meta = createMemoryMeta();
+    await put(meta, 'journal/nodes/1', { mode: 'drains' });
+    for (let node = 4; node < 4 + brokers; node++) await put(meta, `journal/nodes/${node}`, { leftAlone: 'goes on' });
+    for (const node of live) await put(meta, `journal/live/${node}`, {});
+    await put(meta, 'journal/shards/mqtt/default/messages/1', { uid: 1, epoch: 7, replication: 3 });
+    const replicas = live.slice(0, copies).map((node) => ({ node, incarnation: 'x' }));
+    await put(meta, 'journal/segments/0000000001/0000000007', { replicas });
+    const counted = await countCopies(meta, new AbortController().signal);
+    const node = await nodeWith(['journal.replication_factor=3'], {});
+    expect(terminalScreen(node, { state: 'is ready', copies: counted }).join('\n')).toContain(words);
+    await meta.close();
+  });
+
+  it('are as many for new shards as the cluster has, where neither a setting nor meta.peers says so', async () => {
+    const meta = createMemoryMeta();
+    const joining = ['meta.join=true', 'node_id=4', 'meta.peers.1=a:1', 'meta.peers.4=b:1'];
+    expect(await copiesOfNewShards(load(joining), meta)).toBe(1);
+    const shard = { uid: 1, epoch: 1, logStart: 0, config: { cleanup: 'keep' } };
+    await put(meta, 'journal/shards/a', { ...shard, name: 'a', replication: 3 });
+    await put(meta, 'journal/shards/b', { ...shard, name: 'b' });
+    expect(await copiesOfNewShards(load(joining), meta)).toBe(3);
+    expect(await copiesOfNewShards(load([...joining, 'journal.replication_factor=1']), meta)).toBe(1);
+    await meta.close();
+  });
+});
+
+describe('A command to be copied', () => {
+  const typed = (set: readonly string[], bundle = '/nowhere/main.ts') =>
+    typedCommand({ app, loaded: load(set) }, 'users add NAME', bundle);
+
+  it('of an answer is one of the program that prints it', () => {
+    expect(commandOf('broker-only', '    robust-server users add ann')).toBe('    broker-only users add ann');
+    expect(commandOf('broker-only', 'a client says robust-server x')).toBe('a client says robust-server x');
+  });
+
+  it('names the launcher beside the bundle that runs', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'robustmq typed-'));
+    await mkdir(join(folder, 'bin'));
+    await writeFile(join(folder, 'bin', app.name), '');
+    const launcher = `'${join(folder, 'bin', app.name)}'`; // there is a blank in it
+    expect(typed([], join(folder, 'robust-server.mjs'))).toBe(`${launcher} users add NAME`);
+    expect(typed([], join(folder, 'lib', 'robust-server.mjs'))).toBe(`${launcher} users add NAME`);
+  });
+
+  it('names the launcher of a clone by its path from here', async () => {
+    const clone = await mkdtemp(join(process.cwd(), '.clone-'));
+    const built = join(clone, 'apps', app.name, 'dist');
+    try {
+      for (const folder of [built, clone]) {
+        await mkdir(join(folder, 'bin'), { recursive: true });
+        await writeFile(join(folder, 'bin', app.name), '');
+      }
+      const launcher = `${basename(clone)}/bin/${app.name}`;
+      expect(typed([], join(built, 'robust-server.mjs'))).toBe(`${launcher} users add NAME`);
+    } finally {
+      await rm(clone, { recursive: true });
+    }
+  });
+
+  it('has the flags by which it finds the server, and no others', () => {
+    const command = 'robust-server users add NAME';
+    expect(typed(['mqtt.listeners.tcp.bind=127.0.0.1:1', 'data_path=/d'])).toBe(command);
+    expect(typed(['grpc.bind=127.0.0.1:1', 'data_path=/my data'])).toBe(`${command} --data-path '/my data'`);
+    expect(typed(['grpc.secret=a-long-enough-secret', 'meta.peers.1=h:1', 'log.level=warn'])).toBe(
+      `${command} --set grpc.secret=SECRET --set meta.peers.1=h:1`,
+    );
+  });
+});
