@@ -1,6 +1,6 @@
-// Answers to PUBLISH packets leave in the order of the packets. [MQTT-4.6.0-2] [MQTT-4.6.0-3]
+// Sends acknowledgements in the order in which the PUBLISH packets arrived. [MQTT-4.6.0-2] [MQTT-4.6.0-3]
 //
-// Most need no waiting and are written at once. When one must wait for storage, all behind it wait too.
+// Most acks are written immediately. If an ack must wait for storage, all later acks are queued after it.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -15,18 +15,18 @@ import type { DeliveryLink } from './session-delivery.js';
 const PUBACK_FIRST_BYTE = ackFirstByte(PacketType.puback);
 const PUBREC_FIRST_BYTE = ackFirstByte(PacketType.pubrec);
 
-/** The answers to the PUBLISH packets of one connection, in their order. */
+/** The ordered acknowledgements of one connection. */
 export class AckQueue implements AnswerOrder {
   readonly #link: DeliveryLink & HeldPublisher;
   #waiting: PendingAck[] | undefined;
   #head = 0;
-  /** Packets of QoS 1 among those that wait. */
+  /** Number of queued QoS 1 acks. */
   waitingQoS1 = 0;
-  /** Messages of QoS 0 that wait behind others: they get no answer, and must not be overtaken. */
+  /** Number of QoS 0 messages queued after other messages. They get no ack, but must not be overtaken. */
   waitingQoS0 = 0;
   /**
-   * Why storage has refused a packet that waits here. The client may send it again, and its later packets must not be
-   * stored before.
+   * The error with which storage rejected a queued packet. The client may resend that packet, so its later packets must
+   * not be stored first.
    */
   refusal: unknown;
 
@@ -42,19 +42,19 @@ export class AckQueue implements AnswerOrder {
     return this.#link;
   }
 
-  /** How many packets wait for their answer. */
+  /** Number of queued acks. */
   get length(): number {
     return this.#waiting === undefined ? 0 : this.#waiting.length - this.#head;
   }
 
-  /** True while no answer to this publisher waits. */
+  /** True if neither an ack nor a QoS 0 message is queued. */
   get isClear(): boolean {
     return this.#waiting === undefined && this.waitingQoS0 === 0;
   }
 
   /**
-   * Answers now, or behind those that wait. MQTT 3 reads every reason as success: so one that refuses is only for what
-   * the client may not do, and is not to try again. [MQTT311-3.3.5-2]
+   * Sends the ack, or queues it after the pending acks. MQTT 3 treats every ack as success, so use a failure code only
+   * for an unauthorized publish that the client must not retry. [MQTT311-3.3.5-2]
    */
   answer(packetId: number, qos: 1 | 2, reason: ReasonCode): void {
     assert(packetId !== 0, 'what is answered has a packet id');
@@ -63,8 +63,8 @@ export class AckQueue implements AnswerOrder {
   }
 
   /**
-   * Refuses a packet of which nothing was kept. MQTT 3 has no word for that, and is disconnected: its client sends
-   * again.
+   * Rejects a packet that was not stored. MQTT 3 has no negative ack, so the client is disconnected and resends the
+   * packet.
    */
   refuse(
     { packetId, qos }: { readonly packetId: number; readonly qos: 1 | 2 },
@@ -75,7 +75,7 @@ export class AckQueue implements AnswerOrder {
     else this.#link.port.disconnect(reason, text);
   }
 
-  /** Refuses a packet whose answer waits already. */
+  /** Rejects a packet whose ack is already queued. */
   fail(ack: PendingAck, reason: ReasonCode): void {
     assert(ack.acks === this, 'a packet fails where its answer waits');
     ack.answer = reason;
@@ -91,12 +91,12 @@ export class AckQueue implements AnswerOrder {
     if (ack.qos === 1) this.waitingQoS1++;
   }
 
-  /** A packet that waits is not answered: its client sends it again. */
+  /** Disconnects without sending the queued acks, so that the client resends those packets. */
   disconnect(reason: ReasonCode, text?: string): void {
     this.#link.port.disconnect(reason, text);
   }
 
-  /** Takes over what the queue of an earlier connection would have answered. */
+  /** Takes over a pending ack from the queue of an earlier connection. */
   adopt(ack: PendingAck): void {
     assert(ack.acks !== this, 'an answer is taken over from another connection');
     assert(ack.answer === undefined, 'an answer that is known has left with its connection');

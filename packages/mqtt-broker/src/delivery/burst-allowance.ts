@@ -1,20 +1,24 @@
-// How much QoS 0 may be queued for a client whose socket is congested. One allowance lasts until the client has caught
+// Limits the QoS 0 bytes queued for a client whose socket is congested. One allowance lasts until the client has caught
 // up.
 //
-//   - The queue may grow for `burstMs`, up to `burstBytes`. If it still grows after that, the client is too slow for
-//     the traffic, and a longer queue would only make its messages older.
-//   - After the first refusal everything is refused. So the queue drains, and QoS 1 and 2 get their turn.
+//   - The queue may grow for `burstMs`, up to `burstBytes`. If it is still growing after that, the client is too slow
+//     for the traffic, and a longer queue would only add latency.
+//   - After the first rejection every QoS 0 message is rejected, so that the queue drains and QoS 1 and 2 are not
+//     starved.
 
 import type { WriteTurn } from './write-turn.js';
 
 export interface BurstLimits {
   readonly burstBytes: number;
   readonly burstMs: number;
-  /** A queue below this is a trickle beside other traffic, such as retained messages: `burstMs` has not begun. */
+  /**
+   * The `burstMs` timer starts only above this size. A smaller queue may be a trickle next to other traffic, such as
+   * retained messages.
+   */
   readonly highWaterBytes: number;
 }
 
-/** The limit that makes QoS 0 be dropped. */
+/** The limit that caused QoS 0 messages to be dropped. */
 export type BurstRefusal = 'burst' | 'node_queue';
 
 export class BurstAllowance {
@@ -29,7 +33,7 @@ export class BurstAllowance {
     this.#turn = turn;
   }
 
-  /** Whether the queue may hold this many bytes of QoS 0. */
+  /** Returns whether the queue may hold this many bytes of QoS 0. */
   admits(bytes: number): boolean {
     this.refusal ??= this.#refusalOf(bytes);
     return this.refusal === undefined;

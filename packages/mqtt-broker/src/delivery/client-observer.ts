@@ -2,14 +2,14 @@ import type { SubscriptionRequest } from '../protocol/packets.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { DeliveredMessage } from './local-message.js';
 
-/** Told of the events of one connected client, besides its messages. No method may throw. */
+/** Callbacks for the protocol events of one connected client. No method may throw. */
 export interface ClientObserver {
   onPing(): void;
-  /** A message of QoS 1 or 2 leaves for the first time. Not called for QoS 2 of sessions that outlive a connection. */
+  /** Called when a QoS 1 or 2 message is first sent. Not called for QoS 2 in persistent sessions. */
   onSent(message: DeliveredMessage, packetId: number): void;
-  /** The client has the message: PUBACK of QoS 1, or PUBCOMP of QoS 2. */
+  /** Called on PUBACK (QoS 1) or PUBCOMP (QoS 2). */
   onAcknowledged(packetId: number, qos: 1 | 2): void;
-  /** SUBACK has left. `codes[i]` is the answer to `requests[i]`: the granted QoS, or a failure. */
+  /** Called after SUBACK is sent. `codes[i]` is the result of `requests[i]`: the granted QoS or a failure code. */
   onSubscribed(requests: readonly SubscriptionRequest[], codes: readonly ReasonCode[]): void;
   onUnsubscribed(topicFilters: readonly string[]): void;
 }

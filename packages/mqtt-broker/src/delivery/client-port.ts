@@ -8,55 +8,53 @@ import type { DeliveredAs, DeliveredMessage } from './local-message.js';
 import type { OutboundAliases } from './outbound-aliases.js';
 import type { Outbox } from './outbox.js';
 
-/** The live connection of a session, as the session sees it. */
+/** The interface through which a session uses its current connection. */
 export interface SessionPort extends ClientIdentity {
-  /** How many QoS 1 and 2 messages may be unacknowledged towards the client. [MQTT-3.3.4-9] */
+  /** Maximum number of unacknowledged QoS 1 and 2 messages to the client. [MQTT-3.3.4-9] */
   readonly receiveMaximum: number;
-  /** How many QoS 1 and 2 messages the client may have unacknowledged by us; the session counts. [MQTT-3.3.4-7] */
+  /** Maximum number of unacknowledged QoS 1 and 2 messages from the client. The session enforces it. [MQTT-3.3.4-7] */
   readonly receiveMaximumOfServer: number;
-  /** A larger packet is never sent, in bytes. [MQTT-3.1.2-24] */
+  /** Size of the largest packet that may be sent, in bytes. [MQTT-3.1.2-24] */
   readonly maximumPacketSize: number;
-  /** Undefined for a client that takes no topic aliases. [MQTT-3.1.2-27] */
+  /** Undefined if the client accepts no topic aliases. [MQTT-3.1.2-27] */
   readonly aliases: OutboundAliases | undefined;
-  /** Takes encoded packets, and writes them to the socket once per turn. */
+  /** Buffer for encoded packets, flushed to the socket once per event-loop iteration. */
   readonly outbox: Outbox;
-  /** Whether a client that broke this rule of the protocol is still served; otherwise it is to be disconnected. */
+  /** Returns whether this protocol violation is tolerated. If it is not, the caller must disconnect the client. */
   tolerates(check: ProtocolCheck): boolean;
-  /**
-   * Whether an embedding program lets a message go to this client, or what it makes of it; undefined when it does not
-   * look at them.
-   */
+  /** Application hook that allows, blocks or modifies a message for this client. Undefined if no hook is installed. */
   maySend: ((message: DeliveredMessage, context: DeliveryContext) => boolean | DeliveredAs) | undefined;
-  /** Set where a program follows this client. */
+  /** Set if the application observes this client. */
   observer?: ClientObserver | undefined;
   /**
-   * Whether the client may read the topic of a message. Set while its subscriptions are asked for again, and while it
-   * has one of which it may read only a part.
+   * Per-message read authorization. Set while the client's subscriptions are being reauthorized, and while one of them
+   * is only partly readable.
    */
   mayRead?: ((topicName: string) => boolean) | undefined;
-  /** Set while somebody waits for the client to read: called once when all has left the socket, or the client has. */
+  /** One-shot callback, invoked when the socket has drained or the client has disconnected. */
   onceWritable?: (() => void) | undefined;
-  /** Set while a message of QoS 2 waits for the session log: takes what is sent at QoS 0, to leave behind it. */
+  /**
+   * Set while a QoS 2 message waits for the session log. Queues QoS 0 frames so that they are sent after that message.
+   */
   lineUp?: ((frame: PublishFrame) => void) | undefined;
   /**
-   * The socket holds more than its high-water mark, or the client is leaving: QoS 0 counts as a burst, QoS 1 and 2 wait
-   * in the log, and messages of share groups go to other members.
+   * True if the socket is above its high-water mark or the client is disconnecting. QoS 0 then uses the burst
+   * allowance, QoS 1 and 2 stay in the log, and shared messages go to other group members.
    */
   readonly congested: boolean;
-  /** The client has closed, or was closed; what it sent before may still be served. */
+  /** True once either side has closed the connection. Packets received earlier may still be processed. */
   readonly isLeaving: boolean;
-  /** Whether the broker has not read all that the client sent: what waits may end with DISCONNECT. Default: no. */
+  /** Whether the client's input has unprocessed bytes, which may end with DISCONNECT. Default: false. */
   readonly isBehind?: boolean;
-  /** Within so many seconds the client has to send something; 0: it need not. */
+  /** The keep alive interval; 0 disables it. */
   readonly keepAliveSeconds?: number;
-  /** Stops and restarts reading from the socket: how the engine pushes back on a publisher. */
+  /** Pauses and resumes reading from the socket, to apply backpressure to a publisher. */
   pauseReading(): void;
   resumeReading(): void;
-  /** Sends DISCONNECT where the version has one, then closes. */
+  /** Sends DISCONNECT if the protocol version allows it, then closes the connection. */
   disconnect(reason: ReasonCode, text?: string): void;
 }
 
-/** The circumstances of one delivery. */
 export interface DeliveryContext {
   /** Undefined for a message that is not in the log. */
   readonly at: StoredAt | undefined;

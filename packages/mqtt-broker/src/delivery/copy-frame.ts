@@ -1,20 +1,20 @@
-// Copies the frame of a small message to where it is gathered.
+// Copies a small PUBLISH frame into a write buffer.
 //
-// Buffer.copy() of a part makes a view of that part first, which takes twice as long as to copy it. Four bytes at a
-// time through a DataView take a third; but a DataView is dear to make, so one is kept of the buffer read last and of
-// the one written last: frames lie side by side, and go side by side.
+// Buffer.copy() first creates a view of the source range, which costs twice as much as the copy. Copying four bytes at
+// a time through a DataView takes a third of the time. A DataView is expensive to create, so the views of the last
+// source and the last target are cached. Consecutive frames usually share both buffers.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { FramePlace } from '../protocol/publish-frame.js';
 
-/** A frame of more bytes is copied faster by Node. */
+/** Above this size Buffer.copy() is faster. */
 const WORDS_BYTES_MAX = 256;
 
 class LastBuffer {
   #buffer: Buffer | undefined;
   #words: DataView | undefined;
 
-  /** Undefined for another buffer than the last one: most buffers that are used once are not used again. */
+  /** Returns a view only if the buffer is the same as in the previous call, because most buffers are used only once. */
   wordsOf(buffer: Buffer): DataView | undefined {
     if (this.#buffer !== buffer) {
       this.#buffer = buffer;
@@ -29,7 +29,7 @@ class LastBuffer {
 const lastRead = new LastBuffer();
 const lastWritten = new LastBuffer();
 
-/** The caller has made room for it at `at`. */
+/** Copies the frame to `target` at `at`. The caller must have reserved the space. */
 export function copyFrame({ source, start, headBytes }: FramePlace, target: Buffer, at: number): void {
   assert(at + headBytes <= target.length, 'there is room for a frame where it is gathered');
   const from = headBytes > WORDS_BYTES_MAX ? undefined : lastRead.wordsOf(source);

@@ -1,8 +1,7 @@
-// PUBLISH packets that are encoded for one client and not yet given to its socket, in order. Control packets overtake
-// them.
+// FIFO queue of encoded PUBLISH packets that cannot be written to a client's socket yet. Control packets bypass it.
 //
-// Small parts are copied into counted blocks, because a view would pin its whole parent buffer. Large parts are
-// shared by all clients that wait for them.
+// Small parts are copied into accounted blocks, because a view would pin its whole parent buffer. Large parts are
+// shared between clients.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
@@ -10,7 +9,7 @@ import { DUP, type PublishFrame } from '../protocol/publish-frame.js';
 import { BLOCK_BYTES, type Block, type Holder, type WaitingMemory } from './waiting-memory.js';
 import { SHARED_FRAME_BYTES, type WriteTurn } from './write-turn.js';
 
-/** Heap that an entry takes beside its bytes. */
+/** Heap overhead of one entry. */
 const ENTRY_BYTES = 96;
 
 export interface DeferredPublish {
@@ -18,11 +17,11 @@ export interface DeferredPublish {
   readonly packetId: number;
   /** Length of the whole packet. */
   readonly bytes: number;
-  /** The client's own part of the head is [start, end) of the block's slab. */
+  /** The client-specific part of the head is [start, end) of the block's slab. */
   readonly block: Block;
   readonly start: number;
   readonly end: number;
-  /** The rest of the packet, in buffers that never change. */
+  /** The rest of the packet, in immutable buffers. */
   readonly parts: readonly Buffer[];
 }
 
@@ -32,16 +31,16 @@ export class DeferredPublishes implements Holder {
   readonly #turn: WriteTurn;
   readonly #memory: WaitingMemory;
   readonly giveUp: Holder['giveUp'];
-  /** The outbox bounds it in bytes. */
+  /** Unbounded here, because the outbox enforces a byte limit. */
   readonly #entries = new BoundedQueue<DeferredPublish>(Number.MAX_SAFE_INTEGER);
-  /** The newest block, and the position in its slab up to which it is used. */
+  /** The newest block, and the end of its used range within the slab. */
   #tail: Block | undefined;
   #tailEnd = 0;
-  /** By packet id, the retransmissions that are still to be sent. */
+  /** Queued retransmissions, by packet id. */
   #resends: Map<number, DeferredPublish> | undefined;
   #cancelled: Set<DeferredPublish> | undefined;
   heldBytes = 0;
-  /** The part of `heldBytes` at QoS 0. */
+  /** The QoS 0 portion of `heldBytes`. */
   qos0Bytes = 0;
 
   constructor(turn: WriteTurn, giveUp: Holder['giveUp']) {
@@ -80,8 +79,8 @@ export class DeferredPublishes implements Holder {
   }
 
   /**
-   * Cancels the retransmission with this packet id, if there is one: the client has the message from an earlier
-   * connection. After PUBREL it would take the packet for a new message. [MQTT-4.3.3-6]
+   * Cancels a queued retransmission, because the client received the message on an earlier connection. After PUBREL the
+   * client would treat the duplicate as a new message. [MQTT-4.3.3-6]
    */
   cancelResend(packetId: number): void {
     const entry = this.#resends?.get(packetId);
@@ -91,7 +90,7 @@ export class DeferredPublishes implements Holder {
     if (entry === this.first) this.shift();
   }
 
-  /** Removes the first packet. Its own part must have been copied: the block may be reused at once. */
+  /** Removes the first packet. Copy its client-specific bytes first, because the block may be reused immediately. */
   shift(): void {
     do this.#removeFirst();
     while (this.first !== undefined && this.#cancelled?.has(this.first) === true);
@@ -109,7 +108,7 @@ export class DeferredPublishes implements Holder {
     if (this.#tail === entry.block) this.#tail = undefined;
   }
 
-  /** Discards what is left. */
+  /** Discards the remaining packets. */
   close(): void {
     while (this.first !== undefined) this.shift();
     assert(this.heldBytes === 0, 'an empty queue holds nothing');
@@ -130,7 +129,7 @@ export class DeferredPublishes implements Holder {
   }
 }
 
-/** For a topic so long that the part before the packet id is not copied into a block. */
+/** Copies the whole head. Used when the topic is too long for the bytes before the packet id to go into a block. */
 function headWithId(frame: PublishFrame, packetId: number): Buffer {
   const head = Buffer.allocUnsafeSlow(frame.headBytes);
   frame.copyHead(head, 0, packetId);

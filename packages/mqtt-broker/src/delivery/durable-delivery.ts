@@ -1,15 +1,15 @@
-// Delivery to a client whose session outlives its connection, from the log.
+// Delivers messages from the log to a persistent session.
 //
-// The session keeps positions, not messages (log-positions.ts). A stored message is pushed to a live session in the
-// turn it becomes durable. When the window is full or the socket slow, its place is kept and it is read from the log
-// later; when nothing is left to be read, the session is live again. While the client is away, places are noted for it
-// (offline-index.ts).
+// The session tracks offsets, not messages (log-positions.ts). A session that is caught up receives a message in the
+// event-loop iteration in which the message becomes durable. If the send window is full or the socket is slow, the
+// session records the offset and reads the message from the log later. While the client is offline, offsets are
+// recorded per filter (offline-index.ts).
 //
 // Invariants:
-//   - A stored message that matches is in flight, acknowledged, or unread: never none of them. The committed cursor is
-//     the lowest of what is in flight and what is unread.
-//   - After a reconnect nothing new is sent before everything in flight was sent again, in the order of
-//     the first time [MQTT-4.6.0-1], PUBREL before PUBLISH. [MQTT-4.4.0-1]
+//   - Every matching stored message is in flight, acknowledged or unread. The committed cursor is the lowest in-flight
+//     or unread offset.
+//   - After a reconnect, all in-flight messages are resent before any new message, in their original order
+//     [MQTT-4.6.0-1], PUBREL before PUBLISH. [MQTT-4.4.0-1]
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -36,7 +36,7 @@ import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
 import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionTerms } from './session-delivery.js';
 
 export interface DurableDeliveryDeps {
-  /** The consumer group its cursors are kept under. */
+  /** The consumer group under which the session's cursors are committed. */
   readonly consumer: string;
   readonly generation: () => number | undefined;
   readonly options: { readonly inflightMax: number; readonly queuedBytesMax: number };
@@ -45,30 +45,30 @@ export interface DurableDeliveryDeps {
   readonly reader: MessageReader;
   readonly note: DurableInflightDeps['note'];
   readonly log: LogPositionsDeps;
-  /** How this session's subscriptions want a message of the log; undefined when they do not. */
+  /** Returns the delivery options for a stored message, or undefined if no subscription matches. */
   readonly termsFor: (message: OutgoingMessage, at: StoredAt) => SubscriptionTerms | undefined;
-  /** How this session wants a message that a share group had handed to it before a restart. */
+  /** Returns the delivery options for a message that a share group assigned before a restart. */
   readonly groupTermsFor: (message: OutgoingMessage) => SubscriptionTerms | undefined;
-  /** How this session wants a message that a replay had sent it before a restart. */
+  /** Returns the delivery options for a message that a replay sent before a restart. */
   readonly replayTermsFor: (message: OutgoingMessage) => SubscriptionTerms | undefined;
-  /** Whether the client may still read a message that was sent before: it may have lost the right since. */
+  /** Checks read permission before a resend, because the permission may have been revoked. */
   readonly mayRead: (client: ClientIdentity, topicName: string) => boolean;
-  /** The broker was killed while the client was connected, and may have sent it this message. */
+  /** Returns true if the broker crashed while the client was connected, and may have sent this message. */
   readonly isPerhapsSent: (at: StoredAt) => boolean;
   readonly onRoom: () => void;
-  /** A message that lies in no message shard was acknowledged. */
+  /** Called when a message outside the message shards (a retained message) is acknowledged. */
   readonly onRetainedTaken: () => void;
-  /** The cursor has moved in a message shard since it was committed. */
+  /** Called when the cursor of a message shard has advanced since the last commit. */
   readonly onProgress: (shard: number) => void;
 }
 
 export interface DeliveryOrigin {
-  /** The offsets at which reading begins, by message shard. */
+  /** The start offsets, by message shard. */
   readonly positions: readonly number[];
   readonly deliveries: readonly RestoredDelivery[];
-  /** QoS 2 messages above the positions that the client has. */
+  /** QoS 2 messages above `positions` that the client has already received. */
   readonly done: readonly StoredAt[];
-  /** Ranges below the positions that another broker had not handed to the session. */
+  /** Ranges below `positions` that the previous broker had not dispatched to the session. */
   readonly unread?: readonly UnreadRange[];
 }
 
@@ -77,38 +77,38 @@ interface DurableSending extends Sending {
   readonly assignment: Assignment | undefined;
 }
 
-/** Packet ids, and what is in flight under them. */
+/** The send window and its in-flight messages. */
 interface Flight {
   readonly window: SendWindow;
   readonly inflight: DurableInflight;
 }
 
-/** Shared by all whose client is away, and never changed: start() makes a list. */
+/** Immutable list shared by all offline sessions. start() creates a new list. */
 const NOTHING_TO_RESEND = Object.freeze([] as Inflight[]) as Inflight[];
 const NOTHING = { deliveries: [], done: [] } as const;
 const PLAIN_TERMS = { retainAsPublished: false, subscriptionIdentifiers: undefined } as const;
-/** Ranges in one shard of a session that goes to another broker: a few kilobytes. */
+/** Maximum ranges per shard that migrate with a session, which amounts to a few kilobytes. */
 const RANGES_MOVED_MAX = 256;
-/** QoS 2 messages that are remembered behind one that is not acknowledged, as a multiple of what may be in flight. */
+/** Limit of received QoS 2 messages tracked after an unacknowledged message, as a multiple of `inflightMax`. */
 const WINDOWS_DONE_MAX = 64;
-/** With less room than this, reading waits for the acks of the rest of the turn. */
+/** Below this send quota, a read waits for the remaining acks of the current event-loop iteration. */
 const ROOM_WORTH_READING = 64;
 
-/** Delivers messages to one durable session, also while its client is away. */
+/** Delivery state of one persistent session, online or offline. */
 export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsumer, Handshakes<DurableSending> {
   cursorState: CursorOwner['cursorState'] = 'kept';
   committedAt: CursorOwner['committedAt'];
   readonly #deps: DurableDeliveryDeps;
-  /** Undefined while the client is away and no message is in flight. */
+  /** Undefined while the client is offline and no message is in flight. */
   #flight: Flight | undefined;
   readonly #positions: LogPositions;
-  /** Undefined while the client is away. */
+  /** Undefined while the client is offline. */
   #link: DeliveryLink | undefined;
   #resend: Inflight[] = NOTHING_TO_RESEND;
-  /** Made at the first read. */
+  /** Created on the first read. */
   #reader: ShardReader | undefined;
   #start: 'none' | 'scheduled' = 'none';
-  /** While set, messages of plain subscriptions stay in the log: a bridge gets an older backlog first. */
+  /** While true, non-shared messages stay in the log, so that a bridge can receive an older backlog first. */
   isDeferred = false;
 
   constructor(deps: DurableDeliveryDeps, from: DeliveryOrigin) {
@@ -169,46 +169,46 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     return oldestAt(this.#positions.firstWaiting(), this.#deps, this.consumer);
   }
 
-  /** Whether messages are under way that lie in no message shard. */
+  /** Whether any in-flight message is outside the message shards. */
   get hasRetained(): boolean {
     for (const { at, assignment } of this.#flight?.inflight.values() ?? [])
       if (at === undefined && assignment === undefined) return true;
     return false;
   }
 
-  /** Whether the session log is still to take messages of replays, which go on behind them then. */
+  /** Whether a replay is waiting for the session log to record a message before it can advance. */
   get holdsReplays(): boolean {
     for (const { source, stage, step } of this.#flight?.inflight.values() ?? [])
       if (source === 'replay' && stage === 'unsent' && step === 'fine') return true;
     return false;
   }
 
-  /** Offsets of QoS 2 messages that a share group or a replay had handed to it, before a restart or elsewhere. */
+  /** Returns the offsets of QoS 2 messages that a share group or replay assigned before a restart or migration. */
   sentAgain(shard: number): ReadonlySet<number> {
     return new Set(this.#flight?.inflight.restoredOfOthers(shard));
   }
 
-  /** By message shard, the lowest place in flight or unread: a crash repeats from there, and loses nothing. */
+  /** Returns the lowest in-flight or unread offset of each shard. Delivery resumes there after a crash. */
   cursors(): number[] {
     const lowest = this.#positions.lowest();
     this.#flight?.inflight.lower(lowest, 'own');
     return lowest;
   }
 
-  /** The places, by message shard, before which the client has not acknowledged all that was published. */
+  /** Returns those `places` (offsets by shard) below which the client still has unacknowledged messages. */
   waitingBelow(places: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
     const cursors = this.cursors();
     return new Map(Array.from(places).filter(([shard, offset]) => (cursors[shard] ?? 0) < offset));
   }
 
-  /** Places are noted by filter for those who want QoS 1 or 2 now: what was wanted earlier is looked for. */
+  /** Reads everything below these offsets, because the offline index covers only current QoS 1 and 2 grants. */
   readBelow(offsets: ReadonlyMap<number, number>): void {
     this.#positions.readBelow(offsets);
   }
 
   needed(): number[] {
     const lowest = this.cursors();
-    this.#flight?.inflight.lower(lowest, 'group'); // the session log says where they are
+    this.#flight?.inflight.lower(lowest, 'group'); // the session log refers to these offsets
     return lowest;
   }
 
@@ -218,11 +218,12 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     if (this.#link === undefined && this.#flight.inflight.isEmpty) this.#flight = undefined;
   }
 
-  /** The ranges with all that the client has not acknowledged, for another broker. Only while the client is away. */
+  /** Returns the ranges that contain all unacknowledged messages, for a migration. The client must be offline. */
   left(): readonly UnreadRange[] {
     assert(this.#link === undefined, 'a session goes to another broker when its client has left this one');
     const byShard = new Map<number, OffsetRanges>();
-    // A released one is acknowledged, and may lie below the cursor: what follows it there is not remembered any more.
+    // Skip released messages. They are acknowledged and may be below the cursor, where later deliveries are no longer
+    // tracked.
     const inflight = [...this.#inflight.values()].flatMap(({ source, at, stage }) =>
       source === 'own' && at !== undefined && stage !== 'released' ? [{ ...at, to: at.offset + 1 }] : [],
     );
@@ -237,7 +238,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     });
   }
 
-  /** By message shard, an offset below which the client may have got messages of QoS 1 that it has not acknowledged. */
+  /** Returns, by shard, the offset below which unacknowledged QoS 1 messages may have been sent. */
   sentBelow(): number[] {
     const below: number[] = [];
     for (const { qos, source, at } of this.#inflight.values())
@@ -246,17 +247,17 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     return Array.from(below, (offset) => offset ?? 0);
   }
 
-  /** QoS 2 deliveries as a snapshot of the session log keeps them. */
+  /** Returns the QoS 2 deliveries for a session log snapshot. */
   kept(): Iterable<KeptMessage> {
     return this.#flight?.inflight.kept() ?? [];
   }
 
-  /** The offset from which on places are noted for the session; undefined while it is handed every message. */
+  /** Returns the offset from which the session relies on the offline index, or undefined if it is online. */
   awaySince(shard: number): number | undefined {
     return this.#positions.awaySince(shard);
   }
 
-  /** Called when the search for messages that waited at the start of the broker has ended. */
+  /** Called when the backlog scan that follows broker startup has finished. */
   onSearched(): void {
     if (this.#link === undefined || !this.#positions.isAway || this.#positions.awaitsSearch) return;
     this.#positions.arrive();
@@ -274,7 +275,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     for (const entry of [...this.#inflight.values()]) {
       if (entry.stage === 'released') sendPubrel(link, entry.packetId); // PUBREL before PUBLISH
       if (entry.stage === 'released' || entry.stage === 'releasing')
-        this.#window.spend(); // the rest of a handshake takes its part of the quota
+        this.#window.spend(); // an unfinished handshake uses send quota
       else this.#resend.push(entry);
       if (entry.step === 'failed') this.#inflight.noteStage(entry);
     }
@@ -282,7 +283,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   }
 
   leave(): void {
-    // Nothing to do: the log is read when the client is back.
+    // Nothing to do: the log is read when the client reconnects.
   }
 
   detach(): void {
@@ -304,7 +305,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
 
   end(): void {
     this.detach();
-    // A message of QoS 2 from a share group goes to no other member. [MQTT-4.8.2-5]
+    // A QoS 2 message of a share group must not be reassigned. [MQTT-4.8.2-5]
     for (const { assignment, at } of this.#flight?.inflight.values() ?? []) assignment?.owner.settled(at);
     this.#flight?.inflight.clear();
   }
@@ -327,8 +328,8 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     const link = this.#link;
     if (message.qos === 0 || terms.qos === 0) return;
     if (link === undefined || this.#positions.isAway) {
-      // For clients that are away the place of the message is noted by filter (offline-index.ts). This client may have
-      // gone while the message was handed out: then its session notes the place.
+      // The offline index records offsets for offline clients (offline-index.ts). If this client disconnected during
+      // the dispatch of this message, the session must record the offset itself.
       if (at.offset < (this.awaySince(at.shard) ?? 0)) this.#positions.putOff(at);
     } else if (this.room === 0 || this.isDeferred || !this.#positions.isLive(at.shard)) this.#positions.putOff(at);
     else this.#send(link, { message, terms, at, assignment: undefined });
@@ -338,13 +339,13 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     const link = this.#link;
     if (link === undefined || this.roomForAssignments === 0) return 'refused';
     const { message, terms, at } = assignment;
-    message.own(); // it may go to another member later
+    message.own(); // may be reassigned later
     if (this.#send(link, { message, terms, at, assignment }) === 'dropped') assignment.owner.settled(at);
     return 'taken';
   }
 
   revoke(): void {
-    // Nothing to do: the log is read for subscriptions that exist, and resends check the rights.
+    // Nothing to do: reads use the current subscriptions, and resends check permissions.
   }
 
   onPuback(packetId: number, _reason: ReasonCode): void {
@@ -368,10 +369,10 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     else if (effect === 'released') {
       this.#inflight.release(entry);
       this.#endIfOverdue(link, entry);
-    } else if (effect === 'repeated' && entry.stage === 'released') sendPubrel(link, packetId); // asked for again
+    } else if (effect === 'repeated' && entry.stage === 'released') sendPubrel(link, packetId); // duplicate PUBREC
   }
 
-  /** Clients acknowledge in the order in which messages come [MQTT-4.6.0-3]. It gets what it has left out again. */
+  /** Disconnects a client that has skipped an ack for too long, which forces a resend. [MQTT-4.6.0-3] */
   #endIfOverdue({ port }: DeliveryLink, { at }: Inflight): void {
     const doneMax = WINDOWS_DONE_MAX * this.#deps.options.inflightMax;
     const overdue = at && this.#inflight.overdue(at.shard, doneMax);
@@ -429,7 +430,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     const stage = qos === 1 ? 'sent' : 'unsent';
     const attempt = this.#attemptOf({ at, assignment }, qos);
     const entry: Inflight = { packetId, qos, source, at, message, terms, assignment, stage, attempt, step: 'fine' };
-    if (source === 'own') entry.message = undefined; // it can be read again
+    if (source === 'own') entry.message = undefined; // can be reread from the log
     this.#inflight.add(entry);
     const link = this.#link;
     assert(link, 'a handshake has a connection');
@@ -437,14 +438,14 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
       link.port.lineUp ??= (next) => {
         for (const leaving of this.#inflight.lineUpQoS0(next)) write(link, leaving.entry, leaving.frame);
       };
-      return 0; // written as it is: an alias must not be overtaken
+      return 0; // queued without a topic alias, which could be overtaken
     }
     if (attempt === 'first') return packetId;
     write(link, entry, frame);
     return 0;
   }
 
-  /** At QoS 2 the session log says whether a killed broker has sent a message of a plain subscription. */
+  /** Returns whether a crashed broker may have sent the message. The session log decides for non-shared QoS 2. */
   #attemptOf({ at, assignment }: Pick<DurableSending, 'at' | 'assignment'>, qos: 1 | 2): Inflight['attempt'] {
     const isKnown = assignment === undefined ? qos === 2 : assignment.onDetach === 'return';
     return at === undefined || isKnown || !this.#deps.isPerhapsSent(at) ? 'first' : 'perhaps-again';
@@ -456,7 +457,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
       this.#read();
       return;
     }
-    // Acks come in bunches: what this turn brings is read for together.
+    // Acks arrive in batches, so issue one read for all acks of this event-loop iteration.
     this.#start = 'scheduled';
     this.#deps.clock.setImmediate(() => {
       this.#start = 'none';
@@ -469,11 +470,11 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     this.#reader.start();
   }
 
-  /** Whether something is to be sent again or to be read, and the client takes it. */
+  /** Returns whether there is something to resend or read, and the client can accept it. */
   #canRead(): boolean {
     if (this.#link === undefined || this.#window.quota === 0 || this.#link.port.congested) return false;
     const [first] = this.#resend;
-    // one that is unsent waits for the session log
+    // An unsent entry is waiting for the session log.
     return first === undefined ? this.#positions.isBehind && !this.isDeferred : first.stage !== 'unsent';
   }
 
@@ -498,18 +499,18 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
 
   onIdle(): void {
     if (this.#canRead())
-      this.#maybeRead(); // a new connection came while the one before was read for
+      this.#maybeRead(); // the client reconnected during the read
     else if (this.room > 0) this.#deps.onRoom();
   }
 
   async #resendOne(link: DeliveryLink, entry: Inflight): Promise<void> {
     const { at, packetId, qos } = entry;
     const found = entry.message ?? (at && (await this.#deps.reader.readAt(at, this.consumer)));
-    if (this.#link !== link || this.#resend[0] !== entry) return; // the connection ended meanwhile
+    if (this.#link !== link || this.#resend[0] !== entry) return; // disconnected meanwhile
     this.#resend.shift();
     if (this.#inflight.get(packetId) !== entry || entry.stage !== 'sent') return; // acknowledged meanwhile
     if (found === undefined) {
-      this.#giveUp(entry); // retention has taken it
+      this.#giveUp(entry); // deleted by retention
       return;
     }
     if (!this.#deps.mayRead(link.port, found.topicName)) {
@@ -526,7 +527,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     message.ageTo(this.#deps.clock.wallTime());
     const frame = message.frame(shapeFor(link.port, { message, terms }, qos));
     if (frame.bytes > link.port.maximumPacketSize) {
-      // this connection takes less than the one before [MQTT-3.1.2-25]
+      // This connection has a smaller Maximum Packet Size than the previous connection. [MQTT-3.1.2-25]
       this.#deps.stats.drop('tooLarge', { client: link.port.clientId, topic: found.topicName });
       this.#giveUp(entry);
       return;
@@ -536,8 +537,8 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   }
 
   /**
-   * Shapes a message again that was sent before a restart. The present subscriptions are asked; one that has ended does
-   * not end what is in flight [MQTT-3.10.4-3], nor does a lifetime that has passed. [MQTT-4.3.3-7]
+   * Rebuilds a message that was sent before a restart, using the current subscriptions. An in-flight message is resent
+   * even if its subscription was removed [MQTT-3.10.4-3] or the message has expired. [MQTT-4.3.3-7]
    */
   #asSent(
     found: OutgoingMessage,
@@ -559,13 +560,13 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   }
 
   /**
-   * A message that was sent before and cannot be sent again. At QoS 2 the client may have it, and takes the packet id
-   * for a repetition until PUBREL comes: so that is what it gets, as if its PUBREC had come.
+   * Abandons an in-flight message that cannot be resent. At QoS 2 the client may have received it, and treats the
+   * packet id as a duplicate until PUBREL. So the broker sends PUBREL as if PUBREC had arrived.
    */
   #giveUp(entry: Inflight): void {
     assert(entry.stage === 'sent', 'what was not sent, or is released, is not given up');
     if (entry.qos === 2) {
-      this.#window.spend(); // PUBCOMP gives it back [MQTT-3.3.4-9]
+      this.#window.spend(); // restored by PUBCOMP [MQTT-3.3.4-9]
       this.onPubrec(entry.packetId, ReasonCode.success);
     } else {
       this.#window.ids.release(entry.packetId);
@@ -573,7 +574,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     }
   }
 
-  /** A message of the log. */
+  /** Handles a message read from the log. */
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {
     const terms = this.#inflight.isKnown(at) ? undefined : this.#deps.termsFor(message, at);
     if (terms === undefined || terms.qos === 0 || message.qos === 0) return 'taken'; // not for this session

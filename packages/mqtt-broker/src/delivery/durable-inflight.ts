@@ -1,14 +1,15 @@
-// The messages on their way to the client of a durable session, and how far each has come.
+// Tracks the in-flight messages of a persistent session and their handshake stages.
 //
 // Invariants:
-//   - At QoS 2 the packet id is in the session log before the PUBLISH leaves, and PUBREC before PUBREL leaves: a
-//     restart then resends with the same id what the client may have, and never what it has released. What it cannot
-//     send again it releases: the client would take the next message with that id for a repetition [MQTT-4.3.3-10].
-//   - Messages leave in the order of the log, also where one waits for the session log (publish-path.ts). What comes at
-//     QoS 0 meanwhile leaves behind them: else a client might end with an older state than it had.
-//   - What the session log could not take is tried again with the next connection; the one that failed is closed.
-//   - A stored QoS 2 message of a share group or a replay is the session's own once the session log has it: it stays with
-//     this client [MQTT-4.8.2-4], also across a restart, and the group or the replay goes on without it.
+//   - At QoS 2 the packet id is written to the session log before PUBLISH is sent, and PUBREC is logged before PUBREL
+//     is sent. After a restart the broker therefore resends with the same packet id, and never resends a released
+//     message. A message that cannot be resent is released, because the client would otherwise treat the next message
+//     with that id as a duplicate [MQTT-4.3.3-10].
+//   - Messages are sent in log order, even while one waits for the session log (publish-path.ts). QoS 0 messages queue
+//     after them, so that the client never sees older state last.
+//   - If a session log write fails, the connection is closed and the write is retried on the next connection.
+//   - A stored QoS 2 message of a share group or replay belongs to the session once it is logged. It stays with this
+//     client [MQTT-4.8.2-4] across restarts, and the group or replay advances past it.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
@@ -22,7 +23,7 @@ import type { Assignment, SubscriptionTerms } from './session-delivery.js';
 
 export type OutboundStep = 'sent' | 'received' | 'completed';
 
-/** Called with the outcome of a step: one of the two functions. */
+/** Callbacks for a session log write. Exactly one is called. */
 export interface StepOutcome {
   readonly then: () => void;
   readonly failed: () => void;
@@ -32,24 +33,26 @@ export interface Inflight {
   readonly packetId: number;
   readonly qos: 1 | 2;
   readonly source: DeliverySource;
-  /** Undefined for a message that is not in a message shard (a retained one): then `message` holds it. */
+  /** Undefined for a message outside the message shards (a retained message), which `message` then holds. */
   readonly at: StoredAt | undefined;
   message: OutgoingMessage | undefined;
-  /** How to shape it again; undefined when it was read back after a restart: asked again then. */
+  /**
+   * Delivery options for a resend. Undefined for an entry restored after a restart, whose options are looked up again.
+   */
   readonly terms: SubscriptionTerms | undefined;
-  /** The assignment of a share group or replay, until it is settled, or the message is the session's own. */
+  /** The share group or replay assignment. Cleared when it is settled or the session takes ownership of the message. */
   assignment: Assignment | undefined;
   /** unsent → sent → releasing → released; `unsent` and `releasing` wait for the session log. */
   stage: 'unsent' | 'sent' | 'releasing' | 'released';
   /**
-   * `perhaps-again`: a broker that was killed may have sent it, under another packet id: DUP says so. [MQTT-3.3.1-1]
+   * `perhaps-again`: a crashed broker may have sent the message under another packet id, so DUP is set. [MQTT-3.3.1-1]
    */
   readonly attempt: 'first' | 'perhaps-again';
-  /** `failed`: the session log could not take what the stage waits for. */
+  /** `failed`: the session log write for the current stage failed. */
   step: 'fine' | 'failed';
 }
 
-/** One QoS 2 delivery as a restart finds it. */
+/** A QoS 2 delivery restored after a restart. */
 export interface RestoredDelivery {
   readonly packetId: number;
   readonly at: LoggedPlace;
@@ -57,42 +60,44 @@ export interface RestoredDelivery {
 }
 
 export interface DurableInflightDeps {
-  /** Writes a step to the session log; when it cannot be kept the client is disconnected. */
+  /** Writes a handshake step to the session log. If the write fails, the client is disconnected. */
   readonly note: (
     step: { readonly kind: OutboundStep; readonly packetId: number; readonly at: LoggedPlace },
     outcome?: StepOutcome,
   ) => void;
-  /** The packet id is kept: the PUBLISH may leave, or be sent again. */
+  /** Called when the packet id is persisted, so PUBLISH may be sent or resent. */
   readonly onUnsentKept: (entry: Inflight) => void;
-  /** PUBREC is kept: PUBREL may leave. */
+  /** Called when PUBREC is persisted, so PUBREL may be sent. */
   readonly onReleased: (entry: Inflight) => void;
 }
 
-/** A message on its way to the outbox, behind a QoS 2 message that waits for the session log. */
+/** A frame that is queued until it, or an earlier QoS 2 message, is in the session log. */
 interface Outgoing {
   readonly entry: Pick<Inflight, 'packetId' | 'stage' | 'attempt'>;
   readonly frame: PublishFrame;
 }
 
-/** Stands for all messages of QoS 0 on their way to an outbox. */
+/** Placeholder entry for all queued QoS 0 frames. */
 const QOS_0: Outgoing['entry'] = { packetId: 0, stage: 'sent', attempt: 'first' };
-/** When more bytes of QoS 0 wait for the session log, they leave before it has answered: that may take long. */
+/** Above this limit, queued QoS 0 frames are sent without waiting for the session log, which may be slow. */
 const QOS_0_BYTES_MAX = 256 * 1024;
 
-/** The messages in flight of one durable session. */
 export class DurableInflight {
   readonly #deps: DurableInflightDeps;
-  /** By packet id, in the order of sending; PUBREC moves an entry to the back. */
+  /** Entries by packet id, in send order. PUBREC moves an entry to the end. */
   readonly #entries = new ChurnMap<number, Inflight>();
-  /** QoS 2 messages at or above the committed cursor that the client has: a restart must not deliver them again. */
+  /**
+   * QoS 2 messages at or above the committed cursor that the client has received. They must not be redelivered after a
+   * restart.
+   */
   readonly #done = new OffsetSets();
-  /** Messages that were in flight before a restart, and are not read again. */
+  /** Messages that were in flight before a restart. Log reads skip them. */
   readonly #restored = new OffsetSets();
-  /** Messages that wait for the session log behind one of QoS 2; mostly empty. */
+  /** Frames blocked by a pending session log write. Usually empty. */
   #outgoing: Outgoing[] = [];
   /** Bytes of QoS 0 in `#outgoing`. */
   #outgoingBytes = 0;
-  /** Bytes of assigned messages: they may have to go to another member. */
+  /** Bytes of assigned messages, which stay in memory because they may be reassigned. */
   assignedBytes = 0;
 
   constructor(
@@ -104,7 +109,7 @@ export class DurableInflight {
     for (const { packetId, at: logged, stage: noted } of from.deliveries) {
       const { source, at } = placeOf(logged);
       const unknown = { message: undefined, terms: undefined, assignment: undefined, attempt: 'first' } as const;
-      const stage = at === undefined ? 'released' : noted; // what cannot be sent again is released
+      const stage = at === undefined ? 'released' : noted; // release it if it cannot be resent
       this.#entries.set(packetId, { packetId, qos: 2, source, at, ...unknown, stage, step: 'fine' });
       if (source === 'own' && at !== undefined) this.#restored.add(at);
     }
@@ -114,7 +119,7 @@ export class DurableInflight {
     return this.#entries.size;
   }
 
-  /** Whether no message is in flight, and none is remembered. */
+  /** True if no message is in flight or tracked for deduplication. */
   get isEmpty(): boolean {
     return this.#entries.size === 0 && this.#done.isEmpty && this.#restored.isEmpty;
   }
@@ -127,12 +132,12 @@ export class DurableInflight {
     return this.#entries.get(packetId);
   }
 
-  /** A message of the log that is in flight since before a restart, or that the client has. */
+  /** Returns whether a stored message was restored as in flight, or was already received by the client. */
   isKnown(at: StoredAt): boolean {
     return this.#done.has(at) || this.#restored.has(at);
   }
 
-  /** Offsets of what a share group or a replay had handed to the session before a restart. */
+  /** Yields the offsets of messages that a share group or replay assigned before a restart. */
   *restoredOfOthers(shard: number): Generator<number> {
     for (const { source, at, terms } of this.#entries.values())
       if (source === 'group' && terms === undefined && at?.shard === shard) yield at.offset;
@@ -145,18 +150,18 @@ export class DurableInflight {
     this.assignedBytes += leasedBytesOf(entry);
   }
 
-  /** `now` when the frame may be written at once; otherwise it is written in its turn. */
+  /** Returns `now` if the caller may write the frame immediately. Otherwise queues the frame. */
   lineUp(entry: Inflight, frame: PublishFrame): 'now' | 'later' {
     assert(entry.qos === 1 || entry.stage === 'unsent', 'QoS 2 leaves when the session log has its packet id');
     assert(this.#entries.get(entry.packetId) === entry, 'what lines up is in flight');
     if (entry.qos === 1 && this.#outgoing.length === 0) return 'now';
-    if (frame.payload !== undefined) frame.tightPayload(frame.payload); // the session log may take long
+    if (frame.payload !== undefined) frame.tightPayload(frame.payload); // the session log may be slow
     this.#outgoing.push({ entry, frame });
     if (entry.qos === 2) this.noteStage(entry);
     return 'later';
   }
 
-  /** A frame of QoS 0. Returns those that have to leave now. */
+  /** Queues a QoS 0 frame. Returns the frames that must be sent now because the queue is over its limit. */
   lineUpQoS0(frame: PublishFrame): readonly Outgoing[] {
     assert(this.#outgoing.length > 0, 'QoS 0 waits for nothing but earlier messages');
     this.#outgoing.push({ entry: QOS_0, frame });
@@ -168,7 +173,7 @@ export class DurableInflight {
     return leaving;
   }
 
-  /** Frames whose turn has come. */
+  /** Dequeues the frames that are ready to be sent. */
   *takeOutgoing(): Generator<Outgoing> {
     for (let next = this.#outgoing[0]; next !== undefined && next.entry.stage !== 'unsent'; next = this.#outgoing[0]) {
       this.#outgoing.shift();
@@ -181,37 +186,37 @@ export class DurableInflight {
     return this.#outgoing.length > 0;
   }
 
-  /** The connection is gone: what was to be sent is in flight, and a resume sends it. */
+  /** Clears the queue on disconnect. QoS 1 and 2 messages stay in flight and are sent when the session resumes. */
   clearOutgoing(): void {
     this.#outgoing = [];
     this.#outgoingBytes = 0;
   }
 
-  /** PUBREC came. */
+  /** Handles PUBREC. */
   release(entry: Inflight): void {
     assert(entry.qos === 2 && entry.stage === 'sent', 'PUBREC answers a PUBLISH of QoS 2 that was sent');
     entry.stage = 'releasing';
-    this.#entries.delete(entry.packetId); // to the back: PUBRELs are repeated in the order of PUBRECs [MQTT-4.6.0-4]
+    this.#entries.delete(entry.packetId); // move to the end: PUBRELs are resent in PUBREC order [MQTT-4.6.0-4]
     this.#entries.set(entry.packetId, entry);
     this.noteStage(entry);
     this.#rememberDone(entry);
   }
 
-  /** The handshake of QoS 2 is over. */
+  /** Records the end of a QoS 2 handshake. */
   complete(entry: Inflight): void {
     if (entry.qos !== 2) return;
     this.#deps.note({ kind: 'completed', packetId: entry.packetId, at: loggedPlace(entry) });
     this.#rememberDone(entry);
   }
 
-  /** Remembers a message that the session's own reading has to pass over. */
+  /** Marks a message so that the session's own log reads skip it. */
   #rememberDone({ source, at }: Inflight): void {
     if (source === 'own' && at !== undefined) this.#done.add(at);
   }
 
   /**
-   * A message that the client does not acknowledge while it has taken `doneMax` later ones of the shard, which are to
-   * be remembered until it does.
+   * Returns a message that is still unacknowledged although the client has received `doneMax` later messages of the
+   * shard. Those must be tracked until it is acknowledged.
    */
   overdue(shard: number, doneMax: number): Inflight | undefined {
     const oldestDone = this.#done.oldestOf(shard);
@@ -238,7 +243,10 @@ export class DurableInflight {
     this.assignedBytes = 0;
   }
 
-  /** Writes down what the stage waits for. What a start cannot send again is released then, whatever came of it. */
+  /**
+   * Writes the current stage to the session log. PUBREC is not logged for a message that cannot be resent, because a
+   * restart releases that message anyway.
+   */
   noteStage(entry: Inflight): void {
     entry.step = 'fine';
     const { packetId, stage } = entry;
@@ -250,12 +258,15 @@ export class DurableInflight {
       return;
     }
     const failed = () => {
-      entry.step = 'failed'; // tried again with the next connection
+      entry.step = 'failed'; // retried on the next connection
     };
     this.#deps.note({ kind: stage === 'unsent' ? 'sent' : 'received', packetId, at }, { then, failed });
   }
 
-  /** Lowers cursors to what is still in flight of one source; what is released lies in the session log. */
+  /**
+   * Lowers `cursors` to the oldest in-flight offsets of one source. Released messages are skipped, because the session
+   * log covers them.
+   */
   lower(cursors: number[], source: DeliverySource): void {
     for (const entry of this.#entries.values()) {
       if (entry.source !== source || entry.at === undefined || entry.stage === 'released') continue;
@@ -265,8 +276,8 @@ export class DurableInflight {
   }
 
   /**
-   * Cursors are committed: what lies below needs no remembering. A message that a start has found in flight there sets
-   * the next cursor back.
+   * Prunes the deduplication state below the committed cursors. Restored in-flight messages limit the pruning, because
+   * they move the next cursor back.
    */
   committed(cursors: readonly number[]): void {
     if (this.#done.isEmpty) return;
@@ -275,7 +286,7 @@ export class DurableInflight {
     for (const [shard, cursor] of lowest.entries()) this.#done.dropBelow(shard, cursor);
   }
 
-  /** QoS 2 deliveries as a snapshot of the session log keeps them. */
+  /** Yields the QoS 2 deliveries for a session log snapshot. */
   *kept(): Generator<KeptMessage> {
     for (const entry of this.#entries.values()) {
       if (entry.qos !== 2) continue;
@@ -286,8 +297,8 @@ export class DurableInflight {
   }
 
   /**
-   * Assignments whose member is gone and that go to another. QoS 2 stays: the session log may say by now that it was
-   * sent.
+   * Removes and yields the assignments to reassign after a disconnect. QoS 2 messages stay, because the session log may
+   * already record them as sent.
    */
   *takeReturnable(): Generator<Inflight & { readonly assignment: Assignment }> {
     for (const entry of this.#entries.values()) {
@@ -310,14 +321,16 @@ export class DurableInflight {
     }
   }
 
-  /** The session log has a QoS 2 message of a share group or a replay: from now on it is the session's own. */
+  /**
+   * Transfers a QoS 2 message from its share group or replay to the session, once the message is in the session log.
+   */
   #makeOwn(entry: Inflight): void {
     const { assignment, at, packetId } = entry;
     if (assignment === undefined || this.#entries.get(packetId) !== entry) return; // the session has ended
     this.assignedBytes -= leasedBytesOf(entry);
     assert(this.assignedBytes >= 0, 'an assignment is given up once');
     entry.assignment = undefined;
-    entry.message = undefined; // read again when it is needed
+    entry.message = undefined; // reread from the log when needed
     assignment.owner.settled(at);
   }
 }

@@ -3,15 +3,15 @@ import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
 import type { StoredAt } from '../log/stored-at.js';
 
 /**
- * The places in the log of stored messages that match one filter, by message shard. A place is kept while a session
- * whose client is away needs it.
+ * The offsets of stored messages that match one filter, by message shard. An offset is retained while an offline
+ * session needs it.
  */
 export abstract class FilterPlaces {
   #byShard: Map<number, OffsetRanges> | undefined;
 
   /**
-   * Lowers the offset of each shard to the first place that a session whose client is away still needs. Works in steps,
-   * because many sessions may have the filter.
+   * Lowers each shard's offset to the first one that an offline session still needs. Runs incrementally, because many
+   * sessions may share the filter.
    */
   abstract lower(offsets: Map<number, number>): Iterable<void>;
 
@@ -19,7 +19,7 @@ export abstract class FilterPlaces {
     return this.#byShard === undefined;
   }
 
-  /** Ranges in all shards. */
+  /** Number of ranges in all shards. */
   get size(): number {
     let size = 0;
     for (const ranges of this.#byShard?.values() ?? []) size += ranges.size;
@@ -34,12 +34,14 @@ export abstract class FilterPlaces {
     (this.#byShard?.get(shard) ?? this.#open(shard)).add(offset);
   }
 
-  /** Adds places that a search found after places behind them had been added. */
+  /** Inserts offsets found by a backlog scan, which may precede offsets that were already added. */
   merge(shard: number, found: Iterable<OffsetRange>): void {
     (this.#byShard?.get(shard) ?? this.#open(shard)).merge(found);
   }
 
-  /** Drops places that no session needs, in steps. A session that leaves meanwhile needs only places noted later. */
+  /**
+   * Incrementally drops offsets that no session needs. A session that disconnects meanwhile needs only later offsets.
+   */
   *dropUnneeded(): Generator<void> {
     const needed = new Map(Array.from(this.#byShard ?? [], ([shard, { end }]) => [shard, end]));
     yield* this.lower(needed);

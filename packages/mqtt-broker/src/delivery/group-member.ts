@@ -2,16 +2,16 @@ import type { ShareMember } from '../routing/share-strategy.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import type { Assignment } from './session-delivery.js';
 
-/** A receiver of messages of a share group: a session here, or a client of another broker. */
+/** A member of a share group: a local session or a client of a peer broker. */
 export interface GroupMember extends ShareMember {
   readonly lifetime: 'transient' | 'durable';
-  /** True while the client has a connection, at this broker or another one. */
+  /** True while the client is connected to any broker. */
   readonly isConnected: boolean;
   /**
-   * Gives the message to the member. `refused` when the member has no room, or may not read this message: then the
-   * group asks another member. The owner of the assignment hears nothing more of a message that leaves at QoS 0.
+   * Offers a message to the member. Returns `refused` if the member has no capacity or no read permission, and the
+   * group then tries another member. The assignment's owner gets no callback for a message sent at QoS 0.
    */
   take(assignment: Assignment, stats: DeliveryStats): 'taken' | 'refused';
-  /** Called when the queue of a group is nearly full (send-pace.ts). */
+  /** Called when the group's queue is nearly full (send-pace.ts). */
   hurry?(): void;
 }

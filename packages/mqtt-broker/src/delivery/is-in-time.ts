@@ -2,8 +2,8 @@ import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { DeliveryStats } from './delivery-stats.js';
 
 /**
- * Whether a message that waited may still be sent. Counts it if its time is over [MQTT-3.3.2-5], and lowers its
- * remaining time otherwise. [MQTT-3.3.2-6] `client`: the receiver, where that is one client or group.
+ * Returns whether a queued message is unexpired. Counts an expired message as dropped [MQTT-3.3.2-5], and otherwise
+ * reduces its expiry interval. [MQTT-3.3.2-6] `client` names the recipient, if that is a single client or group.
  */
 export function isInTime(message: OutgoingMessage, nowMs: number, stats: DeliveryStats, client?: string): boolean {
   if (message.expiresAtMs === undefined) return true;

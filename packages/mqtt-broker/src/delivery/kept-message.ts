@@ -1,20 +1,17 @@
 import type { StoredAt } from '../log/stored-at.js';
 
 /**
- * How far the QoS 2 handshake of a message has come: to the client `sent`, `released` (PUBREL has left) or `done`; or
- * `inbound`, from the client and not released by it.
+ * The stage of a QoS 2 handshake. Outbound stages are `sent`, `released` (PUBREL was sent) and `done`. `inbound` is a
+ * message from the client that awaits PUBREL.
  */
 export type KeptKind = 'sent' | 'released' | 'done' | 'inbound';
 
-/**
- * The QoS 2 handshake of one message, as a snapshot of the session log has it, and as it goes to another broker with
- * its session.
- */
+/** The QoS 2 state of one message, as stored in session log snapshots and transferred in a session migration. */
 export interface KeptMessage {
   readonly kind: KeptKind;
   /** 0 for a message that is `done`. */
   readonly packetId: number;
   readonly at: StoredAt;
-  /** For an inbound message, the checksum of its packet (incoming-packets.ts), where that is known. */
+  /** The packet checksum of an inbound message, if known (incoming-packets.ts). */
   readonly content?: number | undefined;
 }

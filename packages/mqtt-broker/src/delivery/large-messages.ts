@@ -1,7 +1,7 @@
 // Applies backpressure to publishers of large QoS 0 messages.
 //
-// A few such messages use up the burst allowance of a client that reads all the time (burst-allowance.ts). So their
-// publishers wait until the client has read.
+// A few large messages would exhaust the burst allowance even of a client that reads continuously (burst-allowance.ts).
+// So their publishers are paused until the client's socket has drained.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import { Backlog } from '../limits/backlog.js';
@@ -9,25 +9,27 @@ import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SessionPort } from './client-port.js';
 import type { QueueBudget } from './queue-budget.js';
 
-/** Smaller messages are read in the turn in which they come. */
+/** Smaller messages never trigger this backpressure. */
 const LARGE_BYTES = 64 * 1024;
 /** Backpressure starts at this many bytes: half of the default burst allowance. */
 const HOLDING_BYTES = 8 * MiB;
-/** A receiver that reads this fast is not slow: waiting for it takes nothing of what a publisher is allowed. */
+/**
+ * Time spent waiting for a subscriber that reads at least this fast is not charged to the publisher's pause allowance.
+ */
 const READ_BYTES_PER_MS = 10_000;
 const NO_ROOM = { bytesMax: 0, messagesMax: 0 } as const;
 
 /** One instance serves all clients of a broker. */
 export class LargeMessages {
   readonly #queueBudget: QueueBudget;
-  /** Sockets that hold a large message, until it is read. */
+  /** Sockets that have not yet drained a large message. */
   readonly #full = new Map<SessionPort, Backlog>();
 
   constructor(queueBudget: QueueBudget) {
     this.#queueBudget = queueBudget;
   }
 
-  /** Counts a message that made the port congested, or that is queued after such a message. */
+  /** Accounts for a message that congested the port, or that is queued after such a message. */
   fill(port: SessionPort, message: OutgoingMessage): void {
     const { length } = message.payload;
     if (length < LARGE_BYTES || port.isLeaving) return;

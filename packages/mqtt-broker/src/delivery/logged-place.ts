@@ -1,10 +1,9 @@
-// The names of messages of QoS 2 in the session log.
-//
-//   own      a message of the session's own subscriptions: its place in the message shards
-//   group    of a share group: the same place with the highest bit of the shard set, because the session's own subscriptions may
-//            want the message too, and their reading must not pass it over
-//   replay   of a replay: written like that of a group. A start asks the subscriptions which of them it is of
-//   other    of no message shard (retained): NOWHERE
+// The source of a QoS 2 message, which determines how the session log encodes its position:
+//   - own: the session's own subscriptions. Encoded as the position in the message shards.
+//   - group: a share group. Encoded with the highest bit of the shard number set, because the session's own
+//     subscriptions may also match the message and must not skip it.
+//   - replay: encoded like `group`. After a restart the subscriptions tell the two apart.
+//   - other: not in a message shard (a retained message). Encoded as NOWHERE.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { StoredAt } from '../log/stored-at.js';
@@ -12,10 +11,13 @@ import { type Assignment, DELAYED_SHARD } from './session-delivery.js';
 
 export type DeliverySource = 'own' | 'group' | 'replay' | 'other';
 
-/** A place as the session log writes it. */
+/** A position as encoded in the session log. */
 export type LoggedPlace = StoredAt;
 
-/** No message shard has this number, nor with its highest bit set (DELAYED_SHARD of session-delivery.ts is another). */
+/**
+ * Differs from every message shard number, with or without the highest bit, and from DELAYED_SHARD
+ * (session-delivery.ts).
+ */
 export const NOWHERE: LoggedPlace = { shard: 0xfffe, offset: 0 };
 
 const GROUP = 0x8000;

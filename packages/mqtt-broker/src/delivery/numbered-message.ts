@@ -1,12 +1,12 @@
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
 
 /**
- * The user property, for MQTT 5, that says which message of a stream this is: `$replay/offset-<n + 1>/…` goes on behind
- * it.
+ * The MQTT 5 user property that carries a message's stream offset n. `$replay/offset-<n + 1>/…` resumes after that
+ * message.
  */
 const STREAM_OFFSET = 'stream-offset';
 
-/** A copy of the message for a replay, with its number in the stream. */
+/** Returns a copy of the message that carries its stream offset, for a replay. */
 export function numberedMessage(message: OutgoingMessage, offset: number, nowMs: number): OutgoingMessage {
   message.own();
   const userProperties = [...(message.properties?.userProperties ?? []), [STREAM_OFFSET, String(offset)] as const];

@@ -1,13 +1,12 @@
-// The places in the log of messages that wait for sessions and share groups which do not read at the moment.
+// Indexes, by filter, the offsets of messages queued for offline sessions and share groups.
 //
-// Every stored message is matched once, when it is handed out. Its place is then noted with the filters that match it:
-// once for each filter, however many sessions have it. A session that comes back reads these places and no others, so
-// what a return costs depends on the messages that are for it.
+// Each stored message is matched once, at dispatch. Its offset is recorded once per matching filter, regardless of how
+// many sessions share the filter. A reconnecting session reads only those offsets, so the cost of a reconnect depends
+// only on its own backlog.
 //
-// Messages stored before this start were not matched yet: that part of a shard is unexplored until WaitingSearch has
-// been through it. A client that comes back earlier and was nearly up to date reads the little that is left for itself,
-// and need not wait until a long log is searched. Others wait: a fleet of which each client read the whole log would
-// keep all clients out.
+// Messages stored before startup are not indexed. That part of a shard is "unexplored" until WaitingSearch has scanned
+// it. A client that reconnects earlier and is nearly caught up reads the remainder itself. Other clients wait for the
+// scan, because a fleet of clients that each read the whole log would overload the broker.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -18,39 +17,39 @@ import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
 import type { StoredAt } from '../log/stored-at.js';
 import type { FilterPlaces } from './filter-places.js';
 
-/** Ranges of the whole node: 64 MiB. Beyond it lists get coarser. */
+/** Maximum number of ranges on the node (64 MiB). Above it, adjacent ranges are merged. */
 const RANGES_MAX = 4_194_304;
-/** A reader goes through so many unexplored records itself: a page. */
+/** A reader never waits for the scan if it has at most this many unexplored records (one page). */
 const RECORDS_WORTH_A_SEARCH = 256;
 /**
- * A reader may also go through this part of the unexplored log: together all readers never read more than the search
- * does.
+ * A reader may also read this fraction of the remaining `readAlone` budget, so that all readers together never read
+ * more than the scan does.
  */
 const PART_READ_ALONE = 1 / 8;
 
 interface Search {
-  /** Aborted when a client waits for the search. */
+  /** Aborted when a client starts waiting for the scan. */
   readonly awaited: AbortController;
-  /** Records that may still be read by those who do not wait. */
+  /** Remaining budget of records for readers that do not wait for the scan. */
   readAlone: number;
 }
 
-/** The places of stored messages by filter, on one broker. */
+/** The offline index of one broker. */
 export class AwayPlaces {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** Filters with noted places. */
+  /** Filters that have recorded offsets. */
   readonly #noted = new Set<FilterPlaces>();
-  /** By message shard, ranges of the log that were not searched yet. */
+  /** Ranges that have not been scanned yet, by message shard. */
   readonly #unexplored: OffsetRanges[];
-  /** Ranges not yet searched for sessions that came after the search began. The next search covers them. */
+  /** Unscanned ranges of sessions that were added after the current scan started. The next scan covers them. */
   #unexploredNext: OffsetRanges[] | undefined;
-  /** The number of the search that goes, or went last, through what is unexplored. */
+  /** Sequence number of the current or most recent scan. */
   #searches = 0;
-  /** The search that is under way. */
+  /** The scan in progress. */
   #search: Search | undefined;
 
-  /** What the message shards hold at this start is unexplored. */
+  /** Marks the current contents of all message shards as unexplored. */
   constructor(
     deps: { readonly clock: Clock; readonly logger: Logger },
     { starts, ends }: { readonly starts: readonly number[]; readonly ends: readonly number[] },
@@ -65,7 +64,7 @@ export class AwayPlaces {
     });
   }
 
-  /** A message is handed out that matches these filters. */
+  /** Records the position of a dispatched message under each matching filter. */
   note(filters: readonly FilterPlaces[], at: StoredAt): void {
     for (const places of filters) {
       if (places.isEmpty) this.#noted.add(places);
@@ -74,8 +73,8 @@ export class AwayPlaces {
   }
 
   /**
-   * Adds ranges for sessions that have come from an ended broker: messages there were not matched for them since they
-   * read last.
+   * Adds the unread ranges of sessions adopted from a stopped broker. Messages in these ranges have not been matched
+   * against those sessions.
    */
   addUnexplored(ranges: Iterable<UnreadRange>): void {
     this.#unexploredNext ??= this.#unexplored.map(() => new OffsetRanges());
@@ -83,12 +82,12 @@ export class AwayPlaces {
       if (offset < to) this.#unexploredNext[shard]?.merge([{ from: offset, to }]);
   }
 
-  /** Whether too much is unexplored for a session to read it alone. */
+  /** Whether too many records are unexplored for a session to read them itself. */
   get needsSearch(): boolean {
     return this.#unexploredFrom([], this.#searches + 1) > RECORDS_WORTH_A_SEARCH;
   }
 
-  /** Whether another search is needed; if so, it covers the ranges added meanwhile. */
+  /** Returns whether another scan is needed. If so, moves the ranges added meanwhile into that scan. */
   beginNext(): boolean {
     const next = this.#unexploredNext;
     this.#unexploredNext = undefined;
@@ -102,7 +101,7 @@ export class AwayPlaces {
     return this.#unexplored[shard]?.first;
   }
 
-  /** Called when all messages below `to` were matched, or no session that is away needs them. */
+  /** Called when all messages below `to` have been matched, or no offline session needs them. */
   explored(shard: number, to: number, found: ReadonlyMap<FilterPlaces, OffsetRanges> = new Map()): void {
     for (const [places, ranges] of found) {
       this.#noted.add(places);
@@ -112,13 +111,13 @@ export class AwayPlaces {
     assert((this.#unexplored[shard]?.first?.from ?? to) >= to, 'what was searched is not searched again');
   }
 
-  /** From now on clients may wait for the search, until endSearch(). The signal aborts when one does. */
+  /** Lets clients wait for the scan until endSearch(). The returned signal aborts when a client starts waiting. */
   beginSearch(): AbortSignal {
     this.#search ??= { awaited: new AbortController(), readAlone: this.#unexploredFrom([], this.#searches + 1) };
     return this.#search.awaited.signal;
   }
 
-  /** Ends the search. The caller tells all sessions that wait for it. */
+  /** Ends the scan. The caller must notify the waiting sessions. */
   endSearch(): void {
     this.#search = undefined;
   }
@@ -137,7 +136,9 @@ export class AwayPlaces {
     return true;
   }
 
-  /** How many records behind these offsets were not searched for a reader, for which this is the last search. */
+  /**
+   * Counts the unscanned records from the offsets `since`, for a reader that is covered by scans up to number `last`.
+   */
   #unexploredFrom(since: readonly number[], last: number): number {
     let records = 0;
     for (let shard = 0; shard < this.#unexplored.length; shard++)
@@ -155,7 +156,10 @@ export class AwayPlaces {
     return lists;
   }
 
-  /** The places for a reader with these filters; `filters` is told which filters have places at all. */
+  /**
+   * Returns one reader's view of the index. `filters` receives all filters with recorded offsets and returns the
+   * reader's filters.
+   */
   of(filters: (noted: ReadonlySet<FilterPlaces>) => Iterable<FilterPlaces>): PlacesAway {
     const listsIn = (shard: number, search: number): OffsetRanges[] => {
       const lists = this.#unexploredIn(shard, search);
@@ -184,7 +188,7 @@ export class AwayPlaces {
     };
   }
 
-  /** Drops places that no session needs any more. */
+  /** Drops offsets that no session needs any more. */
   async dropUnneeded(): Promise<void> {
     let ranges = 0;
     const noted = this.#noted;

@@ -3,7 +3,7 @@ import type { StoredAt } from '../log/stored-at.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SubscriptionTerms } from './session-delivery.js';
 
-/** How many messages of each shard are searched for the oldest one that waits for a client. */
+/** Maximum number of records read per shard to find a client's oldest queued message. */
 const LOOKED_AT = 256;
 
 interface Reading {
@@ -12,9 +12,8 @@ interface Reading {
 }
 
 /**
- * The time at which the oldest message that waits for a client was published; undefined if none was found. Reads from
- * the first places where messages may wait.
- * Errors: StorageError.
+ * Returns the publish time of a client's oldest queued message, or undefined if none is found. Reads from `places`, the
+ * first unread position of each shard. Errors: StorageError.
  */
 export async function oldestAt(
   places: Iterable<StoredAt>,

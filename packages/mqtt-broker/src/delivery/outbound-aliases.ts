@@ -1,17 +1,17 @@
-// Topic aliases towards one client (MQTT5 §3.3.2.3.4): a name is sent once, with a number, and then the number alone.
+// Assigns outbound topic aliases for one client (MQTT5 §3.3.2.3.4).
 //
-//   - Numbers are 1 to the client's Topic Alias Maximum. [MQTT-3.1.2-26]
-//   - What binds a number is written in the same call that hands out the frame: nothing can overtake or drop it. A
-//     caller that may still drop or hold back a message must not ask.
+//   - Aliases range from 1 to the client's Topic Alias Maximum. [MQTT-3.1.2-26]
+//   - The caller must write the returned frame immediately, so that a frame that binds an alias is never overtaken or
+//     dropped. A caller that may still drop or delay the message must not request an alias.
 //
-// First come, first bound: a client that subscribes to much keeps the aliases of its first topics. To bind a number
-// again for a busier topic would cost a count for each message.
+// Aliases are assigned first come, first served, and are never rebound. Rebinding them to busier topics would require
+// counting every message.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { FrameShape, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
 
-/** An alias costs three bytes: a shorter name is sent as it is. */
+/** An alias costs three bytes, so shorter topic names are sent without one. */
 const NAME_CHARACTERS_MIN = 6;
 
 export class OutboundAliases {
@@ -23,7 +23,7 @@ export class OutboundAliases {
     this.#maximum = maximum;
   }
 
-  /** The frame to write at once instead of the plain one; undefined where the name is to be sent. */
+  /** Returns the aliased frame, which must be written immediately, or undefined if the plain frame should be sent. */
   frameOf(message: OutgoingMessage, shape: FrameShape, bytesMax: number): PublishFrame | undefined {
     const { topicName } = message;
     const alias = this.#bound.get(topicName);

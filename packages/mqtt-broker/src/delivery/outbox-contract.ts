@@ -4,23 +4,22 @@ import type { TracedClient } from '../diagnostics/traces.js';
 import type { BurstLimits } from './burst-allowance.js';
 
 export interface OutboxLimits extends BurstLimits {
-  /** Above this many bytes that the kernel has not taken, the outbox is congested. */
+  /** The outbox is congested when more bytes than this are waiting for the kernel. */
   readonly highWaterBytes: number;
-  /** Above this many unread bytes the client is given up: it does not read. */
+  /** The client is disconnected when more bytes than this are unsent. */
   readonly bytesMax: number;
 }
 
 export interface OutboxOwner extends TracedClient {
-  /** The outbox was congested and everything has left. */
+  /** Called when a congested outbox has drained. */
   onWritable(): void;
-  /** Became congested. */
   onCongested(): void;
-  /** The client has not read many responses: it is not to be read either, until onResponsesSent(). */
+  /** Called when too many responses are unsent. The owner stops reading from the client until onResponsesSent(). */
   onResponsesPileUp(): void;
   onResponsesSent(): void;
   /**
-   * Called when more than `bytesMax` wait; or when all clients together have more waiting than the node may hold, and
-   * this one has been behind for longest. The owner closes the connection.
+   * Called when more than `bytesMax` bytes are unsent, or when the node's memory limit is exceeded and this client has
+   * been blocked the longest. The owner closes the connection.
    */
   onOverflow(pendingBytes: number, limit: 'unread' | 'node_queue'): void;
 }

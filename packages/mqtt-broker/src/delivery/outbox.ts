@@ -1,18 +1,18 @@
-// Gathers the bytes that are to be written to one client.
+// The write buffer of one client connection.
 //
-// Encoded packets are gathered and handed to the transport once per turn of the event loop (write-turn.ts):
-// small ones are copied side by side into one buffer, large ones are written from where they lie, and what
-// many clients get alike is gathered once for all of them (shared-batch.ts).
+// Encoded packets are buffered and passed to the transport once per event-loop iteration (write-turn.ts). Small packets
+// are copied into one buffer, and large packets are written by reference. Frames that are identical for many clients
+// are buffered once (shared-batch.ts).
 //
-//   - Bytes leave in the order they were written, also between own bytes and those of shared batches. The exception:
-//     PUBLISH packets are deferred while the socket is congested or the client's pace (send-pace.ts) admits no more.
-//     They keep their order among themselves, and all other packets overtake them.
-//   - A referenced buffer must not change after it was written: the socket may hold it for long.
-//   - After close() nothing is gathered; a write is a no-op, so that senders need not ask.
-//   - Gathered bytes are bounded: above FLUSH_EARLY_BYTES they leave within the turn, and above `bytesMax` waiting for
-//     the client, and one large message more, the connection is given up (onOverflow).
-//   - A transport that has not taken what it was given gets nothing more: what follows waits in memory that is counted
-//     (unsent.ts), and holds nothing but itself.
+//   - Bytes are sent in write order, including the bytes of shared batches. The exception is PUBLISH packets, which are
+//     deferred while the socket is congested or the pacer (send-pace.ts) blocks them. Deferred packets stay in order,
+//     but all other packets overtake them.
+//   - A buffer written by reference must not be modified, because the socket may hold it for a long time.
+//   - After close(), writes are no-ops, so callers need not check.
+//   - Buffered bytes are bounded. Above FLUSH_EARLY_BYTES they are flushed immediately. If unsent bytes exceed
+//     `bytesMax` plus one large message, the connection is closed (onOverflow).
+//   - Nothing is written to a transport that has not drained. Further bytes are queued in accounted memory that pins no
+//     other buffers (unsent.ts).
 
 import { assert } from '@robustmq/stdx/assert';
 import { packetName } from '../protocol/packets.js';
@@ -27,28 +27,24 @@ import type { BatchMember, JoinedBatch } from './shared-batch.js';
 import { COUNTED_BYTES_MIN, Unsent } from './unsent.js';
 import { type Flushable, SHARED_FRAME_BYTES, type WriteTurn } from './write-turn.js';
 
-/** From this size on copying bytes costs more than one more buffer in the write. */
+/** From this size, copying costs more than adding another buffer to the write. */
 export const BY_REFERENCE_BYTES = 4096;
 
-/**
- * Fewer bytes than this are copied faster in a loop than by a call of copy(), which takes 14 ns; each turn of a loop
- * takes one.
- */
+/** Below this size a loop (1 ns per byte) is faster than copy() (14 ns per call). */
 const LOOP_BYTES_MAX = 14;
 const FLUSH_EARLY_BYTES = 256 * 1024;
-/** Deferred bytes from which the outbox is congested, in high-water marks: as much as a kernel would take. */
+/** Deferred bytes that cause congestion, as a multiple of the high-water mark (about one kernel buffer). */
 const DEFERRED_HIGH_WATERS = 16;
-/** Bytes of responses that may wait for the socket, in high-water marks. */
+/** Limit for unsent response bytes, as a multiple of the high-water mark. */
 const RESPONSES_HIGH_WATERS = 1 / 4;
 const FIRST_RANGE_BYTES = 256;
 const LARGEST_RANGE_BYTES = 32 * 1024;
 assert(BY_REFERENCE_BYTES < LARGEST_RANGE_BYTES, 'several packets that are copied lie in one range');
 assert(LARGEST_RANGE_BYTES < FLUSH_EARLY_BYTES, 'a turn writes several ranges together');
 
-/** Writes all packets of one connection. */
 export class Outbox implements Flushable, BatchMember {
   readonly #transport: ClientTransport;
-  /** Flushes all outboxes of a broker; shared batches need it too. */
+  /** The broker-wide flush scheduler. Public because shared batches use it too. */
   readonly turn: WriteTurn;
   readonly #limits: OutboxLimits;
   readonly #owner: OutboxOwner;
@@ -57,39 +53,39 @@ export class Outbox implements Flushable, BatchMember {
   #start = 0;
   #position = 0;
   #end = 0;
-  /** Complete pieces, in order. The open range or the open part of a shared batch follows them, never both. */
+  /** Completed segments, in order. The open range or the open part of a shared batch follows, never both. */
   #segments: Buffer[] | undefined;
   #shared: JoinedBatch | undefined;
   #sharedFrom = 0;
-  /** Own bytes gathered in this turn. */
+  /** Bytes buffered in this event-loop iteration, excluding shared batches. */
   #gathered = 0;
-  /** The largest single piece of the gathered and waiting bytes: a large message. */
+  /** Size of the largest buffered or unsent segment, typically a large message. */
   #largest = 0;
-  /** Bytes that the transport has not taken; undefined while it is not behind. */
+  /** Bytes queued for the transport. Undefined while the transport keeps up. */
   #unsent: Unsent | undefined;
-  /** Bytes that the last turn needed: the next turn begins with a range of that size. */
+  /** Size of the next range, estimated from the previous flush. */
   #expected = FIRST_RANGE_BYTES;
   #state: 'idle' | 'scheduled' | 'closed' = 'idle';
 
   #isCongested = false;
   /** Undefined while no PUBLISH is deferred. */
   #deferred: DeferredPublishes | undefined;
-  /** Set from the first QoS 0 message that finds the outbox congested, until it is writable. */
+  /** Set from the first QoS 0 message during congestion until the outbox is writable again. */
   #burst: BurstAllowance | undefined;
-  /** 0 while nothing is paced. */
+  /** 0 if pacing is disabled. */
   #keepAliveMs = 0;
   #pacedSinceMs = 0;
   /** Set before the first message if an earlier connection of the session was flooded. */
   isKnownSlow = false;
-  /** Created with the first message that is acknowledged. */
+  /** Created for the first QoS 1 or 2 message. */
   #pace: SendPace | undefined;
-  /** Bytes of packets other than PUBLISH that were written since the socket became full. */
+  /** Bytes of non-PUBLISH packets written since the socket became full. */
   #responseBytes = 0;
   #flushedBytes = 0;
   #giveUp: ((bytes: number) => void) | undefined;
-  /** Messages for the client, without those that are sent again. */
+  /** Number of messages written, excluding retransmissions. */
   messages = 0;
-  /** Messages of the shared batch, up to where this outbox joined it. */
+  /** The shared batch's message count when this outbox joined it. */
   #sharedMessages = 0;
 
   constructor(
@@ -106,30 +102,29 @@ export class Outbox implements Flushable, BatchMember {
     return this.#owner.clientId;
   }
 
-  /** True while more waits than the client may have; false again when all of it has left. */
+  /** True from when pending bytes exceed the client's limit until the outbox has drained. */
   get congested(): boolean {
-    // The client's part of the memory falls while others take from the free rest: so it is checked again before the
-    // client gets more.
+    // Recheck, because the client's memory share shrinks as other clients use memory.
     if (this.#unsent !== undefined && !this.#isCongested) this.#checkShare(this.#waitingBytes);
     return this.#isCongested;
   }
 
-  /** True while a PUBLISH cannot be gathered at once. */
+  /** True while PUBLISH packets are deferred. */
   get isDeferring(): boolean {
     return this.#deferred !== undefined || this.congested;
   }
 
-  /** Set while QoS 0 is dropped. */
+  /** Set while QoS 0 messages are being dropped. */
   get burstRefusal(): BurstRefusal | undefined {
     return this.#burst?.refusal;
   }
 
-  /** Own bytes gathered in this turn, deferred ones, and those the kernel has not taken. */
+  /** Total of buffered, deferred and unsent bytes, excluding the open shared batch. */
   get pendingBytes(): number {
     return this.#gathered + this.#waitingBytes + (this.#deferred?.heldBytes ?? 0);
   }
 
-  /** Rises while the client reads, also in the middle of a large write. */
+  /** Bytes accepted by the kernel. Increases while the client reads, even in the middle of a large write. */
   get takenBytes(): number {
     return this.#flushedBytes - this.#transport.unsentBytes - (this.#unsent?.bytes ?? 0);
   }
@@ -142,18 +137,18 @@ export class Outbox implements Flushable, BatchMember {
     return this.#state === 'closed';
   }
 
-  /** Paces QoS 1 and 2 from now on, so that responses arrive within the keep alive. 0 sets no deadline, and no pace. */
+  /** Enables pacing of QoS 1 and 2, so that responses arrive within the keep alive. 0 disables pacing. */
   paceFor(keepAliveSeconds: number): void {
     this.#keepAliveMs = keepAliveSeconds * 1000;
     if (keepAliveSeconds > 0) this.#pacedSinceMs = this.turn.clock.now();
   }
 
-  /** Whether the next connection of the session is to be treated as a slow link from the start. */
+  /** Whether the session's next connection should be treated as slow from the start. */
   get staysSlow(): boolean {
     return this.#pace?.staysSlow ?? this.isKnownSlow;
   }
 
-  /** To be called for PUBACK and PUBREC. */
+  /** Must be called on PUBACK and PUBREC. */
   acknowledged(packetId: number): void {
     this.#pace?.acknowledged(packetId);
     if (this.#deferred === undefined) return;
@@ -162,19 +157,19 @@ export class Outbox implements Flushable, BatchMember {
     this.#resume();
   }
 
-  /** To be called when the queue in front of this outbox is nearly full. */
+  /** Must be called when the queue that feeds this outbox is nearly full. */
   hurry(): void {
     this.#pace?.hurry();
   }
 
-  /** Whether a QoS 0 message of this size may be written although the outbox is congested. */
+  /** Returns whether a QoS 0 message of this size may be written despite congestion. */
   admitsBurst(bytes: number): boolean {
     if (!this.#isCongested || this.#state === 'closed') return false;
     this.#burst ??= new BurstAllowance(this.#limits, this.turn);
     return this.#burst.admits((this.#deferred?.qos0Bytes ?? 0) + bytes);
   }
 
-  /** A whole encoded packet other than PUBLISH. */
+  /** Writes a complete encoded packet other than PUBLISH. */
   write(packet: Buffer): void {
     this.turn.packetsWritten++;
     if (this.turn.traces.isOn) this.#trace(packet[0]);
@@ -182,7 +177,7 @@ export class Outbox implements Flushable, BatchMember {
     if (this.#unsent !== undefined) this.#countResponse(packet.length);
   }
 
-  /** Copies small pieces, and keeps others by reference. */
+  /** Copies a small buffer, or appends a large buffer by reference. */
   writePart(bytes: Buffer): void {
     if (bytes.length < BY_REFERENCE_BYTES) this.writeRange(bytes, 0, bytes.length);
     else this.#appendReference(bytes);
@@ -191,9 +186,9 @@ export class Outbox implements Flushable, BatchMember {
   /** Copies source[start, end). */
   writeRange(source: Buffer, start: number, end: number): void {
     assert(start <= end && end <= source.length, 'what is copied lies in its buffer');
-    if (this.#state === 'closed') return; // a write is a no-op then
+    if (this.#state === 'closed') return;
     this.#copy(source, start, end);
-    if (this.#gathered > FLUSH_EARLY_BYTES) this.flush(); // what waits is bounded
+    if (this.#gathered > FLUSH_EARLY_BYTES) this.flush(); // bounds the buffer
   }
 
   #copy(source: Buffer, start: number, end: number): void {
@@ -206,9 +201,9 @@ export class Outbox implements Flushable, BatchMember {
     else source.copy(slab, at, start, end);
   }
 
-  /** An acknowledgement of four bytes: PUBACK, PUBREC, PUBREL or PUBCOMP with reason code 0. */
+  /** Writes a four-byte ack: PUBACK, PUBREC, PUBREL or PUBCOMP with reason code 0. */
   writeAck(firstByte: number, packetId: number): void {
-    if (this.#state === 'closed') return; // a write is a no-op then
+    if (this.#state === 'closed') return;
     this.turn.packetsWritten++;
     if (this.turn.traces.isOn) this.#trace(firstByte, packetId);
     const at = this.#reserve(4);
@@ -231,10 +226,10 @@ export class Outbox implements Flushable, BatchMember {
     this.turn.traces.note(this.#owner, { way: 'out', say: () => `${packetName(firstByte)}${about}` });
   }
 
-  /** A PUBLISH with its packet id, 0 at QoS 0; a payload that stays outside the frame goes by reference. */
+  /** Writes a PUBLISH. `packetId` is 0 at QoS 0. A payload outside the frame is written by reference. */
   writeFrame(frame: PublishFrame, packetId: number): void {
     assert((packetId === 0) === (frame.packetIdAt === 0), 'a PUBLISH has a packet id above QoS 0, and none at QoS 0');
-    if (this.#state === 'closed') return; // a write is a no-op then
+    if (this.#state === 'closed') return;
     this.messages++;
     if (this.#deferred !== undefined || this.#isCongested || (packetId !== 0 && !this.#passes(packetId, frame.bytes))) {
       this.#defer(frame, packetId);
@@ -248,15 +243,15 @@ export class Outbox implements Flushable, BatchMember {
       assert(slab !== undefined, 'what is reserved lies in a slab');
       copyFrame(frame, slab, at);
       if (packetIdAt !== 0) writePacketId(slab, at + packetIdAt, packetId);
-      if (this.#gathered > FLUSH_EARLY_BYTES) this.flush(); // what waits is bounded
+      if (this.#gathered > FLUSH_EARLY_BYTES) this.flush(); // bounds the buffer
     }
     if (frame.payload !== undefined) this.#appendReference(frame.tightPayload(frame.payload));
   }
 
-  /** A PUBLISH that was sent before and not acknowledged. [MQTT-3.3.1-1] */
+  /** Resends an unacknowledged PUBLISH with the DUP flag. [MQTT-3.3.1-1] */
   resendFrame(frame: PublishFrame, packetId: number): void {
     assert(packetId !== 0, 'only what is acknowledged is sent again');
-    if (this.#state === 'closed') return; // a write is a no-op then
+    if (this.#state === 'closed') return;
     const { headBytes, payload, packetIdAt, qos } = frame;
     const source = Buffer.from(frame.head);
     source[0] = (source[0] ?? 0) | DUP;
@@ -264,15 +259,16 @@ export class Outbox implements Flushable, BatchMember {
     if (this.turn.traces.isOn) this.#trace(source[0]);
     const tight = payload && frame.tightPayload(payload);
     this.writeFrame(new PublishFrame({ source, start: 0, headBytes }, tight, packetIdAt, qos), packetId);
-    this.messages--; // it was counted the first time
+    this.messages--; // already counted when first sent
   }
 
-  /** Whether the pace admits a PUBLISH of QoS 1 or 2. If so it is counted as sent, and the caller gathers it. */
+  /** Returns whether the pacer admits a QoS 1 or 2 PUBLISH. If so, it counts as sent and must be buffered. */
   #passes(packetId: number, bytes: number): boolean {
     if (this.#keepAliveMs === 0) return true;
     this.#pace ??= this.#newPace();
     if (!this.#pace.admits(bytes)) return false;
-    // The pace expects the first acknowledgement soon, and clients read only whole TLS records and WebSocket frames.
+    // Flush the first message on its own. The pacer expects its ack soon, and clients read only complete TLS records
+    // and WebSocket frames.
     if (this.#pace.hasSentOne && this.#transport.kind !== 'tcp') {
       this.flush();
       if (this.#state === 'closed') return false;
@@ -305,7 +301,7 @@ export class Outbox implements Flushable, BatchMember {
     if (!this.#isCongested && this.#deferred.heldBytes > bytesMax) this.#congest();
   }
 
-  /** Gathers deferred packets as far as the socket and the pace take them, and ends the congestion after the last. */
+  /** Buffers as many deferred packets as the socket and the pacer allow. Ends the congestion after the last packet. */
   #resume(): void {
     while (this.#unsent === undefined) {
       const next = this.#deferred?.first;
@@ -313,7 +309,7 @@ export class Outbox implements Flushable, BatchMember {
       this.#gatherDeferred();
       if (this.#gathered < Math.min(FLUSH_EARLY_BYTES, this.#limits.highWaterBytes)) continue;
       this.flush();
-      this.#isBehind(); // then drained() continues
+      this.#isBehind(); // if blocked, drained() resumes
     }
     if (!this.#isCongested || this.#deferred !== undefined || this.#state === 'closed' || this.#isBehind()) return;
     this.#isCongested = false;
@@ -336,12 +332,12 @@ export class Outbox implements Flushable, BatchMember {
     this.#deferred = undefined;
   }
 
-  /** Gathers all deferred packets, whatever the pace: for a connection that is about to end. */
+  /** Buffers all deferred packets regardless of pacing. Used just before the connection closes. */
   releaseDeferred(): void {
     while (this.#deferred !== undefined) this.#gatherDeferred();
   }
 
-  /** Writes the head of a large frame. Only the part up to the packet id is this client's own, and copied. */
+  /** Writes the head of a large frame. Only the bytes up to and including the packet id are copied per client. */
   #writeLargeHead(frame: PublishFrame, packetId: number): void {
     const { source, start, packetIdAt } = frame;
     const own = packetIdAt === 0 ? 0 : packetIdAt + 2;
@@ -355,9 +351,9 @@ export class Outbox implements Flushable, BatchMember {
     this.#appendReference(this.turn.sharedPart(frame, own));
   }
 
-  /** Called by a SharedBatch whose bytes from `from` on belong to this client too, until own bytes follow. */
+  /** Adds the bytes of a SharedBatch from `from` onward to the output, until this outbox writes its own bytes. */
   joinShared(batch: JoinedBatch, from: number): void {
-    if (this.#state === 'closed') return; // a write is a no-op then
+    if (this.#state === 'closed') return;
     this.#closeShared();
     this.#closeRange();
     assert(this.#slab === undefined, 'own bytes are closed before shared ones follow');
@@ -367,7 +363,7 @@ export class Outbox implements Flushable, BatchMember {
     this.#schedule();
   }
 
-  /** Hands everything gathered to the transport. */
+  /** Passes all buffered bytes to the transport. */
   flush(): void {
     if (this.#state === 'closed') return;
     this.#state = 'idle';
@@ -403,7 +399,7 @@ export class Outbox implements Flushable, BatchMember {
     else this.#largest = 0;
   }
 
-  /** To be called by the owner when the transport has drained. */
+  /** The owner must call this when the transport has drained. */
   drained(): void {
     if (this.#transport.pendingBytes > 0) return;
     if (this.#unsent !== undefined && this.#writeUnsent(this.#unsent) === 'behind') return;
@@ -415,10 +411,10 @@ export class Outbox implements Flushable, BatchMember {
     this.#resume();
   }
 
-  /** Drops what was gathered, and gathers nothing more. Flush first what should still leave. */
+  /** Discards buffered bytes and ignores further writes. Call flush() first to send them. */
   close(): void {
     this.#takeShared();
-    this.#state = 'closed'; // a write is a no-op then
+    this.#state = 'closed';
     this.#slab = undefined;
     this.#segments = undefined;
     this.#gathered = 0;
@@ -428,13 +424,13 @@ export class Outbox implements Flushable, BatchMember {
     if (unsent !== undefined && unsent.bytes > 0) this.#transport.writeAll(unsent.rest());
   }
 
-  /** To be called when the transport is gone: its bytes are not needed any more. */
+  /** Releases the unsent bytes. Must be called when the transport has closed. */
   gone(): void {
     this.#unsent?.close();
     this.#unsent = undefined;
   }
 
-  /** Whether the transport has not taken all it was given: what follows waits here. */
+  /** Returns whether the transport has pending bytes. If so, further bytes are queued in `#unsent`. */
   #isBehind(): boolean {
     if (this.#unsent !== undefined) return true;
     if (this.#transport.pendingBytes === 0) return false;
@@ -443,7 +439,7 @@ export class Outbox implements Flushable, BatchMember {
     return true;
   }
 
-  /** The callback for when the node has no memory left. Unsent and deferred bytes share it, and it acts once. */
+  /** Returns the one-shot out-of-memory callback that the unsent and deferred queues share. */
   #giveUpOnce(): (bytes: number) => void {
     if (this.#giveUp !== undefined) return this.#giveUp;
     let isGivenUp = false;
@@ -459,7 +455,7 @@ export class Outbox implements Flushable, BatchMember {
     this.#owner.onOverflow(bytes, limit);
   }
 
-  /** Counts what the kernel has not taken at once of a large write from the beginning. */
+  /** Accounts for a large write that the kernel did not accept immediately. */
   #countWritten(segments: readonly Buffer[]): void {
     if (this.#isBehind()) this.#unsent?.holdWritten(segments);
   }
@@ -477,7 +473,7 @@ export class Outbox implements Flushable, BatchMember {
   }
 
   #reserve(length: number): number {
-    if (this.#shared !== undefined) this.#closeShared(); // in the order of writing
+    if (this.#shared !== undefined) this.#closeShared(); // preserves write order
     if (this.#slab === undefined || this.#end - this.#position < length) this.#openRange(length);
     if (this.#state === 'idle') this.#schedule();
     assert(this.#end - this.#position >= length, 'a range has room for what it was opened for');
@@ -508,13 +504,13 @@ export class Outbox implements Flushable, BatchMember {
   }
 
   #appendReference(bytes: Buffer): void {
-    if (this.#state === 'closed') return; // a write is a no-op then
+    if (this.#state === 'closed') return;
     this.#gatherReference(bytes);
-    if (this.#gathered > FLUSH_EARLY_BYTES) this.flush(); // what waits is bounded
+    if (this.#gathered > FLUSH_EARLY_BYTES) this.flush(); // bounds the buffer
   }
 
   #gatherReference(bytes: Buffer): void {
-    this.#closeShared(); // in the order of writing
+    this.#closeShared(); // preserves write order
     this.#closeRange();
     this.#push(bytes);
     this.#schedule();
@@ -528,7 +524,7 @@ export class Outbox implements Flushable, BatchMember {
     else this.#segments.push(segment);
   }
 
-  /** Ends the open range, and returns the bytes that were copied to it. */
+  /** Closes the open range and returns its bytes. */
   #takeRange(): Buffer | undefined {
     const slab = this.#slab;
     if (slab === undefined) return undefined;
@@ -543,7 +539,7 @@ export class Outbox implements Flushable, BatchMember {
     if (bytes !== undefined) this.#push(bytes);
   }
 
-  /** Ends this client's part in the shared batch, and returns its bytes. */
+  /** Leaves the shared batch and returns this client's part of it. */
   #takeShared(): Buffer | undefined {
     const batch = this.#shared;
     if (batch === undefined) return undefined;
@@ -559,8 +555,8 @@ export class Outbox implements Flushable, BatchMember {
   }
 
   #endTurn(): void {
-    // The next range is as large as this turn needed, or half the last guess: it rises at once, falls slowly, and idles
-    // at the smallest.
+    // Use the larger of this flush and half the previous estimate, so that the estimate rises immediately and decays
+    // gradually.
     const wanted = Math.max(this.#gathered, this.#expected >>> 1);
     this.#expected = Math.min(LARGEST_RANGE_BYTES, Math.max(FIRST_RANGE_BYTES, wanted));
     this.#gathered = 0;
@@ -568,15 +564,14 @@ export class Outbox implements Flushable, BatchMember {
 
   #checkWaiting(bytes: number): void {
     this.#checkShare(bytes);
-    // A client with nothing else waiting gets a message of any size.
-    if (bytes - this.#largest > this.#limits.bytesMax) this.#overflow(bytes, 'unread'); // what waits is bounded
+    // Exclude the largest segment, so that a single message of any size can be sent.
+    if (bytes - this.#largest > this.#limits.bytesMax) this.#overflow(bytes, 'unread');
   }
 
   #checkShare(pending: number): void {
     if (pending === 0 || this.#isCongested) return;
     if (pending <= Math.min(this.#limits.highWaterBytes, this.turn.waiting.share)) return;
-    // Where little may wait, the bound is below the transport's own mark, and the transport does not report by itself
-    // that it has drained.
+    // Request a drain event, because the limit may be below the transport's own high-water mark, where it emits none.
     if (this.#unsent === undefined) this.#transport.reportDrain?.();
     this.#congest();
   }

@@ -1,24 +1,26 @@
-// The packet ids of messages on their way to one client, and how far each has come.
+// Allocates outbound packet ids for one client and tracks their handshake states.
 //
 // Invariants:
 //   - An id in use is never allocated again. [MQTT-2.2.1-3]
-//   - Ids are tried in rising order from the last one given, and half of them are free, so that an id rests before it is
-//     used again. A client that was sent a message twice, as after a reconnect, may acknowledge both: the second ack
-//     would otherwise be that of a new message.
+//   - Ids are allocated round-robin and the table is kept half empty, which delays reuse. A client that received a
+//     message twice, for example after a reconnect, may acknowledge both copies. With immediate reuse the second ack
+//     would acknowledge a new message.
 
 import { assert } from '@robustmq/stdx/assert';
 
-/** free → qos1 → free, or free → qos2 → released → free; `released` means PUBREC came and PUBREL was sent. */
+/**
+ * free → qos1 → free, or free → qos2 → released → free. `released` means that PUBREC was received and PUBREL was sent.
+ */
 export const PacketIdState = { free: 0, qos1: 1, qos2: 2, released: 3 } as const;
 export type PacketIdState = (typeof PacketIdState)[keyof typeof PacketIdState];
 
 const LARGEST_ID = 65_535;
-/** An idle client has nothing in flight and holds no table; the first is small, and doubles when half full. */
+/** The table is allocated on first use. It starts small and doubles when half full. */
 const NONE = new Uint8Array(0);
 const FIRST_SIZE = 16;
 
 export class PacketIdTable {
-  /** states[id - 1]. */
+  /** Indexed by id - 1. */
   #states: Uint8Array = NONE;
   #last = 0;
   #inUse = 0;
@@ -27,7 +29,7 @@ export class PacketIdTable {
     return this.#inUse;
   }
 
-  /** A free id, now in the given state; 0 when all 65,535 are taken. */
+  /** Allocates a free id in the given state. Returns 0 if all 65,535 ids are in use. */
   allocate(state: PacketIdState): number {
     assert(state !== PacketIdState.free, 'a packet id is taken for a message');
     if (2 * this.#inUse >= this.#states.length) this.#grow();
@@ -36,7 +38,7 @@ export class PacketIdTable {
     let at = this.#last; // the id after the last one is at index #last
     for (;;) {
       if (at >= states.length) at = 0;
-      if (states[at] === PacketIdState.free) break; // there is one: inUse < length
+      if (states[at] === PacketIdState.free) break; // terminates because inUse < length
       at++;
     }
     states[at] = state;
@@ -45,7 +47,7 @@ export class PacketIdTable {
     return at + 1;
   }
 
-  /** Takes an id that the past decided: the state of a session read back from storage. */
+  /** Marks a specific id as in use, when a session is restored from storage. */
   occupy(id: number, state: PacketIdState): void {
     while (id > this.#states.length) assert(this.#grow(), 'a packet id is at most 65,535');
     assert(this.#states[id - 1] === PacketIdState.free, 'a packet id is occupied once', id);
@@ -57,7 +59,7 @@ export class PacketIdTable {
     return (this.#states[id - 1] ?? PacketIdState.free) as PacketIdState; // only states are stored
   }
 
-  /** PUBREC came. */
+  /** Handles PUBREC. */
   advance(id: number): void {
     assert(this.stateOf(id) === PacketIdState.qos2, 'PUBREL follows a PUBLISH of QoS 2, and once');
     this.#states[id - 1] = PacketIdState.released;

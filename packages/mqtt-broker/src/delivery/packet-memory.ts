@@ -1,12 +1,11 @@
-// Memory for large packets that are on their way in, of all connections of a broker.
+// The broker-wide memory budget for large inbound packets.
 //
-//   - A packet above LARGE_BYTES (frame-reader.ts) is read only when all of it has a place. A connection with a place
-//     needs nothing of others to finish, so none waits for ever. A connection without one is not read meanwhile, and
-//     loses nothing by it.
-//   - Places are given in the order in which they were asked for. One packet has a place whatever its size.
-//   - A place is kept until the packet was served and what came of it is stored: what waits for storage takes memory,
-//     too.
-//   - While others wait, a client has TIME_MS and a second for each MiB to bring its packet. Then its connection ends.
+//   - A packet above LARGE_BYTES (frame-reader.ts) is read only after its full size is reserved. A connection with a
+//     reservation can always finish, so there is no deadlock. Other connections are paused and lose no data.
+//   - Reservations are granted in FIFO order. A single packet is admitted regardless of its size.
+//   - A reservation lasts until the packet is processed and stored, because pending writes also use memory.
+//   - While other connections are waiting, a client must send its packet within TIME_MS plus one second per MiB, or it
+//     is disconnected.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -22,11 +21,11 @@ assert(LOOK_MS < TIME_MS, 'who is too slow is noticed soon');
 
 /** The reading side of a connection. */
 export interface LargeReader {
-  /** Called when there is a place for the packet. */
+  /** Called when memory has been reserved for the packet. */
   onPlace(): void;
-  /** Called when the packet takes too long to come, but not while it is being served. */
+  /** Called when the packet arrives too slowly. Not called once the packet is being processed. */
   onTooSlow(): void;
-  /** Whether all of the packet has come. */
+  /** Whether the whole packet has been received. */
   readonly hasRead: boolean;
 }
 
@@ -40,7 +39,7 @@ export class PacketMemory {
   readonly #bytesMax: number;
   readonly #places = new Map<LargeReader, Place>();
   readonly #waiting = new Map<LargeReader, number>();
-  /** Since when a connection waits for a place. */
+  /** The time since which connections have been waiting for memory. */
   #tightSinceMs = 0;
   #timer: Timer | undefined;
   bytes = 0;
@@ -54,7 +53,9 @@ export class PacketMemory {
     return this.#waiting.size;
   }
 
-  /** Asks for a place. `waits`: onPlace() follows. A reader that has a place already keeps it. */
+  /**
+   * Requests a reservation. If the result is `waits`, onPlace() is called later. An existing reservation stays valid.
+   */
   ask(reader: LargeReader, bytes: number): 'has-place' | 'waits' {
     assert(bytes > 0, 'a packet has bytes');
     if (this.#places.has(reader)) return 'has-place';
@@ -68,7 +69,7 @@ export class PacketMemory {
     return 'waits';
   }
 
-  /** The packet was served, or will never be whole. */
+  /** Releases the reservation of a packet that was processed or aborted. */
   leave(reader: LargeReader): void {
     this.#waiting.delete(reader);
     const place = this.#places.get(reader);
@@ -85,7 +86,7 @@ export class PacketMemory {
   }
 
   #hasRoomFor(bytes: number): boolean {
-    return this.bytes === 0 || this.bytes + bytes <= this.#bytesMax; // one packet has a place whatever its size
+    return this.bytes === 0 || this.bytes + bytes <= this.#bytesMax; // a single packet always fits
   }
 
   #place(reader: LargeReader, bytes: number): void {
@@ -103,7 +104,7 @@ export class PacketMemory {
     }
   }
 
-  /** Ends the connections that have brought too little of their packets while others wait. */
+  /** Closes connections that send their packets too slowly while other connections are waiting. */
   #endSlowReaders(): void {
     this.#timer = undefined;
     if (this.#waiting.size === 0) return;

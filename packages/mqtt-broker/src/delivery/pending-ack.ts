@@ -1,29 +1,29 @@
 import type { StoredAt } from '../log/stored-at.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 
-/** The answers that one connection owes, in the order of its packets (ack-queue.ts). */
+/** The pending acks of one connection, in packet order (ack-queue.ts). */
 export interface AnswerOrder {
-  /** To be called when a pending answer became known. */
+  /** Must be called when the result of a pending ack becomes known. */
   release(): void;
-  /** Refuses a packet of which nothing was kept. */
+  /** Rejects a packet that was not stored. */
   fail(ack: PendingAck, reason: ReasonCode): void;
-  /** The connection ends without an answer, and the client sends again. */
+  /** Closes the connection without an ack, so that the client resends. */
   disconnect(reason: ReasonCode): void;
 }
 
-/** The answer to a PUBLISH of QoS 1 or 2 that waits for storage. */
+/** The ack of a QoS 1 or 2 PUBLISH that is waiting for storage. */
 export interface PendingAck {
   readonly packetId: number;
   readonly qos: 1 | 2;
-  /** The reason code of the answer; undefined while it is not known. */
+  /** The ack's reason code. Undefined until the result is known. */
   answer: ReasonCode | undefined;
-  /** The place of the packet's message, once it is stored. */
+  /** The position of the message, once it is stored. */
   readonly at?: StoredAt | undefined;
-  /** The queue in which the answer waits; that of a later connection when the client came back meanwhile. */
+  /** The queue that holds this ack. If the client reconnects, the new connection's queue takes over. */
   acks: AnswerOrder | undefined;
   /**
-   * Set when the client gives the packet id to another message before this one is stored: a start that finds both must
-   * know that the client does not await this one.
+   * Set if the client reuses the packet id before this message is stored. Recovery may find both messages, and must
+   * know that the client no longer expects an ack for this one.
    */
   onForgottenStored?: ((at: StoredAt) => void) | undefined;
 }

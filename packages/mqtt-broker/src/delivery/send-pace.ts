@@ -1,26 +1,28 @@
-// Bounds the unacknowledged bytes towards one client by the rate at which it acknowledges them.
+// Limits the unacknowledged bytes sent to one client, based on the client's ack rate.
 //
-// Buffers of kernels and proxies take megabytes, and a PINGRESP cannot overtake what is in them. Only acknowledgements
-// tell what has arrived. So the limit follows the measured time from sending a message to its acknowledgement, and
-// keeps that time near a target well within the keep alive.
+// Kernels and proxies buffer megabytes, and a PINGRESP cannot overtake buffered data. Only acks show what the client
+// has received. So the pacer measures ack latency and adjusts the limit to keep that latency near a target well below
+// the keep alive.
 //
 //   - One message is always admitted, whatever its size.
-//   - The limit at most doubles in a round trip: a shaped link passes a first burst faster than it can sustain.
-//   - A client that acknowledges in batches looks like a slow link, until it has been silent for longer than the
-//     slowest link needs. Then the limit is lifted for this connection, and only the count in send-window.ts applies.
-//   - A very long round trip or an early outage looks the same. If the connection then ends with most of its messages
-//     unacknowledged, the next one of its session waits a whole keep alive before it lifts the limit.
-//   - A client that acknowledges on a timer is never silent for that long. Its acknowledgements arrive together, while
-//     a slow link spreads them out. So it is probed with a larger limit, which is lifted if they arrive together again.
-//   - The clock is read three times in a round trip at most, and after the first few not while little is in flight.
+//   - The limit at most doubles per round trip, because a rate-limited link passes an initial burst faster than its
+//     sustained rate.
+//   - A client that batches its acks looks like a slow link, until it has been silent for longer than the slowest link
+//     would need. The limit is then lifted for this connection, and only the message count in send-window.ts applies.
+//   - A very long round trip or an early outage also lifts the limit. If the connection then closes with most of its
+//     data unacknowledged, the session's next connection waits a full keep alive before lifting the limit.
+//   - A client that acks on a timer is never silent for that long. Its acks arrive together, whereas a slow link
+//     spreads them out. The pacer probes with a larger limit, and lifts the limit if the acks arrive together again.
+//   - The clock is read at most three times per round trip. After the first few samples it is not read while little
+//     data is in flight.
 
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 
-/** The slowest link that is told from a client that withholds its acknowledgements: 10 kbit/s, and its round trip. */
+/** Rate (10 kbit/s) and round trip of the slowest link that can be distinguished from a client that withholds acks. */
 const SLOWEST_BYTES_PER_MS = 1.25;
 const SLOWEST_ROUND_TRIP_MS = 1500;
-/** Less than the second for which publishers wait for a full queue (limits/backlog.ts). */
+/** Shorter than the one second for which publishers are paused for a full queue (limits/backlog.ts). */
 const HURRIED_MS = 600;
 const INITIAL_BYTES_MAX = 32 * KiB;
 /** Client libraries commonly wait ten seconds for a response, whatever their keep alive. */
@@ -29,21 +31,24 @@ const TARGET_MS_MIN = 1000;
 /** The limit oscillates between these multiples of what the link carries in the target time. */
 const SHRINK_TO = 0.75;
 const GROW_TO = 1.25;
-/** Samples that are taken however little is in flight, to recognize a batching client before its first backlog. */
+/**
+ * Number of initial samples taken even with little data in flight, to detect a batching client before its first
+ * backlog.
+ */
 const EARLY_SAMPLES = 8;
-/** Acknowledgements are batched if the second half of a sample takes less than this part of its time. */
+/** Acks count as batched if the second half of a sample takes less than this fraction of the sample's duration. */
 const BATCHED_SHARE = 0.1;
 const PROBE_FACTOR_MAX = 4;
-/** The part of the keep alive that a probe takes if the link is slow after all. */
+/** The fraction of the keep alive that a probe takes if the link turns out to be slow. */
 const PROBE_SHARE = 0.4;
 /** The messages of one TLS record are acknowledged together on any link. */
 const RECORD_BYTES = 16 * KiB;
 
 export interface SendPaceOptions {
   readonly clock: Clock;
-  /** Above 0. */
+  /** Must be positive. */
   readonly keepAliveMs: number;
-  /** What the connection has sent before the first paced message, and in how much time. */
+  /** Bytes sent and time elapsed on the connection before the first paced message. */
   readonly earlier: { readonly bytes: number; readonly ms: number };
   /** The `staysSlow` of the session's previous connection. */
   readonly isKnownSlow: boolean;
@@ -51,14 +56,14 @@ export interface SendPaceOptions {
   readonly onLifted: () => void;
 }
 
-/** A measurement: ends when the client has acknowledged up to the position `end`. */
+/** A latency measurement. It ends when the client has acknowledged up to position `end`. */
 interface Sample {
   readonly startMs: number;
   readonly bytes: number;
   readonly end: number;
-  /** Whether the limit deferred a message: only then is there a reason to raise it. */
+  /** Whether the limit deferred a message. The limit is raised only in that case. */
   readonly isLimited: boolean;
-  /** The first acknowledgement that covered half of `bytes`: when it arrived, and how much it left. */
+  /** The arrival time of the first ack that covered half of `bytes`, and the bytes then still unacknowledged. */
   half?: { readonly atMs: number; readonly restBytes: number };
 }
 
@@ -70,20 +75,20 @@ export class SendPace {
   readonly #targetMsMax: number;
   #targetMs: number;
   #limit: number;
-  /** Positions in the sequence of all paced bytes. An acknowledgement proves that all before it has arrived. */
+  /** Positions in the stream of paced bytes. An ack proves that all earlier bytes have arrived. */
   #sent = 0;
   #acknowledged = 0;
-  /** By packet id, the position at which its PUBLISH ends. */
+  /** The end position of each PUBLISH, by packet id. */
   #ends = NO_POSITIONS;
   #firstBytes = 0;
   #sample: Sample | undefined;
   /** Consecutive samples above the target. */
   #lateSamples = 0;
-  /** Consecutive late samples that not even the slowest link explains. */
+  /** Consecutive samples that were later than even the slowest link would be. */
   #unexplainedSamples = 0;
   #earlySamples = EARLY_SAMPLES;
   /**
-   * How the last delayed acknowledgements arrived. `withheld`: batched, and later than the slowest link explains.
+   * The arrival pattern of the last delayed acks. `withheld` means batched, and later than on the slowest link.
    * `spread` is final, because a retransmission on a slow link looks like a batch.
    */
   #pattern: 'unknown' | 'batched' | 'withheld' | 'spread' = 'unknown';
@@ -106,13 +111,13 @@ export class SendPace {
     return this.#sent > 0 && this.#sent === this.#firstBytes;
   }
 
-  /** Whether the limit was lifted for a client that acknowledges, but less than half of what it was sent. */
+  /** Whether the limit was lifted although the client has acknowledged some, but less than half, of the bytes sent. */
   get staysSlow(): boolean {
     if (this.#limit !== Number.POSITIVE_INFINITY) return this.#options.isKnownSlow;
     return this.#acknowledged > 0 && 2 * this.#acknowledged < this.#sent;
   }
 
-  /** Whether a message of this size may be sent now. If not, ask again after acknowledged() or `onLifted`. */
+  /** Returns whether a message of this size may be sent now. If not, retry after acknowledged() or `onLifted`. */
   admits(bytes: number): boolean {
     const inflight = this.#sent - this.#acknowledged;
     this.#isBlocked = inflight > 0 && inflight + bytes > this.#limit;
@@ -131,7 +136,7 @@ export class SendPace {
     if (this.#earlySamples > 0 || this.#sent - this.#acknowledged > this.#initialBytes) this.#startSample();
   }
 
-  /** PUBACK or PUBREC has arrived. */
+  /** Handles PUBACK or PUBREC. */
   acknowledged(packetId: number): void {
     const end = this.#ends[packetId] ?? 0;
     if (end <= this.#acknowledged) return;
@@ -149,7 +154,10 @@ export class SendPace {
     if (sample.isLimited || sample.bytes > this.#initialBytes) this.#adapt(sample, tookMs);
   }
 
-  /** Messages for this client are about to be dropped: shortens the wait for one that may acknowledge in batches. */
+  /**
+   * Shortens the silence timeout of a client that may be batching acks. Called when its messages are about to be
+   * dropped.
+   */
   hurry(): void {
     if (this.#isHurried || !this.#isBlocked || !this.#mayBatch) return;
     this.#isHurried = true;
@@ -178,7 +186,7 @@ export class SendPace {
     this.#sample = { startMs, end, bytes: end - this.#acknowledged, isLimited: this.#isBlocked };
   }
 
-  /** Looks for a client that acknowledges on a timer. Returns whether it has set the limit. */
+  /** Detects a client that acks on a timer. Returns true if the limit was set. */
   #probe({ startMs, bytes, isLimited, half }: Sample, tookMs: number): boolean {
     if (this.#pattern === 'spread' || tookMs <= HURRIED_MS || half === undefined) return false;
     if (half.atMs - startMs < (1 - BATCHED_SHARE) * tookMs) {
@@ -200,7 +208,7 @@ export class SendPace {
   #adapt({ bytes, isLimited }: Sample, tookMs: number): void {
     this.#isMeasured ||= isLimited;
     this.#lateSamples = tookMs > this.#targetMs ? this.#lateSamples + 1 : 0;
-    // Late again although the limit was lowered: the delay is a long round trip or a timer of the client, and no queue.
+    // Still late after the limit was lowered, so the cause is a long round trip or a client timer rather than queueing.
     if (this.#lateSamples >= 2) this.#targetMs = Math.min(this.#targetMsMax, 2 * tookMs);
     const bytesInTarget = (bytes * this.#targetMs) / tookMs;
     const slowestMs = Math.max(this.#targetMs, bytes / SLOWEST_BYTES_PER_MS + SLOWEST_ROUND_TRIP_MS);
@@ -212,7 +220,10 @@ export class SendPace {
     else this.#limit = Math.min(this.#limit, SHRINK_TO * bytesInTarget);
   }
 
-  /** For how long a client on the slowest link may acknowledge nothing; the more it has shown, the longer. */
+  /**
+   * Returns how long a client on the slowest link may go without an ack. The timeout is longer once the client has sent
+   * acks or been measured.
+   */
   #silenceTimeoutMs(): number {
     const { keepAliveMs, earlier } = this.#options;
     // Clients wait one keep alive before they ping, and one for the response.

@@ -1,4 +1,4 @@
-// Writes a PUBLISH to one client, whichever kind of delivery brought the message.
+// Writes a PUBLISH to one client. Shared by all delivery paths.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { StoredAt } from '../log/stored-at.js';
@@ -10,7 +10,7 @@ import type { DeliveryStats } from './delivery-stats.js';
 import { lowerQoS } from './lower-qos.js';
 import type { Assignment, SubscriptionTerms } from './session-delivery.js';
 
-/** A message for one client, and how its subscriptions want it. */
+/** A message and its delivery options for one client. */
 export interface Sending {
   readonly message: OutgoingMessage;
   readonly terms: SubscriptionTerms;
@@ -18,15 +18,18 @@ export interface Sending {
   readonly at?: StoredAt | undefined;
 }
 
-/** Handshakes of messages that a client has to acknowledge. */
+/** Starts the QoS 1 and 2 handshakes of outbound messages. */
 export interface Handshakes<Sent extends Sending> {
-  /** Returns the packet id to write the frame with now, or 0 when it is written by the handshake itself. */
+  /**
+   * Returns the packet id with which the caller must write the frame, or 0 if the implementation writes the frame
+   * itself.
+   */
   beginHandshake(sending: Sent, qos: 1 | 2, frame: PublishFrame): number;
 }
 
 /**
- * Sends a message, unless the client may not read it. What the embedding program keeps from the client, and what is
- * larger than the client takes, is counted as dropped. `handshakes` are needed for QoS 1 and 2.
+ * Sends a message if the client may read it. A message that the application's hook blocks, or that exceeds the client's
+ * Maximum Packet Size, is counted as dropped. `handshakes` is required for QoS 1 and 2.
  */
 export function sendPublish<Sent extends Sending>(
   port: SessionPort,
@@ -39,7 +42,7 @@ export function sendPublish<Sent extends Sending>(
   if (message === undefined) return 'dropped';
   const qos = lowerQoS(message.qos, terms.qos);
   const lineUp = qos === 0 ? port.lineUp : undefined;
-  if (lineUp !== undefined) message.own(); // its frame outlives the turn
+  if (lineUp !== undefined) message.own(); // the frame outlives this tick
   const shape = shapeFor(port, { message, terms }, qos);
   const frame = message.frame(shape);
   if (frame.bytes > port.maximumPacketSize) {
@@ -49,7 +52,7 @@ export function sendPublish<Sent extends Sending>(
   stats.onDelivered(message.payload.length);
   if (stats.traces.isOn) traceSent(port, message, shape, stats);
   if (lineUp !== undefined) {
-    lineUp(frame); // as it is: an alias must not be overtaken
+    lineUp(frame); // without a topic alias, which could be overtaken
     return 'sent';
   }
   let packetId = 0;
@@ -64,7 +67,7 @@ export function sendPublish<Sent extends Sending>(
   return 'sent';
 }
 
-/** Apart from sendPublish(), which V8 puts into its callers as long as it is short. */
+/** A separate function, so that sendPublish() stays short enough for V8 to inline. */
 function traceSent(
   port: SessionPort,
   { topicName, payload }: OutgoingMessage,
@@ -74,18 +77,18 @@ function traceSent(
   traces.publish(port, 'out', { topicName, payload, qos, retain });
 }
 
-/** Whether a hook or the rights decide for each message if it may go to this client. */
+/** Returns whether each message for this client must pass a hook or a permission check. */
 export function isAsked({ maySend, mayRead }: SessionPort): boolean {
   return maySend !== undefined || mayRead !== undefined;
 }
 
-/** The message as the client may have it; undefined where the embedding program or the client's rights keep it back. */
+/** Applies the delivery hook and the permission check. Returns undefined if either blocks the message. */
 function asAllowed(port: SessionPort, sending: Sending, stats: DeliveryStats): OutgoingMessage | undefined {
   const changed = asChanged(port, sending, stats);
   return port.mayRead?.(sending.message.topicName) === false ? undefined : changed;
 }
 
-/** The message as the embedding program changes it for this client; undefined where the program keeps it back. */
+/** Applies the application's delivery hook. Returns undefined if the hook blocks the message. */
 export function asChanged(
   { maySend, clientId }: SessionPort,
   { message, terms, at }: Sending,
@@ -98,7 +101,7 @@ export function asChanged(
   return undefined;
 }
 
-/** Sends at QoS 0 what may wait instead: `refused` while the client has no connection or does not read. */
+/** Sends a message at QoS 0 for a caller that can retry. Returns `refused` if the client is offline or congested. */
 export function sendQoS0(
   port: SessionPort | undefined,
   sending: Sending & Pick<Assignment, 'isBurst'>,
@@ -110,12 +113,12 @@ export function sendQoS0(
   return 'taken';
 }
 
-/** Whether a message of QoS 0 that cannot wait elsewhere may be sent to a port that is congested. */
+/** Returns whether a congested port accepts a QoS 0 message under its burst allowance. */
 function admitsBurst(port: SessionPort, message: OutgoingMessage): boolean {
   return !port.isLeaving && port.outbox.admitsBurst(message.heldBytes);
 }
 
-/** Sends at QoS 0 what cannot wait elsewhere: it is queued in a burst, and dropped beyond that. */
+/** Sends a message at QoS 0. A congested port queues the message within its burst allowance, and otherwise drops it. */
 export function sendOrDrop(port: SessionPort, sending: Sending, stats: DeliveryStats): void {
   if (!port.congested || admitsBurst(port, sending.message)) sendPublish(port, sending, stats);
   else if (!port.isLeaving)

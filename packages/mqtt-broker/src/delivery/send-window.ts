@@ -1,13 +1,12 @@
-// Packet ids and send quota towards one client, and the half of the QoS 1 and 2 handshakes that needs nothing else.
+// Manages one client's outbound packet ids and send quota, and the in-memory part of the QoS 1 and 2 handshakes.
 //
 // Invariants:
-//   - The quota begins at the client's Receive Maximum (bounded by ours), falls with every PUBLISH sent and
-//     rises with PUBACK, PUBCOMP and a PUBREC that refuses, never above where it began. (MQTT5 §4.9) A handshake
-//     of an earlier connection takes its part as well: its PUBCOMP must not make room that was never taken.
-//   - A packet id stays taken until the handshake is over, across connections.
-//   - An acknowledgement that is not for the QoS of its message breaks the protocol: ignored, it would leave the
-//     message in flight for ever. The connection ends, or, where that is tolerated, the message is taken for
-//     acknowledged.
+//   - The quota starts at the lower of the client's Receive Maximum and `inflightMax`. Each PUBLISH decrements it.
+//     PUBACK, PUBCOMP and a failure PUBREC increment it, up to the initial value (MQTT5 §4.9). A handshake resumed from
+//     an earlier connection also uses quota, so that its PUBCOMP does not free quota that was never taken.
+//   - A packet id stays in use until its handshake completes, across connections.
+//   - An ack of the wrong type for the message's QoS is a protocol error. Ignoring it would leave the message in flight
+//     forever. The connection is closed or, if the violation is tolerated, the message counts as acknowledged.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ackFirstByte, encodeAck } from '../protocol/encode.js';
@@ -21,12 +20,11 @@ import type { DeliveryLink } from './session-delivery.js';
 const PUBREL_FIRST_BYTE = ackFirstByte(PacketType.pubrel);
 
 /**
- * The effect of an ack: it ended the delivery of its packet id, in order or out of it, moved it on, matched nothing, or
- * is not answered.
+ * The effect of an ack. It completed the delivery (`settled`, or `cut-short` for the wrong ack type), was a first or
+ * duplicate PUBREC (`released`, `repeated`), matched no message (`unknown`), or needs no response (`unanswered`).
  */
 export type AckEffect = 'settled' | 'cut-short' | 'released' | 'repeated' | 'unknown' | 'unanswered';
 
-/** The packet ids and the window of messages of QoS 1 and 2 to one client. */
 export class SendWindow {
   readonly ids = new PacketIdTable();
   readonly #stats: DeliveryStats;
@@ -39,25 +37,25 @@ export class SendWindow {
     this.#stats = stats;
   }
 
-  /** How many more may be sent. */
+  /** Number of further messages that may be sent. */
   get quota(): number {
-    return Math.max(0, this.#quota); // a client may come back with a smaller maximum than it has under way
+    return Math.max(0, this.#quota); // negative after a reconnect with a smaller Receive Maximum
   }
 
-  /** A new connection begins with a full quota; ids stay taken. */
+  /** Resets the quota for a new connection. Packet ids stay in use. */
   open(receiveMaximum: number): void {
     assert(receiveMaximum > 0, 'a client takes at least one message: others were refused at CONNECT');
     this.#initialQuota = Math.min(receiveMaximum, this.#inflightMax);
     this.#quota = this.#initialQuota;
   }
 
-  /** Takes a place in the window for the rest of an earlier handshake. */
+  /** Uses one unit of quota for a resumed handshake. */
   spend(): void {
     assert(this.#initialQuota > 0, 'a handshake goes on over a connection');
     this.#quota--;
   }
 
-  /** Takes a packet id and its part of the quota for a message that is not in flight yet. */
+  /** Allocates a packet id and one unit of quota for a new message. */
   begin(qos: 1 | 2): number {
     assert(this.#quota > 0, 'no more is sent than the client takes');
     const packetId = this.ids.allocate(qos === 1 ? PacketIdState.qos1 : PacketIdState.qos2);
@@ -72,7 +70,7 @@ export class SendWindow {
     return 'settled';
   }
 
-  /** The caller sends PUBREL for 'released' and 'repeated', once what it must remember is kept. */
+  /** For 'released' and 'repeated', the caller must send PUBREL after persisting any required state. */
   pubrec(packetId: number, reason: ReasonCode, { port }: DeliveryLink): AckEffect {
     const state = this.ids.stateOf(packetId);
     const isRefused = isFailure(reason); // neither PUBREL nor a resend follows (MQTT5 §4.3.3)
@@ -95,7 +93,7 @@ export class SendWindow {
     return 'settled';
   }
 
-  /** Gives a packet id back that never needed its handshake. */
+  /** Frees a packet id without completing its handshake. */
   forget(packetId: number): void {
     this.#settle(packetId);
   }
@@ -110,7 +108,7 @@ export class SendWindow {
     this.#stats.strayAcks++;
     if (this.ids.stateOf(packetId) === PacketIdState.free) return 'unknown';
     if (port.tolerates('ack_kind')) {
-      this.#settle(packetId); // tolerated: taken for acknowledged
+      this.#settle(packetId); // treat as acknowledged
       return 'cut-short';
     }
     port.disconnect(
@@ -125,7 +123,9 @@ export function sendPubrel(link: DeliveryLink, packetId: number): void {
   link.port.outbox.writeAck(PUBREL_FIRST_BYTE, packetId);
 }
 
-/** The answer to a PUBREC that matches nothing: MQTT 5 says so, MQTT 3 just completes. [MQTT-4.3.3-7] */
+/**
+ * Responds to a PUBREC with an unknown packet id. MQTT 5 gets a failure code, and MQTT 3 a plain PUBREL. [MQTT-4.3.3-7]
+ */
 export function sendPubrelForUnknown(link: DeliveryLink, packetId: number): void {
   const packet = { packetId, reasonCode: ReasonCode.packetIdentifierNotFound };
   const bytes = encodeAck(PacketType.pubrel, packet, link.profile);

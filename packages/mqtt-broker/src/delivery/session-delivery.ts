@@ -5,27 +5,30 @@ import type { QoS } from '../protocol/packets.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { SessionPort } from './client-port.js';
 
-/** How one client wants a message: its matching subscriptions merged (routing/subscription-index.ts). */
+/**
+ * The delivery options of a message for one client, merged from its matching subscriptions
+ * (routing/subscription-index.ts).
+ */
 export interface SubscriptionTerms {
   readonly qos: QoS;
   readonly retainAsPublished: boolean;
   readonly subscriptionIdentifiers: readonly number[] | undefined;
 }
 
-/** Stands for the shard of delayed messages, which no session reads: message shards are fewer. */
+/** Reserved number for the shard of delayed messages, which no session reads. Message shards have lower numbers. */
 export const DELAYED_SHARD = 0xffff;
 
-/** The link of a session, as far as messages are sent on it. */
+/** The part of a session's connection that delivery needs. */
 export interface DeliveryLink {
   readonly port: SessionPort;
   readonly profile: WireProfile;
 }
 
-/** Told by a member what becomes of the messages that a share group has assigned to it. */
+/** Receives the outcome of messages that a share group has assigned to a member. */
 export interface AssignmentOwner {
-  /** The member has it, or it can never be delivered: the assignment ends. */
+  /** Called when the member has received the message, or the message can never be delivered. */
   settled(at: StoredAt | undefined): void;
-  /** The member is gone without having acknowledged it: it goes to another. */
+  /** Called when the member disconnected without acknowledging the message, which must be reassigned. */
   returned(assignment: Assignment): void;
 }
 
@@ -36,59 +39,55 @@ export interface Assignment {
   readonly terms: SubscriptionTerms;
   /** Undefined for a message that was not stored. */
   readonly at: StoredAt | undefined;
-  /**
-   * What to do when the connection is lost: `return` the message for another member, or `keep` it until its client
-   * comes back.
-   */
+  /** On disconnect, either `return` the message for reassignment or `keep` it until the client reconnects. */
   readonly onDetach: 'return' | 'keep';
-  /** Set for a message of QoS 0 that is dropped unless a congested member queues it. */
+  /** True for a QoS 0 message that is dropped unless a congested member queues it. */
   readonly isBurst?: boolean;
 }
 
 /**
- * The way of QoS 1 and 2 messages to one client: packet ids, window, resend. Two kinds: in memory for a
- * session that ends with its connection (transient-delivery.ts), from the log for one that outlives it
- * (durable-delivery.ts).
+ * Delivers QoS 1 and 2 messages to one client, including packet ids, flow control and resends. Clean sessions queue in
+ * memory (transient-delivery.ts), and persistent sessions read from the log (durable-delivery.ts).
  */
 export interface SessionDelivery {
-  /**
-   * The part of `room` that share groups and replays may use: the client's messages from them are bounded in bytes as
-   * well.
-   */
+  /** The part of `room` available to share groups and replays, whose in-flight messages are also limited in bytes. */
   readonly roomForAssignments: number;
-  /** A connection is there, and its CONNACK is on its way. */
+  /** Attaches a new connection, after its CONNACK has been written. */
   start(link: DeliveryLink): void;
-  /** The client has closed, and what it sent is still served: its acks count, and nothing more is sent to it. */
+  /**
+   * Called when the client has closed its connection. Acks already received are still processed, but nothing more is
+   * sent.
+   */
   leave(): void;
   detach(): void;
-  /** The session is over: everything held is given up. */
+  /** Ends the session and releases all its messages. */
   end(): void;
   /** Delivers a message of QoS 1 or 2 that was not stored. */
   deliver(message: OutgoingMessage, terms: SubscriptionTerms): void;
   deliverStored(message: OutgoingMessage, terms: SubscriptionTerms, at: StoredAt): void;
-  /** `refused` when the client cannot take one more now: the group asks another member. */
+  /** Returns `refused` if the client has no capacity. The group then tries another member. */
   deliverAssigned(assignment: Assignment): 'taken' | 'refused';
-  /** Access rules have changed: what waits in memory for topics the client may not read any more is dropped. */
+  /** Drops messages queued in memory that the client may no longer read. Called after an ACL change. */
   revoke(mayRead: (topicName: string) => boolean): void;
   onPuback(packetId: number, reason: ReasonCode): void;
   onPubrec(packetId: number, reason: ReasonCode): void;
   onPubcomp(packetId: number): void;
   onWritable(): void;
-  /** How many more QoS 1 and 2 messages may be sent now. */
+  /** Number of further QoS 1 and 2 messages that may be sent now. */
   readonly room: number;
   readonly inflight: number;
-  /** Messages that were not sent yet. Counting them takes a moment: only for people who ask. */
+  /** The unsent backlog. It is costly to count, so use it only for administrative queries. */
   readonly waiting: Waiting;
   /**
-   * When the oldest message that waits was published, in milliseconds since 1970; undefined where nothing waits, or
-   * nothing near the beginning is for the client. Errors: StorageError.
+   * Returns the publish time of the oldest queued message, in Unix milliseconds. Returns undefined if the backlog is
+   * empty or its first records do not match the client. Errors: StorageError.
    */
   oldestWaiting(): Promise<number | undefined>;
 }
 
 export interface Waiting {
-  /** How many messages wait; for those in the log an estimate that is never too low. */
+  /** Number of queued messages. For messages in the log this is an upper bound. */
   readonly messages: number;
-  /** True when the next message is dropped. */
+  /** True if the next message would be dropped. */
   readonly isFull: boolean;
 }

@@ -1,12 +1,12 @@
-// Bytes that many clients get alike, gathered once for all of them.
+// Buffers frames once for many clients that receive identical bytes.
 //
-// A message of QoS 0 to two hundred subscribers is two hundred times the same frame. A SharedBatch holds
-// the frames of one turn for one fixed set of outboxes: a frame is copied once, and each outbox writes a
-// view of the same memory. An outbox that gets bytes of its own in between leaves the batch at that point
-// and rejoins with the next frame, so that the order within each connection holds (outbox.ts).
+// A QoS 0 message is the same frame for all its subscribers. A SharedBatch holds the frames of one event-loop iteration
+// for a fixed set of outboxes. Each frame is copied once, and each outbox writes a view of the same memory. An outbox
+// that writes bytes of its own leaves the batch and rejoins at the next frame, which preserves the order on each
+// connection (outbox.ts).
 //
-//   - Every member is in exactly one of: joined (its newest segment is open on this batch) or in #apart.
-//   - Memory that a view was given of is not written again: after a turn the batch goes on behind it.
+//   - A member is either joined (its newest segment is open on this batch) or listed in #apart or #skipped.
+//   - Memory exposed through a view is never overwritten. After a flush, the batch appends after that memory.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { FramePlace } from '../protocol/publish-frame.js';
@@ -14,18 +14,20 @@ import { copyFrame } from './copy-frame.js';
 import type { WriteTurn } from './write-turn.js';
 
 const FIRST_BYTES = 4 * 1024;
-/** A view of more is handed out before the batch goes on in new memory: bounds what one slow socket pins. */
+/**
+ * Above this size the batch is flushed and continues in a new buffer, which limits the memory that a slow socket pins.
+ */
 const BYTES_MAX = 256 * 1024;
 
-/** An outbox, as a batch sees it. */
+/** The outbox interface that a batch uses. */
 export interface BatchMember {
   readonly closed: boolean;
   readonly isDeferring: boolean;
-  /** Bytes of the batch from `from` on are the member's too, until it calls left(). */
+  /** Adds the batch's bytes from `from` onward to the member's output, until the member calls left(). */
   joinShared(batch: JoinedBatch, from: number): void;
 }
 
-/** A batch, as its members see it. */
+/** The batch interface that members use. */
 export interface JoinedBatch {
   readonly messages: number;
   readonly length: number;
@@ -36,7 +38,7 @@ export interface JoinedBatch {
 export class SharedBatch<Member extends BatchMember> {
   readonly #turn: WriteTurn;
   readonly #onSkipped: ((members: readonly Member[]) => void) | undefined;
-  /** Frames that were appended. */
+  /** Number of frames appended. */
   messages = 0;
   #buffer: Buffer = Buffer.alloc(0);
   #length = 0;
@@ -46,8 +48,8 @@ export class SharedBatch<Member extends BatchMember> {
   #joined = 0;
 
   /**
-   * `members` get every frame, until the batch is abandoned for another set. `onSkipped` hears which
-   * members were passed over with a frame because they defer their messages.
+   * `members` is fixed for the lifetime of the batch. `onSkipped` receives the members that missed a frame because they
+   * are deferring messages.
    */
   constructor(
     turn: WriteTurn,
@@ -65,7 +67,7 @@ export class SharedBatch<Member extends BatchMember> {
     return this.#length;
   }
 
-  /** Copies the frame for every member that does not defer its messages. */
+  /** Appends the frame for every member that is not deferring messages. */
   append(frame: FramePlace): void {
     const length = frame.headBytes;
     this.#makeRoom(length);
@@ -78,7 +80,7 @@ export class SharedBatch<Member extends BatchMember> {
     assert(this.#length <= this.#buffer.length, 'a batch has room for its frames');
   }
 
-  /** The bytes [from, to); all callers with this range get one object. */
+  /** Returns the bytes [from, to). Consecutive calls with the same range return the same object. */
   view(from: number, to: number): Buffer {
     const cached = this.#view;
     if (cached && cached.from === from && cached.to === to && cached.buffer === this.#buffer) return cached.bytes;
@@ -88,9 +90,9 @@ export class SharedBatch<Member extends BatchMember> {
     return bytes;
   }
 
-  /** Called by a member that closes its segment: own bytes follow, or it is flushed or closed. */
+  /** Called when a member closes its segment, because it writes bytes of its own, is flushed or is closed. */
   left(outbox: Member): void {
-    this.#apart.push(outbox); // no longer joined
+    this.#apart.push(outbox);
     this.#joined--;
     assert(this.#joined >= 0, 'who leaves a batch had joined it');
   }
@@ -99,7 +101,7 @@ export class SharedBatch<Member extends BatchMember> {
     const apart = this.#apart;
     this.#apart = [];
     for (const outbox of apart) {
-      if (outbox.closed) continue; // gone for good
+      if (outbox.closed) continue;
       if (outbox.isDeferring) this.#skipped.push(outbox);
       else {
         this.#joined++;
@@ -109,8 +111,7 @@ export class SharedBatch<Member extends BatchMember> {
   }
 
   #makeRoom(length: number): void {
-    // All outboxes were flushed at the end of the last turn, so none is joined yet. Those that were passed over are
-    // asked again.
+    // No outbox is joined after a flush, so retry the outboxes that were skipped.
     if (this.#joined === 0 && this.#skipped.length > 0) {
       for (const outbox of this.#skipped) this.#apart.push(outbox);
       this.#skipped = [];
@@ -122,12 +123,12 @@ export class SharedBatch<Member extends BatchMember> {
       return;
     }
     if (this.#length + length > BYTES_MAX) {
-      this.#turn.flushAll(); // everybody joined has been scheduled, and leaves
+      this.#turn.flushAll(); // all joined outboxes are scheduled, so all leave
       this.#makeRoom(length);
       return;
     }
     const larger = Buffer.allocUnsafeSlow(Math.max(this.#buffer.length * 2, this.#length + length));
     this.#buffer.copy(larger, 0, 0, this.#length);
-    this.#buffer = larger; // positions stay valid; views given before keep the smaller buffer
+    this.#buffer = larger; // positions stay valid; earlier views use the old buffer
   }
 }

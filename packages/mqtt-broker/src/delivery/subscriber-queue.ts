@@ -1,10 +1,11 @@
-// The messages that wait in memory for one client without a durable session, or for one shared subscription.
+// The in-memory message queue of one clean session or one shared subscription.
 //
 // Invariants:
-//   - Bounded in messages and bytes, and by what the node has left: what does not fit is dropped and counted. One
-//     message fits whatever its size.
-//   - Publishers are slowed before that: one whose message takes one of the last places is asked to wait, until half of
-//     them are free (limits/backlog.ts). Messages from another broker have some more room until their publisher waits.
+//   - The queue is bounded by message count, by bytes and by the node's budget. Excess messages are dropped and
+//     counted. A single message fits regardless of its size.
+//   - Backpressure starts before messages are dropped. A publisher whose message nearly fills the queue is paused until
+//     the queue is half empty (limits/backlog.ts). Messages from a peer broker get extra headroom until their publisher
+//     is paused.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
@@ -15,8 +16,8 @@ import type { DeliveryStats, DroppedMessage } from './delivery-stats.js';
 import type { QueueBudget } from './queue-budget.js';
 
 /**
- * Room for messages that publishers at another broker send before they hear that they are to wait: milliseconds of the
- * fastest.
+ * Headroom for messages that publishers on a peer broker send before the pause request reaches them. It covers
+ * milliseconds at the highest rate.
  */
 const UNDER_WAY = { messages: 32_768, bytes: 4 * MiB } as const;
 const NOTHING_UNDER_WAY = { messages: 0, bytes: 0 } as const;
@@ -30,7 +31,7 @@ export interface SubscriberQueueDeps {
 /** A client, or a shared subscription. */
 export type QueueOwner = { readonly clientId: string } | { readonly group: string; readonly filter: string };
 
-/** The filter of a group as its members subscribe to it. */
+/** Returns the filter to which the members of a group subscribe. */
 export const shareName = ({ group, filter }: { readonly group: string; readonly filter: string }): string =>
   `$share/${group}/${filter}`;
 
@@ -39,13 +40,13 @@ const droppedFor = (who: QueueOwner, { topicName: topic }: OutgoingMessage): Dro
   topic,
 });
 
-/** The queue of one client or shared subscription that is behind and has nothing in the log. */
+/** The queue of a lagging client or shared subscription that does not read from the log. */
 export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
   readonly #deps: SubscriberQueueDeps;
   readonly #waiting: BoundedQueue<T>;
   readonly #backlog: Backlog;
 
-  /** `deps` are shared by all. */
+  /** `deps` is shared by all queues. */
   constructor(deps: SubscriberQueueDeps) {
     this.#deps = deps;
     const { queuedMessagesMax: messagesMax, queuedBytesMax: bytesMax } = deps.options;
@@ -58,13 +59,13 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     return this.#waiting.length;
   }
 
-  /** Whether another message like the last one is dropped. */
+  /** Whether the message or byte limit has been reached. */
   get isFull(): boolean {
     const { queuedMessagesMax, queuedBytesMax } = this.#deps.options;
     return this.length >= queuedMessagesMax || this.#backlog.bytes >= queuedBytesMax;
   }
 
-  /** Whether publishers are asked to wait. */
+  /** Whether the queue applies backpressure to publishers. */
   get isCrowded(): boolean {
     return this.#backlog.isFull;
   }
@@ -73,13 +74,13 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     return this.#waiting.peek();
   }
 
-  /** `who` is named where the item must be dropped. */
+  /** Queues the item, or drops it and reports the drop for `who`. */
   push(item: T, who: QueueOwner): 'waits' | 'dropped' {
     const { options, stats, queueBudget } = this.#deps;
     const { message } = item;
     const bytes = message.heldBytes;
     const { bytes: queuedBytes } = this.#backlog;
-    const fits = queuedBytes === 0 && options.queuedBytesMax > 0; // one does, whatever its size
+    const fits = queuedBytes === 0 && options.queuedBytesMax > 0; // a single message always fits
     const { queuedMessagesMax: messagesMax, queuedBytesMax: bytesMax } = options;
     const isUnderWay = queueBudget.arriving === 'from afar' && this.#backlog.isAwaited;
     const more = isUnderWay ? UNDER_WAY : NOTHING_UNDER_WAY;
@@ -100,7 +101,7 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     message.own();
     this.#waiting.push(item);
     this.#backlog.add(bytes);
-    if (this.#backlog.bytes + bytes > bytesMax) this.#backlog.fill(); // another like it does not fit
+    if (this.#backlog.bytes + bytes > bytesMax) this.#backlog.fill(); // no space for another of this size
     queueBudget.crowds(message, this.#backlog);
     return 'waits';
   }
@@ -111,7 +112,7 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     return item;
   }
 
-  /** Keeps what passes, in its order; returns how many did not. */
+  /** Removes the items that fail the predicate, preserving order. Returns the number removed. */
   keepWhere(isWanted: (item: T) => boolean): number {
     let dropped = 0;
     for (let left = this.length; left > 0; left--) {
@@ -130,12 +131,12 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     this.#backlog.close();
   }
 
-  /** Gives everything up. */
+  /** Discards all queued messages. */
   clear(): void {
     while (this.shift() !== undefined);
   }
 
-  /** The item has left the queue. */
+  /** Releases the memory accounted for a removed item. */
   #give({ message }: T): void {
     const bytes = message.heldBytes;
     this.#backlog.remove(bytes);

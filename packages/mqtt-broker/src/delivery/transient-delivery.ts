@@ -1,7 +1,7 @@
-// Delivery to a client whose session ends with its connection.
+// Delivers messages to a clean session.
 //
-// Nothing outlives the connection, so nothing in flight is remembered but its packet id. What does not fit
-// the window waits in a bounded queue of this session alone (subscriber-queue.ts): one slow client must not slow its
+// No state outlives the connection, so only the packet ids of in-flight messages are tracked. Messages that exceed the
+// send window go into a bounded per-session queue (subscriber-queue.ts), so that a slow client does not delay
 // publishers for long.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -18,16 +18,15 @@ import { SubscriberQueue, type SubscriberQueueDeps } from './subscriber-queue.js
 export interface TransientDeliveryDeps<Session> extends SubscriberQueueDeps {
   readonly options: SubscriberQueueDeps['options'] & { readonly inflightMax: number };
   readonly clock: Clock;
-  /** Called when the session has room again: retained messages and share groups go on. */
+  /** Called when the session has capacity again, so that retained messages and share groups can resume. */
   readonly onRoom: (session: Session) => void;
 }
 
 interface Waiting extends Sending {
-  /** The assignment of a share group; undefined for a message of a plain subscription. */
+  /** The share group assignment. Undefined for a non-shared subscription. */
   readonly assignment: Assignment | undefined;
 }
 
-/** Delivers messages to one session that ends with its connection. */
 export class TransientDelivery<Session extends { readonly clientId: string }>
   implements SessionDelivery, Handshakes<Waiting>
 {
@@ -36,12 +35,12 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
   readonly #window: SendWindow;
   #link: DeliveryLink | undefined;
   #queue: SubscriberQueue<Waiting> | undefined;
-  /** Messages of share groups under way, by packet id. */
+  /** In-flight share group messages, by packet id. */
   #assignments: Map<number, Assignment> | undefined;
-  /** Bytes of assigned messages: unlike others under way, they may have to go to another member. */
+  /** Bytes of assigned messages, which stay in memory because they may be reassigned. */
   #assignedBytes = 0;
 
-  /** `deps` are shared by all: an idle connection is to cost little. */
+  /** `deps` is shared by all sessions, to keep idle connections small. */
   constructor(session: Session, deps: TransientDeliveryDeps<Session>) {
     this.#session = session;
     this.#deps = deps;
@@ -95,7 +94,7 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
     const assignments = this.#assignments;
     this.#assignments = undefined;
     for (const assignment of assignments?.values() ?? []) {
-      // A message that may have arrived at QoS 2 goes to no other member. [MQTT-4.8.2-5]
+      // A message that may have been received at QoS 2 must not be reassigned. [MQTT-4.8.2-5]
       if (lowerQoS(assignment.message.qos, assignment.terms.qos) === 2) assignment.owner.settled(assignment.at);
       else assignment.owner.returned(assignment);
     }
@@ -119,9 +118,9 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
     if (link === undefined || this.roomForAssignments === 0) return 'refused';
     const { message, terms } = assignment;
     assert(lowerQoS(message.qos, terms.qos) !== 0, 'an assignment is of QoS 1 or 2');
-    message.own(); // it may go to another member later
+    message.own(); // may be reassigned later
     const outcome = sendPublish(link.port, { message, terms, assignment }, this.#deps.stats, this);
-    if (outcome === 'dropped') assignment.owner.settled(assignment.at); // not for this client, and so not for its group
+    if (outcome === 'dropped') assignment.owner.settled(assignment.at); // dropped for the whole group
     return 'taken';
   }
 
@@ -186,7 +185,7 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
     while (this.#window.quota > 0 && !link.port.congested) {
       const waiting = queue.shift();
       if (waiting === undefined) {
-        this.#queue = undefined; // a client that keeps up holds no queue
+        this.#queue = undefined; // free the queue once caught up
         return;
       }
       const { message } = waiting;

@@ -1,34 +1,31 @@
 import { assert } from '@robustmq/stdx/assert';
 import { BLOCK_BYTES, type Block, type WaitingMemory } from './waiting-memory.js';
 
-/** From this size on a buffer waits uncopied: many clients may share it. */
+/** Buffers of at least this size are queued by reference, so that many clients can share them. */
 const SHARED_BYTES_MIN = 128 * 1024;
-/** From this size on the bytes that a socket holds of its last write are counted. */
+/** Minimum size at which a buffer still pending in the socket is accounted for. */
 export const COUNTED_BYTES_MIN = 16 * 1024;
-/** Bytes handed to a socket in one go. */
+/** Bytes passed to a socket in one write. */
 const PORTION_BYTES = 256 * 1024;
 
 type Piece =
   | { readonly kind: 'block'; readonly block: Block; readonly bytes: Buffer }
   | { readonly kind: 'shared'; readonly bytes: Buffer };
 
-/**
- * The bytes that one client is sent when its socket has taken all earlier ones; in order, and in memory that is
- * counted.
- */
+/** FIFO queue of bytes that wait for one client's socket to drain, held in accounted memory. */
 export class Unsent {
   readonly #memory: WaitingMemory;
   readonly giveUp: (bytes: number) => void;
   #waiting: Piece[] = [];
-  /** Handed to the socket, which has not taken all of it. */
+  /** Pieces passed to the socket and not yet fully written. */
   #sent: Piece[] = [];
   /** The last block, and how much of it is used. */
   #tail: Block | undefined;
   #tailTo = 0;
-  /** Bytes that wait here. */
+  /** Queued bytes that have not been passed to the socket. */
   bytes = 0;
 
-  /** `giveUp` is called where the node has no memory left for this client. */
+  /** `giveUp` is called when the node has no memory left for this client. */
   constructor(memory: WaitingMemory, giveUp: (bytes: number) => void) {
     this.#memory = memory;
     this.giveUp = giveUp;
@@ -62,7 +59,7 @@ export class Unsent {
     }
   }
 
-  /** The socket has these already, and has not taken all of them. */
+  /** Accounts for segments that were already passed to the socket and are still pending. */
   holdWritten(segments: readonly Buffer[]): void {
     for (const bytes of segments) {
       if (bytes.length < COUNTED_BYTES_MIN) continue;
@@ -71,7 +68,7 @@ export class Unsent {
     }
   }
 
-  /** The next bytes to be written. Calling it says that the bytes of the last call have left. */
+  /** Returns the next bytes to write. Call only after the bytes from the previous call have been written. */
   next(bytesMax = PORTION_BYTES): readonly Buffer[] {
     this.left();
     this.#endBlock();
@@ -88,13 +85,13 @@ export class Unsent {
     return this.#sent.map((piece) => piece.bytes);
   }
 
-  /** The socket has taken what it was given. */
+  /** Frees the pieces that the socket has written. */
   left(): void {
     for (const piece of this.#sent) this.#free(piece);
     this.#sent = [];
   }
 
-  /** All waiting bytes, for a socket that is about to be closed; the pieces are its until then. */
+  /** Returns all queued bytes for a socket that is about to close. The memory stays valid until close(). */
   rest(): readonly Buffer[] {
     const sent = this.#sent;
     this.#sent = [];
@@ -103,7 +100,7 @@ export class Unsent {
     return rest;
   }
 
-  /** The socket is gone. */
+  /** Frees all memory after the socket has closed. */
   close(): void {
     this.left();
     this.#endBlock();

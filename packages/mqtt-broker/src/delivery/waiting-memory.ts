@@ -1,16 +1,16 @@
-// Memory for what clients have not taken yet, of all connections of a broker.
+// The broker-wide memory pool for outbound bytes that slow clients have not read yet.
 //
-// A socket that the kernel takes nothing more from holds what was written to it, however small a view of however large
-// a buffer that is. So what is written behind it is copied into blocks of this memory, side by side, and counted.
+// A blocked socket pins every buffer written to it, and a small view pins its whole parent buffer. So further writes
+// are packed into blocks of this pool and accounted for.
 //
-//   - `bytes` is what is held: whole blocks, and each large buffer once, however many clients wait for it.
-//   - What several clients were sent alike in a turn is copied twice at most: what 200 of them wait for would take 200
-//     times as long.
-//   - Above two thirds of `bytesMax` a client may have only a part of what is free; so the first to stop reading cannot
-//     take it all, and what all hold together stays below it.
-//   - Sockets may hold the rest of a large message, so that more than four fifths are in use all the same. Then the
-//     client that has been behind for longest is disconnected.
-//   - Blocks lie in slabs, which are given up when nobody uses them: it is memory the system takes back at once.
+//   - `bytes` counts whole blocks, and counts each large buffer once regardless of how many clients share it.
+//   - Bytes sent to several clients in one event-loop iteration are copied at most twice, not once per client.
+//   - A client may use only a fraction of the free memory below two thirds of `bytesMax`. So the first client that
+//     stops reading cannot take it all, and the total stays below that mark.
+//   - Partly written large messages can still push usage above four fifths. The client that has been blocked the
+//     longest is then disconnected.
+//   - Blocks are allocated from slabs. Unused slabs are released, and are large enough to be returned to the operating
+//     system.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -21,26 +21,26 @@ import { REUSED_BYTES_MAX } from '../transport/transport.js';
 export const BLOCK_BYTES = 8192;
 assert(BLOCK_BYTES <= REUSED_BYTES_MAX, 'a transport copies what lies in a block, which is used again');
 const SLAB_BLOCKS = 128;
-/** Fewer bytes are copied for each client: that takes no longer than to look for a copy. */
+/** Smaller buffers are copied for each client, which is as fast as looking up a shared copy. */
 const COPIED_FOR_ALL_BYTES_MIN = 4096;
-/** Slabs kept for the next that stops reading. */
+/** Number of slabs retained for reuse. */
 const SPARE_SLABS = 2;
-/** The part of the free memory that one client may have, once USED_SHARE of the bound is used. */
+/** The fraction of the free memory below USED_SHARE of the limit that one client may use. */
 const SHARE_OF_FREE = 1 / 8;
 const USED_SHARE = 2 / 3;
-/** The part of the bound that bursts may fill, and the part of its free rest that one client may have. */
+/** The fraction of the limit that bursts may fill, and the fraction of its unused part that one client may use. */
 const BURSTS_SHARE = 1 / 2;
 const BURST_SHARE_OF_FREE = 1 / 6;
 /**
- * The part of the bound from which on clients are given up. The rest is for bytes that are read and not yet written,
- * and for garbage.
+ * The fraction of the limit above which clients are disconnected. The rest is for bytes that are read but not yet
+ * written, and for garbage.
  */
 const HELD_SHARE = 4 / 5;
 assert(USED_SHARE < HELD_SHARE, 'all clients may have less before the first is given up');
-/** Bytes that must have been given up, and for REMIND_AFTER_MS, before the garbage collector is reminded of them. */
+/** A garbage collection is triggered REMIND_AFTER_MS after this many bytes have been released. */
 const GIVEN_UP_BYTES = 16 * MiB;
 const REMIND_AFTER_MS = 1000;
-/** V8 begins to collect when so much was allocated outside its heap since the last time (64 MiB). */
+/** V8 starts a collection after 64 MiB of off-heap allocations since the previous collection. */
 const REMINDER_BYTES = 80 * MiB;
 assert(REMINDER_BYTES > 64 * MiB, 'V8 is reminded by more than it waits for');
 
@@ -55,30 +55,29 @@ export interface Block {
   readonly at: number;
 }
 
-/** A client with bytes that wait. */
+/** A queue of unsent bytes for one client. */
 export interface Holder {
   readonly heldBytes: number;
   /** All holders of one client share this function. */
   readonly giveUp: (bytes: number) => void;
 }
 
-/** The memory of all connections of one broker that are behind. */
 export class WaitingMemory {
   readonly #clock: Clock;
   readonly #bytesMax: number;
   readonly #slabs = new Set<Slab>();
-  /** Slabs with room, the newest last. */
+  /** Slabs with free blocks, newest last. */
   #roomy: Slab[] = [];
   readonly #shared = new Map<Buffer, number>();
-  /** Bytes that clients were sent in this turn, with one copy for all of them where several wait for it. */
+  /** Buffers queued in this event-loop iteration, each mapped to its shared copy once a second client queues it. */
   readonly #copies = new Map<Buffer, Buffer | undefined>();
   #givenUp = 0;
   #reminder: Timer | undefined;
   #relief: 'none' | 'scheduled' = 'none';
-  /** Clients that are behind, for longest first. */
+  /** The queues of blocked clients, oldest first. */
   readonly behind = new Set<Holder>();
   bytes = 0;
-  /** Bytes that wait in queues: they count with the rest. */
+  /** Bytes in subscriber queues, which count against the same limit. */
   queuedBytes = 0;
 
   constructor(clock: Clock, bytesMax: number) {
@@ -86,14 +85,14 @@ export class WaitingMemory {
     this.#bytesMax = bytesMax;
   }
 
-  /** The bytes that one client may have waiting now. */
+  /** The current limit of unsent bytes for one client. */
   get share(): number {
     return Math.max(0, this.#bytesMax * USED_SHARE - this.bytes - this.queuedBytes) * SHARE_OF_FREE;
   }
 
   /**
-   * The bytes that one client may have deferred now. Above `ordinaryBytes` they come from a smaller part of the memory,
-   * so that the bursts of a few clients that never read do not use up the `share` of all others.
+   * Returns the current limit of deferred bytes for one client. Bytes above `ordinaryBytes` come from a smaller part of
+   * the pool, so that a few clients that never read cannot use up the `share` of all others.
    */
   deferredShare(ordinaryBytes: number): number {
     const spare = (this.#bytesMax * BURSTS_SHARE - this.bytes - this.queuedBytes) * BURST_SHARE_OF_FREE;
@@ -104,7 +103,7 @@ export class WaitingMemory {
     return new Set(Array.from(this.behind, ({ giveUp }) => giveUp)).size;
   }
 
-  /** How many pieces of memory it has from the system. */
+  /** Number of allocated slabs. */
   get slabs(): number {
     return this.#slabs.size;
   }
@@ -128,8 +127,8 @@ export class WaitingMemory {
   }
 
   /**
-   * A copy that clients share, in place of one for each; `undefined` for the first client, as most bytes are for one
-   * alone.
+   * Returns a copy that clients can share. Returns `undefined` for the first client, because most buffers have only one
+   * recipient.
    */
   copyForAll(bytes: Buffer): Buffer | undefined {
     if (bytes.length < COPIED_FOR_ALL_BYTES_MIN) return undefined;
@@ -140,7 +139,7 @@ export class WaitingMemory {
     return copy;
   }
 
-  /** Holds a buffer that is too large to be copied for each client that waits for it. */
+  /** Adds a reference to a buffer that is too large to copy for each client. */
   hold(buffer: Buffer): void {
     const holders = this.#shared.get(buffer) ?? 0;
     this.#shared.set(buffer, holders + 1);
@@ -168,7 +167,7 @@ export class WaitingMemory {
     this.#reminder?.cancel();
   }
 
-  /** Ends the client that has been behind for longest. */
+  /** Disconnects the clients that have been blocked the longest, until usage is within the limit. */
   #relieve(): void {
     this.#relief = 'none';
     let excess = this.bytes - this.#bytesMax * HELD_SHARE;
@@ -195,14 +194,17 @@ export class WaitingMemory {
     this.#gaveUp(slab.memory.length);
   }
 
-  /** The memory of a buffer is given back when V8 collects, which an idle broker would not do for hours. */
+  /**
+   * Schedules a garbage collection. Buffer memory is freed only by a collection, which an idle broker might not run for
+   * hours.
+   */
   #gaveUp(bytes: number): void {
     this.#givenUp += bytes;
     if (this.#givenUp < GIVEN_UP_BYTES || this.#reminder !== undefined) return;
     this.#reminder = this.#clock.setTimer(REMIND_AFTER_MS, () => {
       this.#reminder = undefined;
       this.#givenUp = 0;
-      Buffer.allocUnsafeSlow(REMINDER_BYTES); // never touched, so it takes no memory; it makes V8 begin, in small steps
+      Buffer.allocUnsafeSlow(REMINDER_BYTES); // untouched, so not resident; starts an incremental GC
     });
   }
 }

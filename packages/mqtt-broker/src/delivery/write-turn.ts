@@ -1,12 +1,12 @@
-// One write per socket and turn of the event loop.
+// Coalesces writes into one per socket and event-loop iteration.
 //
-// Outboxes that got bytes in this turn are remembered and flushed together in its check phase, after every
-// readable socket of the turn was read. This is the documented use of setImmediate through the clock.
+// Outboxes that were written to are flushed together in the check phase (setImmediate), after all readable sockets have
+// been read.
 //
-// Memory for small frames comes from slabs shared by all outboxes: a connection that is idle holds none.
+// Small frames are buffered in slabs shared by all outboxes, so an idle connection holds no buffer.
 //
-//   - A range taken from a slab is written by its taker only, and by nobody once it was flushed.
-//   - A slab is never reused: sockets hold views of it until the kernel has taken their bytes.
+//   - Only the outbox that reserved a range writes to it, and the range is immutable once flushed.
+//   - A slab is never reused, because sockets hold views of it until the kernel has accepted their bytes.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -15,39 +15,39 @@ import { type FramePlace, tightCopy } from '../protocol/publish-frame.js';
 import { WaitingMemory } from './waiting-memory.js';
 
 export interface Flushable {
-  /** Hands what was gathered to the transport. Must not throw. */
+  /** Passes the buffered bytes to the transport. Must not throw. */
   flush(): void;
 }
 
-/** Large enough that a busy turn allocates a few, small enough that a slow socket pins little with its rest. */
+/** Large enough that a busy iteration allocates few slabs, and small enough that a slow socket pins little memory. */
 const SLAB_BYTES = 64 * 1024;
 
 /**
- * From this size on a PUBLISH is written from where it lies for all its receivers. With 200 of them copies take most of
- * the time, because they need new memory all the time.
+ * From this size, all recipients share one PUBLISH buffer. At high fan-out, allocating memory for copies would dominate
+ * the cost.
  */
 export const SHARED_FRAME_BYTES = 1024;
 
-/** Flushes the outboxes of one broker that got bytes in a turn. */
+/** The flush scheduler of one broker. */
 export class WriteTurn {
   readonly clock: Clock;
   readonly waiting: WaitingMemory;
   #dirty: Flushable[] = [];
-  /** An emptied list to use next, so that a turn allocates none. */
+  /** An empty list for reuse, so that a flush allocates nothing. */
   #spare: Flushable[] | undefined;
   #scheduled: 'no' | 'yes' = 'no';
   readonly #flushAll = (): void => this.flushAll();
   slab: Buffer = Buffer.alloc(0);
   #taken = 0;
-  /** The last large frame, and the part of it that all its receivers get alike. */
+  /** The last large frame, and its part that is identical for all recipients. */
   #large: { readonly frame: FramePlace; readonly shared: Buffer } | undefined;
-  /** The last frame that was deferred, and a copy of that part. */
+  /** The last deferred frame, and a copy of its shared part. */
   #deferred: { readonly frame: FramePlace; readonly copy: Buffer } | undefined;
-  /** Traces of the packets that are sent to clients under observation. */
+  /** Packet traces of the clients that are being traced. */
   traces: Traces;
-  /** Bytes handed to transports, of all outboxes. */
+  /** Bytes passed to transports by all outboxes. */
   bytesWritten = 0;
-  /** Packets but PUBLISH, of all outboxes. */
+  /** Non-PUBLISH packets written by all outboxes. */
   packetsWritten = 0;
 
   constructor(clock: Clock, waiting = new WaitingMemory(clock, Number.POSITIVE_INFINITY)) {
@@ -56,7 +56,7 @@ export class WriteTurn {
     this.traces = new Traces(clock);
   }
 
-  /** Flushes the outbox before the next turn reads. To be called once per turn and outbox. */
+  /** Schedules a flush at the end of this event-loop iteration. Call at most once per outbox and flush. */
   schedule(flushable: Flushable): void {
     this.#dirty.push(flushable);
     if (this.#scheduled === 'yes') return;
@@ -64,13 +64,13 @@ export class WriteTurn {
     this.clock.setImmediate(this.#flushAll);
   }
 
-  /** Writes everything gathered so far. Tests and shut-down call this; otherwise the turn does. */
+  /** Flushes all scheduled outboxes. Runs automatically, but tests and shutdown call it directly. */
   flushAll(): void {
     this.#scheduled = 'no';
     this.#large = undefined;
     this.#deferred = undefined;
     const flushing = this.#dirty;
-    this.#dirty = this.#spare ?? []; // a flush may schedule again, and may call this again
+    this.#dirty = this.#spare ?? []; // a flush may call schedule() or flushAll()
     this.#spare = undefined;
     for (const flushable of flushing) flushable.flush();
     flushing.length = 0;
@@ -78,8 +78,8 @@ export class WriteTurn {
   }
 
   /**
-   * Returns a frame from its byte `from` on. All receivers of a message get one and the same buffer, so a transport can
-   * see that it has sent these bytes already.
+   * Returns the frame from byte `from` onward. All recipients get the same Buffer object, so a transport can detect
+   * that it has already sent these bytes.
    */
   sharedPart(frame: FramePlace, from: number): Buffer {
     if (this.#large?.frame !== frame) {
@@ -89,16 +89,16 @@ export class WriteTurn {
     return this.#large.shared;
   }
 
-  /** Like sharedPart(), in memory of its own: for bytes that may wait for long. */
+  /** Like sharedPart(), but returns a copy, for bytes that may stay queued for a long time. */
   sharedCopy(frame: FramePlace, from: number): Buffer {
     if (this.#deferred?.frame !== frame) this.#deferred = { frame, copy: tightCopy(this.sharedPart(frame, from)) };
     return this.#deferred.copy;
   }
 
-  /** Reserves `length` bytes of `slab` and returns where they begin. A new slab may be in place afterwards. */
+  /** Reserves `length` bytes of `slab` and returns their start. May replace `slab`, so read that field afterwards. */
   take(length: number): number {
     if (this.slab.length - this.#taken < length) {
-      // never reused: sockets hold views of the old one
+      // The old slab cannot be reused, because sockets hold views of it.
       this.slab = Buffer.allocUnsafeSlow(Math.max(SLAB_BYTES, length));
       this.#taken = 0;
     }
@@ -108,14 +108,14 @@ export class WriteTurn {
     return start;
   }
 
-  /** Gives back the unused end of a range, where nothing was taken after it. */
+  /** Releases the unused end of a range, if it is the most recent reservation. */
   giveBack(slab: Buffer, range: { readonly usedTo: number; readonly end: number }): void {
     if (slab !== this.slab || range.end !== this.#taken) return;
     assert(range.usedTo <= range.end, 'a range is not used beyond its end');
     this.#taken = range.usedTo;
   }
 
-  /** Lengthens a range in place where nothing was taken after it. */
+  /** Extends a range in place, if it is the most recent reservation. */
   extend(slab: Buffer, range: { readonly end: number; readonly by: number }): 'extended' | 'full' {
     if (slab !== this.slab || range.end !== this.#taken || slab.length - range.end < range.by) return 'full';
     this.#taken += range.by;

@@ -1,24 +1,23 @@
-/** A reader of the message shards that must not lose its place. */
+/** A reader of the message shards whose cursors must be persisted. */
 export interface CursorOwner {
   /** The consumer group of the reader. */
   readonly consumer: string;
-  /** The generation of the broker that commits for the reader, where that may be another one later. */
+  /** The generation of the committing broker, for a reader that may move to another broker. */
   readonly generation?: number | undefined;
   /**
-   * `lent`: another broker may have it, and nothing is committed for it until that is known. `forgotten`: it has ended
-   * here.
+   * `lent`: another broker may own the reader, so commits are suspended until that is resolved. `forgotten`: the reader
+   * no longer exists on this broker.
    */
   cursorState: 'kept' | 'lent' | 'forgotten';
   /**
-   * The places that were committed last. The committer notes them here, because a WeakMap of all sessions costs each
-   * garbage collection a visit to each.
+   * The last committed offsets. Stored here because a WeakMap of all sessions would slow down every garbage collection.
    */
   committedAt: readonly number[] | undefined;
-  /** The offsets at which it goes on reading, by message shard. */
+  /** Returns the next offsets to read, by message shard. */
   cursors(): number[];
-  /** The lowest offsets it still needs, by message shard: what it reads in another way counts as well. */
+  /** Returns the lowest offsets still needed, by message shard, including messages not read through the cursors. */
   needed(): number[];
-  /** Called when these cursors are kept. */
+  /** Called when these cursors have been committed. */
   committed(cursors: readonly number[]): void;
 }
 
@@ -26,15 +25,18 @@ export interface CursorOwner {
 export interface CursorOwners {
   groups(): Iterable<CursorOwner>;
   sessions(): Iterable<CursorOwner>;
-  /** By message shard, an offset above which messages of clients here may lie whose places are not known yet. */
+  /**
+   * Returns, by message shard, the offset above which there may be messages from local clients whose positions are not
+   * yet known.
+   */
   settledEnds(): readonly number[];
-  /** Whether these are all whose places this broker has to keep. */
+  /** Returns whether the lists include every reader whose cursors this broker must persist. */
   areComplete(): boolean;
-  /** Called once in `cursorCommitIntervalMs`, also while cursors are committed; must not reject. */
+  /** Called every `cursorCommitIntervalMs`, even during a commit. Must not reject. */
   onInterval(): Promise<void>;
   /**
-   * Called before messages below these offsets are removed, by message shard. Resolves with the offsets up to which
-   * they may be removed. Nothing is removed for now when it rejects.
+   * Called before the message shards are trimmed to these offsets. Resolves with the offsets up to which trimming is
+   * allowed. If it rejects, this trim is skipped.
    */
   beforeTrim(offsets: readonly number[]): Promise<readonly number[]>;
 }

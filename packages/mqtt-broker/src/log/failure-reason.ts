@@ -2,7 +2,7 @@ import { StorageError } from '@robustmq/storage-adapter';
 import { MqttError } from '../protocol/errors.js';
 import { ALLOWED_REASON_CODES, ReasonCode } from '../protocol/reason-codes.js';
 
-/** The reason code for the publisher of a message that was not kept. */
+/** Maps a storage failure to the reason code for the publisher. */
 export function reasonOfFailure(failure: unknown): ReasonCode {
   if (failure instanceof MqttError && ALLOWED_REASON_CODES.puback.has(failure.reasonCode)) return failure.reasonCode;
   if (!(failure instanceof StorageError)) return ReasonCode.unspecifiedError;

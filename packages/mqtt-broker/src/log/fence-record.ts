@@ -2,8 +2,7 @@ import type { AppendRecord } from '@robustmq/storage-adapter';
 import { encodeStoredMessage } from './stored-message.js';
 
 /**
- * A message that no client gets, for message shards (shard-appender.ts): of QoS 0 and long expired, so that every
- * reader passes it by.
+ * The record that fences a message shard (shard-appender.ts). It is an expired QoS 0 message, so every reader skips it.
  */
 export const FENCE_RECORD: AppendRecord = {
   payload: encodeStoredMessage({

@@ -2,8 +2,8 @@ import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import type { ReplayStart } from '../protocol/replay-start.js';
 
 /**
- * The offset to read from. A place before the oldest message is the oldest one, a place that is not there yet is `end`,
- * which is behind everything that was published. Errors: StorageError.
+ * Returns the offset at which a replay starts, clamped between the log start and `end`, the offset after the last
+ * published message. Errors: StorageError.
  */
 export async function findReplayStart(
   start: ReplayStart,

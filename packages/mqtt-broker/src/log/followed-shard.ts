@@ -21,19 +21,21 @@ export interface FollowedShardDeps {
 }
 
 /**
- * A shard that other brokers write as well, for a reader that has all of it in memory: hands out new records in the
- * order of offsets, until stop(). After a failure it goes on where it was, or behind records that no disk has intact
- * any more.
+ * Tails a shard that peer brokers also write, for a reader that holds the whole shard in memory. Emits new records in
+ * offset order until stop(). After a failure it resumes at the same offset, or after records that have no intact
+ * replica.
  */
 export class FollowedShard {
-  /** All records below this offset were handed out. */
+  /** All records below this offset have been emitted. */
   next: number;
   readonly #deps: FollowedShardDeps;
   readonly #shard: { readonly id: ShardId; readonly holds: string };
   readonly #onRecords: (records: readonly StoredRecord[]) => void;
   #stop: () => void;
 
-  /** `holds` is what a line of the log calls its records. Nothing is handed out before the next turn. */
+  /**
+   * `holds` describes the shard's records in log messages. No records are emitted before the next event-loop iteration.
+   */
   constructor(
     deps: FollowedShardDeps,
     shard: { readonly id: ShardId; readonly holds: string; readonly end: number },
@@ -71,7 +73,7 @@ export class FollowedShard {
     });
   }
 
-  /** Passes over records that are lost for good. Callers that wait for an offset are told that it has been passed. */
+  /** Skips permanently lost records. The empty batch notifies callers that are waiting for an offset. */
   #passOver(to: number): void {
     this.#deps.losses.messagesLost({ shard: this.#shard.id, from: this.next, to });
     this.next = to;
@@ -80,8 +82,7 @@ export class FollowedShard {
   }
 
   /**
-   * Follows the shard again. It may fail when others have taken over from this broker: its storage is closed first, and
-   * the broker after it.
+   * Resumes tailing. Ignores CLOSED, because after a failover this broker's storage is closed before the broker itself.
    */
   #followAgain(): void {
     try {

@@ -2,14 +2,12 @@ import { assert } from '@robustmq/stdx/assert';
 import type { StoredAt } from './stored-at.js';
 
 /**
- * By message shard, the offset behind the last message that was handed out. Connected clients have got everything below
- * it, or their sessions know that they have to read it; for sessions that are away it is noted.
+ * Tracks, by message shard, the offset after the last dispatched message. Every message below it has been sent, marked
+ * as unread by its session, or recorded in the offline index.
  */
 export class HandedOut {
   readonly #ends: number[];
-  /**
-   * The ends of the shards, as far as this broker has heard: others may have appended messages that it has yet to read.
-   */
+  /** The log end offsets known to this broker. They may include messages from peers that it has not read yet. */
   readonly #known: number[];
   #listed: readonly number[] | undefined;
 
@@ -19,8 +17,8 @@ export class HandedOut {
   }
 
   /**
-   * The ends of all shards. The list stays the same until a message is handed out: all sessions that begin or are left
-   * meanwhile share it.
+   * Returns the dispatched offsets of all shards. The array is cached until the next dispatch, so that sessions that
+   * start or disconnect meanwhile share it.
    */
   ends(): readonly number[] {
     this.#listed ??= [...this.#ends];
@@ -33,7 +31,7 @@ export class HandedOut {
     return end;
   }
 
-  /** The ends of the shards, as far as this broker has heard: all messages below were published before now. */
+  /** Returns the log end offsets known to this broker. All messages below them have already been published. */
   knownEnds(): readonly number[] {
     return this.#ends.map((_, shard) => this.knownEndOf(shard));
   }
@@ -42,14 +40,14 @@ export class HandedOut {
     return Math.max(this.#known[shard] ?? 0, this.endOf(shard));
   }
 
-  /** The shard holds messages up to this place, exclusive. News may overtake each other when a connection is lost. */
+  /** Records a log end offset. Notifications may arrive out of order after a lost connection. */
   noteEnd({ shard, offset }: StoredAt): void {
     this.#known[shard] = Math.max(this.knownEndOf(shard), offset);
   }
 
   /**
-   * Moves the end of a shard. To be called before a message is handed out, so that a reader up to the end gets nothing
-   * twice.
+   * Advances the dispatched offset. Call before dispatching the message, so that a reader that reads up to this offset
+   * gets no duplicate.
    */
   moveTo({ shard, offset }: StoredAt): void {
     assert(offset >= this.endOf(shard), 'messages are handed out in the order of offsets');

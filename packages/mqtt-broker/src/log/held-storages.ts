@@ -1,6 +1,5 @@
-// Keeps two brokers of one process from working on one storage. They would not know of each other's messages: a message
-// that one acknowledges never reaches the sessions of the other. Between processes storage itself or a claim prevents
-// that.
+// Prevents two brokers in one process from using the same storage. Otherwise a message acknowledged by one broker would
+// never reach the other broker's sessions. Across processes, the storage itself or a claim prevents this.
 
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { MqttError } from '../protocol/errors.js';
@@ -8,7 +7,10 @@ import { MqttError } from '../protocol/errors.js';
 /** The tenants that are served from each storage. */
 const held = new WeakMap<ShardStorage, Set<string>>();
 
-/** Brokers that `succeed` each other have claims, and overlap for a moment. Errors: STORAGE_IN_USE. */
+/**
+ * Locks the storages for a tenant. Does nothing if `succeeds` is set, because successive broker instances use claims
+ * and overlap briefly. Errors: STORAGE_IN_USE.
+ */
 export function holdStorages(
   storages: readonly ShardStorage[],
   { tenant, succeeds }: { readonly tenant: string; readonly succeeds: boolean },

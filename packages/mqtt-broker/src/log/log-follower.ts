@@ -1,8 +1,7 @@
-// Hands out the messages of all shards in the order of offsets, whichever brokers have appended them.
+// Dispatches the messages of each shard in offset order, regardless of which broker appended them.
 //
-// A message of this broker is handed out in the turn in which it is stored, without being read, when everything before
-// it was. Where others have appended before it, the shard is read once, for all sessions on this broker, until nothing
-// is left.
+// If all earlier messages have been dispatched, a local message is dispatched as soon as it is stored, without a read.
+// If peers have appended earlier messages, the shard is read to its end, once for all sessions of this broker.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
@@ -15,14 +14,14 @@ import type { StoredAt } from './stored-at.js';
 export interface LogFollowerDeps {
   readonly messages: MessageReader;
   readonly handedOut: HandedOut;
-  /** The message that comes next in its shard. */
+  /** Receives the next message of a shard. */
   readonly onRead: (message: OutgoingMessage, at: StoredAt, nowMs: number) => void;
 }
 
-/** Says for each record of the message shards whether it is handed out now or after others. */
+/** Decides for each stored record whether it is dispatched immediately or after earlier records. */
 export class LogFollower {
   readonly #deps: LogFollowerDeps;
-  /** The reading of each shard to which others have appended since the start, by shard. */
+  /** One reader for each shard to which peers have appended since startup. */
   readonly #reading = new Map<number, ShardConsumer>();
 
   constructor(deps: LogFollowerDeps) {
@@ -30,8 +29,8 @@ export class LogFollower {
   }
 
   /**
-   * A message of this broker is stored. `now`: it is to be handed out at once. `later`: it is given to onRead in its
-   * turn.
+   * Called when a local message is stored. Returns `now` if the caller must dispatch it, or `later` if it will be
+   * passed to onRead in offset order.
    */
   onStored(at: StoredAt): 'now' | 'later' {
     const { handedOut } = this.#deps;
@@ -44,13 +43,13 @@ export class LogFollower {
     return 'later';
   }
 
-  /** Passes over a record that no client gets: it is not worth a read where everything before it was handed out. */
+  /** Skips a record that no client receives, which saves a read if all earlier records have been dispatched. */
   pass({ shard, offset }: StoredAt): void {
     const { handedOut } = this.#deps;
     if (offset === handedOut.endOf(shard)) handedOut.moveTo({ shard, offset: offset + 1 });
   }
 
-  /** The shard holds messages up to this place, exclusive, that others have appended. */
+  /** Called when peers have appended messages up to this position, exclusive. */
   onGrown({ shard, offset }: StoredAt): void {
     this.#deps.handedOut.noteEnd({ shard, offset });
     const reading = this.#reading.get(shard) ?? new ShardConsumer(shard, this.#deps);
@@ -97,7 +96,7 @@ class ShardConsumer implements LogConsumer {
 
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' {
     assert(at.shard === this.#shard, 'a reading brings what lies in its own shard');
-    // its answer came while the page was read: it was handed out then
+    // Already dispatched, because its append completed while the page was being read.
     if (at.offset < this.#deps.handedOut.endOf(at.shard)) return 'taken';
     this.moveTo({ shard: at.shard, offset: at.offset + 1 });
     this.#deps.onRead(message, at, nowMs);
@@ -106,7 +105,7 @@ class ShardConsumer implements LogConsumer {
 
   moveTo(at: StoredAt): void {
     const { handedOut } = this.#deps;
-    // messages of this broker may have come further than the page
+    // Local messages may have advanced the offset beyond this page.
     if (at.offset > handedOut.endOf(at.shard)) handedOut.moveTo(at);
   }
 }

@@ -1,58 +1,58 @@
-// The messages that a reader has not been handed yet: ranges of offsets, and none in a shard where it is live.
+// Tracks the unread offset ranges of one reader. The reader is "live" in a shard that has no unread ranges.
 //
 // Invariants:
-//   - A live shard has handed everything up to its end to the reader, and hands it everything that comes.
-//   - A stored message for the reader that it was not handed lies in a range, or was noted while the reader was away.
-//   - Messages that wait in a shard that is not written any more come before those that came later in another one.
+//   - A live reader has received all dispatched messages of the shard, and receives new messages directly.
+//   - Every stored message that the reader has yet to receive is in an unread range or in the offline index.
+//   - Unread messages in a retired shard are delivered before later messages in other shards.
 
 import { assert } from '@robustmq/stdx/assert';
 import { type OffsetRange, OffsetRanges } from './offset-ranges.js';
 import type { StoredAt } from './stored-at.js';
 
-/** Places of messages for one reader, noted while it was away. */
+/** One reader's view of the offline index. */
 export interface PlacesAway {
   /**
-   * The number of the last search of the log that covers a reader which comes now: ranges of later searches are not for
-   * it.
+   * The number of the last backlog scan that applies to a reader created now. Ranges of later scans do not apply to it.
    */
   readonly nextSearch: number;
   firstFrom(at: StoredAt, search: number): number | undefined;
-  /** The noted ranges from a place on, in order; they may overlap. */
+  /** Returns the recorded ranges from a position onward, in order. They may overlap. */
   valuesFrom(at: StoredAt, search: number): Iterable<OffsetRange>;
   /**
-   * Whether a search for all readers is under way behind these offsets, where too much lies for a reader of its own.
+   * Returns whether the reader should wait for a running scan, because too many records after these offsets are
+   * unscanned.
    */
   awaitsSearch(since: readonly number[], search: number): boolean;
 }
 
-/** A range of the log to read next; `to` is behind it. */
+/** A range of the log to read next. `to` is exclusive. */
 export interface UnreadRange extends StoredAt {
   readonly to: number;
 }
 
 export interface LogPositionsDeps {
-  /** The end of what was handed out of a shard. */
+  /** Returns the offset after the last dispatched message of a shard. */
   readonly endOf: (shard: number) => number;
-  /** The ends of all shards. */
+  /** Returns `endOf` for all shards. */
   readonly ends: () => readonly number[];
   /** Message shards that hold old messages and get no new ones. */
   readonly retired: ReadonlySet<number>;
   readonly places: PlacesAway;
 }
 
-/** The positions of one durable session, or of a shared subscription with a durable member. */
+/** The read positions of one persistent session, or of a shared subscription with a persistent member. */
 export class LogPositions {
   readonly #deps: LogPositionsDeps;
   readonly #shards: number;
   readonly #search: number;
-  /** By shard, the position of the reader when it went away; undefined while it is here. */
+  /** The offsets at which the reader went offline, by shard. Undefined while it is online. */
   #awaySince: readonly number[] | undefined;
-  /** By shard, the offset below which the reader reads all that is handed out while it is away. */
+  /** By shard, the offset below which the reader reads every record instead of relying on the offline index. */
   #readTo: ReadonlyMap<number, number> | undefined;
-  /** By shard, ranges that the reader has not read of the time in which it was here. */
+  /** Unread ranges by shard, excluding those still in the offline index. */
   #unread: Map<number, OffsetRanges> | undefined;
 
-  /** A reader that is away, and has read up to these offsets. */
+  /** Creates an offline reader that has read up to these offsets. */
   constructor(offsets: readonly number[], deps: LogPositionsDeps) {
     this.#deps = deps;
     this.#shards = offsets.length;
@@ -65,19 +65,18 @@ export class LogPositions {
   }
 
   /**
-   * Whether the reader should stay away until the log has been searched for all readers, rather than read it for
-   * itself.
+   * Whether the reader should stay offline until the shared backlog scan finishes, instead of scanning the log itself.
    */
   get awaitsSearch(): boolean {
     return this.#awaySince !== undefined && this.#deps.places.awaitsSearch(this.#awaySince, this.#search);
   }
 
-  /** The offset from which on the reader needs the places that are noted while it is away. */
+  /** Returns the offset from which the reader relies on the offline index. */
   awaySince(shard: number): number | undefined {
     return this.#awaySince?.[shard];
   }
 
-  /** From now on the reader is handed every message. */
+  /** Marks the reader as online, and copies its ranges from the offline index. */
   arrive(): void {
     this.#readOn();
     const since = this.#awaySince;
@@ -88,15 +87,15 @@ export class LogPositions {
         this.#open(shard).add(from, to);
   }
 
-  /** From now on places of messages are noted for the reader (offline-index.ts). */
+  /** Marks the reader as offline. New offsets are recorded in the offline index (offline-index.ts). */
   leave(): void {
     this.#awaySince ??= this.#deps.ends();
     this.#readOn();
   }
 
   /**
-   * Has the reader read everything below these offsets, whatever is noted while it is away: also messages that are
-   * handed out when it has left.
+   * Makes the reader read everything below these offsets regardless of the offline index, including messages dispatched
+   * after it goes offline.
    */
   readBelow(offsets: ReadonlyMap<number, number>): void {
     this.#readTo = new Map([...(this.#readTo ?? []), ...offsets]);
@@ -113,7 +112,7 @@ export class LogPositions {
     if (Array.from(offsets).every(([shard, to]) => ends.get(shard) === to)) this.#readTo = undefined;
   }
 
-  /** Whether the reader is handed the messages of the shard as they come. Only of a reader that is here. */
+  /** Returns whether the reader receives the shard's messages directly. Valid only for an online reader. */
   isLive(shard: number): boolean {
     if (this.#unread === undefined) return true;
     if (this.#unread.has(shard)) return false;
@@ -122,12 +121,12 @@ export class LogPositions {
     return true;
   }
 
-  /** Whether something is to be read. */
+  /** Whether there are unread ranges. */
   get isBehind(): boolean {
     return this.#unread !== undefined;
   }
 
-  /** All ranges that were not handed to a reader which goes on at another broker. Only of a reader that is away. */
+  /** Yields all unread ranges, for a migration to another broker. The reader must be offline. */
   *left(): Generator<UnreadRange> {
     assert(this.isAway, 'a reader goes on elsewhere when it has left');
     this.#readOn();
@@ -139,7 +138,7 @@ export class LogPositions {
     }
   }
 
-  /** How many records lie in what it has not been handed; some of them may not be for it. */
+  /** Returns the number of records in the unread ranges. Some of them may not match the reader. */
   waiting(): number {
     let records = 0;
     for (const ranges of this.#unread?.values() ?? []) for (const { from, to } of ranges.values()) records += to - from;
@@ -153,7 +152,7 @@ export class LogPositions {
     return records;
   }
 
-  /** By shard, the first place that waiting() counts. */
+  /** Yields the first position in each shard that waiting() counts. */
   *firstWaiting(): Generator<StoredAt> {
     const { places } = this.#deps;
     for (const [shard, ranges] of this.#unread?.entries() ?? [])
@@ -168,18 +167,18 @@ export class LogPositions {
       }
   }
 
-  /** Adds a range that another broker had not handed to the reader. */
+  /** Adds an unread range from the reader's previous broker. */
   takeOver({ shard, offset, to }: UnreadRange): void {
     assert(this.isAway, 'what it had not been handed elsewhere is known before it is here');
     if (offset < to) this.#open(shard).merge([{ from: offset, to }]);
   }
 
-  /** A message that it cannot take now. */
+  /** Marks a message as unread because the reader cannot accept it now. */
   putOff({ shard, offset }: StoredAt): void {
     this.#open(shard).add(offset);
   }
 
-  /** Called when the reader has everything before this place. */
+  /** Called when the reader has received everything before this position. */
   moveTo({ shard, offset }: StoredAt): void {
     const ranges = this.#unread?.get(shard);
     ranges?.dropBelow(offset);
@@ -198,13 +197,13 @@ export class LogPositions {
     return this.#firstIn(shard);
   }
 
-  /** The end of the range that begins here; undefined when the reader has moved since. */
+  /** Returns the end of the range that starts at this position, or undefined if the reader has moved since. */
   endOfRange({ shard, offset }: StoredAt): number | undefined {
     const first = this.#unread?.get(shard)?.first;
     return first?.from === offset ? first.to : undefined;
   }
 
-  /** By shard, the lowest offset that was not handed to this reader. */
+  /** Returns the lowest unread offset of each shard. */
   lowest(): number[] {
     this.#readOn();
     return Array.from({ length: this.#shards }, (_, shard) => this.#lowestIn(shard));

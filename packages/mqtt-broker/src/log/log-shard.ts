@@ -1,4 +1,4 @@
-// One message shard as its log (shard-appender.ts) sees it: records that are gathered, and appends under way.
+// The state of one shard in the ShardAppender (shard-appender.ts): the batch being built and the appends in flight.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
@@ -6,7 +6,7 @@ import type { AppendRecord, AppendResult, Offset, Producer, ShardId } from '@rob
 import type { Backlog } from '../limits/backlog.js';
 import type { SearchedRange } from './lost-append.js';
 
-/** A publication without a record, which must not overtake those that have one. */
+/** A publication that has no record of its own, but must not overtake earlier records. */
 export interface WaitingBehind<P> {
   readonly publication: P;
   readonly bytes: number;
@@ -15,17 +15,17 @@ export interface WaitingBehind<P> {
 export interface Batch<P> {
   readonly records: AppendRecord[];
   readonly publications: P[];
-  /** waitingBehind[i] are released after publication i; sparse, because there are few. */
+  /** Publications to release after publication i, keyed by i. A map, because there are few. */
   readonly waitingBehind: Map<number, WaitingBehind<P>[]>;
   bytes: number;
-  /** Set for a batch of one record that must count once however often it is tried (enqueueOnce). */
+  /** Set for an idempotent single-record batch (enqueueOnce). */
   readonly producer: Producer | undefined;
   outcome: BatchOutcome;
-  /** When it was passed to storage. */
+  /** The time at which the batch was passed to storage. */
   sentMs?: number;
-  /** Runs while its outcome is `lost`. */
+  /** Timer that runs while the outcome is `lost`. */
   overdue?: Timer;
-  /** Settled when the batch is stored, or is not kept: one for all callers that wait. */
+  /** Resolves when the batch is stored or has failed. Shared by all waiting callers. */
   ended?: BatchEnd;
 }
 
@@ -35,8 +35,9 @@ export interface BatchEnd {
 }
 
 /**
- * `waiting`: storage is given it when it is known what became of those before it. `stored` is an outcome that waits for
- * the batches before it. A `lost` one lies below `before`, once that is known, or nowhere.
+ * `waiting`: not sent to storage until the outcome of earlier batches is known. `stored`: appended, but earlier batches
+ * are unsettled. `lost`: the response was lost. Once `before` is set, a lost batch is either below that offset or was
+ * never appended.
  */
 export type BatchOutcome =
   | { readonly kind: 'waiting' | 'under-way' }
@@ -45,49 +46,46 @@ export type BatchOutcome =
 
 export interface LogShard<P> {
   readonly id: ShardId;
-  /** Records that wait for the storage of the shard, publications without a record included. */
+  /** Records and record-less publications that are waiting for the shard's storage. */
   readonly backlog: Backlog;
-  /** The offset behind the last record that was handed out. */
+  /** The offset after the last record reported as stored. */
   end: Offset;
   gathering: Batch<P> | undefined;
   readonly underWay: Batch<P>[];
-  /** The last batch that storage was given before it refused one: all batches up to this one are refused, too. */
+  /** The last batch that had been sent when storage rejected a batch. All batches up to this one are rejected too. */
   lastRefused: Batch<P> | undefined;
-  /** The search for the first batch under way, when its answer was lost. */
+  /** State of the search for the first in-flight batch, after its response was lost. */
   search: 'none' | 'running' | Timer;
-  /** Bounds the wait of the batches that are `waiting`. */
+  /** Timeout for the batches that are `waiting`. */
   waitLimit?: Timer | undefined;
 }
 
 /**
- * The range in which the first batch under way lies if it was appended; undefined while a later batch has yet to tell
- * where that range ends.
+ * Returns the range that contains the first in-flight batch if it was appended. Returns undefined while the end of that
+ * range depends on the outcome of a later batch.
  */
 export function searchedRange<P>({ id, end, underWay }: LogShard<P>): SearchedRange | undefined {
   assert(underWay[0]?.outcome.kind === 'lost', 'only the first batch under way is searched for, when it is lost');
   for (const { outcome, producer } of underWay) {
     if (outcome.kind === 'lost' && outcome.before !== undefined) return { id, from: end, to: outcome.before };
     if (outcome.kind === 'under-way') return undefined;
-    // An append with a producer may have been there before.
+    // An idempotent append may return the offset of an earlier attempt.
     if (outcome.kind === 'stored' && producer === undefined) return { id, from: end, to: outcome.result.firstOffset };
   }
   return { id, from: end, to: undefined };
 }
 
-/**
- * Whether something that storage was given may yet turn out not to be kept, because its answer was lost, or one before
- * it was refused.
- */
+/** Returns whether a sent batch may still fail, because its response was lost or an earlier batch was rejected. */
 export function isInDoubt<P>({ underWay, lastRefused }: LogShard<P>): boolean {
   return underWay.some((batch) => batch === lastRefused || batch.outcome.kind === 'lost');
 }
 
-/** The last batch that storage was given. */
+/** Returns the last batch sent to storage. */
 export function lastSent<P>({ underWay }: LogShard<P>): Batch<P> | undefined {
   return underWay.findLast(({ outcome }) => outcome.kind !== 'waiting');
 }
 
-/** Notes that all batches under way were appended before the fence. */
+/** Records that every lost batch, if it was appended, is below the fence. */
 export function noteFence<P>({ underWay }: LogShard<P>, at: Offset): void {
   for (const { outcome } of underWay) if (outcome.kind === 'lost') outcome.before ??= at;
 }

@@ -1,8 +1,8 @@
-// Finds out whether an append was done that ended without an answer.
+// Determines whether an append with a lost response was applied.
 //
-// Such an append may still land: a node that cannot commit it now does so when its replicas are back. But none lands
-// behind its successor: storage keeps the order of a writer's appends. So it is certain up to one that was stored
-// later.
+// Such an append may still be applied later, for example when a node's replicas recover. But storage preserves the
+// order of a writer's appends, so it cannot be applied after a later append. A search up to a later stored record is
+// therefore conclusive.
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -19,36 +19,36 @@ import {
 export interface SearchedRange {
   readonly id: ShardId;
   readonly from: Offset;
-  /** Undefined: up to the end of the shard. */
+  /** Undefined means the end of the shard. */
   readonly to: Offset | undefined;
 }
 
 export type SearchOutcome =
   | { readonly kind: 'found'; readonly firstOffset: Offset; readonly before?: Offset }
-  /**
-   * `before`: where the fence lies, if one was needed. What was lost before it was appended is there by now, or never.
-   */
+  /** `before` is the offset of the fence, if one was needed. An earlier append is either below it or never applied. */
   | { readonly kind: 'absent'; readonly before?: Offset }
-  /** The shard could not be read: now, or ever. */
+  /** The shard could not be read, temporarily or permanently. */
   | { readonly kind: 'unread'; readonly next: 'later' | 'never' };
 
 export interface SearchedStorage {
   readonly storage: ShardStorage;
-  /** Appended where there is no later one. Undefined: what is not there at the moment is taken for not done. */
+  /**
+   * The record to append if there is no later record. If undefined, an append that is not found counts as not applied.
+   */
   readonly fence: AppendRecord | undefined;
-  /** For a shard that keeps the newest record of each key, where one record tells of the one before it. */
+  /** For compacted shards in which a record identifies the record that it replaced. */
   readonly successorOf?: SuccessorOf | undefined;
 }
 
 /**
- * The offset of the appended record, if the found one, with this key, can only have taken its place: then the record
- * was appended. `gone`: it was, and its offset is not needed.
+ * Returns the offset of `appended` if `found`, which has the same key, must have replaced it. That proves that the
+ * append was applied. `gone` means that it was applied and its offset is not needed.
  */
 export type SuccessorOf = (found: Buffer, appended: Buffer) => number | 'gone' | undefined;
 
 const PAGE = { maxRecords: 4096, maxBytes: 4 * 1024 * 1024 } as const;
 
-/** Finds out whether the records were appended; for certain when there is a fence. */
+/** Determines whether the records were appended. The result is conclusive if there is a fence. */
 export async function findBatch(
   searched: SearchedStorage,
   records: readonly AppendRecord[],
@@ -68,7 +68,7 @@ export async function findBatch(
   }
 }
 
-/** An append is there as a whole or not at all. */
+/** Searches a range for the batch. Appends are atomic, so the batch is either complete or absent. */
 async function search(
   { storage, successorOf }: SearchedStorage,
   records: readonly AppendRecord[],
@@ -76,7 +76,7 @@ async function search(
 ): Promise<SearchOutcome> {
   const { logStart, end } = await storage.describeShard(id);
   const until = to ?? end;
-  if (until > end) return { kind: 'unread', next: 'later' }; // a replica that lags
+  if (until > end) return { kind: 'unread', next: 'later' }; // lagging replica
   let at = Math.max(from, logStart) as Offset; // one of the two
   const hasKeys = records.some(({ key }) => key !== undefined);
   const firstIn = hasKeys
@@ -93,12 +93,12 @@ async function search(
   return { kind: 'absent' };
 }
 
-/** Is given each record in turn, and says where the append begins once all of it was seen. */
+/** Receives each record in order, and returns the batch's first offset once the whole batch has been seen. */
 type FirstIn = (record: StoredRecord) => number | undefined;
 
 /**
- * Finds an append by comparing all its records: it may hold equal messages. Records below `readFrom` were taken by
- * retention.
+ * Finds a batch by comparing all its records, because messages may be identical. Retention has deleted the records
+ * below `readFrom`.
  */
 function findWhole(
   records: readonly AppendRecord[],
@@ -115,10 +115,7 @@ function findWhole(
   };
 }
 
-/**
- * Records have keys where a shard keeps the newest of each: only the last one of an append is sure to be there, or its
- * successor.
- */
+/** Finds a batch in a compacted shard, where only its last record, or that record's successor, is certain to exist. */
 function findLast(
   records: readonly AppendRecord[],
   {
@@ -138,26 +135,26 @@ function findLast(
 }
 
 /**
- * The append may have been done or not, and the shard tells. After a failure for good it would not: what is read may be
- * lost.
+ * Returns whether reading the shard can reveal the outcome. After a permanent failure it cannot, because the records
+ * read may still be lost.
  */
 export function isAnswerLost(error: unknown): boolean {
   return error instanceof StorageError && error.code === 'UNKNOWN_OUTCOME';
 }
 
-/** Whether the records of a failed append may still be there. */
+/** Returns whether a failed append may have been applied anyway. */
 export function mayBeDone(error: unknown): boolean {
   return error instanceof StorageError && error.next === 'unknown';
 }
 
-/** The error of an append of which it is certain that nothing was stored. */
+/** Creates the error for an append that definitely stored nothing. */
 export function notDone(cause: unknown): StorageError {
   return new StorageError('UNAVAILABLE', `the append was not done: ${errorMessage(cause)}`, { cause });
 }
 
 /**
- * Why the records behind a refused message are refused as well. Undefined where the first one is refused for good,
- * however often it comes: then the order does not matter.
+ * Returns the error for records queued after a rejected record. Returns undefined if the rejection is permanent,
+ * because no retry can then break the order.
  */
 export function refusalBehind(error: unknown): unknown {
   if (!(error instanceof StorageError)) return error;

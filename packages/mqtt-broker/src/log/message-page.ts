@@ -7,18 +7,18 @@ export interface ReadMessage {
 
 export interface MessagePage {
   readonly messages: readonly ReadMessage[];
-  /** The offset where reading goes on. */
+  /** The next offset to read. */
   readonly next: number;
 }
 
 export interface MessageRange {
   readonly from: number;
   readonly maxRecords: number;
-  /** The consumer that is named where retention has taken messages that it had not read. */
+  /** The consumer to report if retention has deleted unread messages. */
   readonly consumer: string;
 }
 
-/** The part of a page from an offset on. */
+/** Returns the part of a page from `offset` onward. */
 export function pageFrom({ messages, next }: MessagePage, offset: number): MessagePage {
   const first = messages.findIndex((message) => message.offset >= offset);
   return { messages: first < 0 ? [] : messages.slice(first), next };

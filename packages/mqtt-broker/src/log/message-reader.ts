@@ -1,7 +1,7 @@
-// Reads message shards for sessions that are behind.
+// Reads message shards for lagging consumers.
 //
-// Sessions that fell behind together read the same places: the last page of each shard is kept, decoded, and what many
-// ask for at one time is read once (shared-reads.ts).
+// Sessions that fall behind together read the same offsets. So the last decoded page of each shard is cached, and
+// concurrent reads of a page are coalesced (shared-reads.ts).
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -21,7 +21,7 @@ import { type MessagePage, type MessageRange, pageFrom, type ReadMessage } from 
 import { SharedReads } from './shared-reads.js';
 import { StoredMessage } from './stored-message.js';
 
-/** One page is at most this large, whatever its count: what a reading session may hold at once. */
+/** Maximum page size regardless of the record count. It bounds the memory of a reading session. */
 const PAGE_BYTES = 256 * 1024;
 const RESEND_PAGE_RECORDS = 64;
 
@@ -30,7 +30,6 @@ interface CachedPage {
   readonly page: MessagePage;
 }
 
-/** Reads all message shards, for every consumer that is behind. */
 export class MessageReader {
   readonly #storage: ShardStorage;
   readonly clock: Clock;
@@ -48,7 +47,7 @@ export class MessageReader {
       readonly clock: Clock;
       readonly logger: Logger;
       readonly reached: LimitReport;
-      /** No disk has these messages any more; called by each reader that comes there. */
+      /** Called when no replica has these messages any more, once for each reader that reaches them. */
       readonly onLost: (range: { readonly shard: ShardId; readonly from: number; readonly to: number }) => void;
     },
     shards: readonly ShardId[],
@@ -65,8 +64,8 @@ export class MessageReader {
   }
 
   /**
-   * Messages from an offset on, perhaps more or fewer than were asked for; begins later where retention has taken older
-   * ones. Errors: StorageError.
+   * Reads messages from an offset, possibly more or fewer than requested. Skips messages deleted by retention. Errors:
+   * StorageError.
    */
   async read(shard: number, range: MessageRange): Promise<MessagePage> {
     const { from } = range;
@@ -75,7 +74,9 @@ export class MessageReader {
     return await at(this.#reads, shard).read(range);
   }
 
-  /** Reads one message; undefined when retention has taken it. Reads ahead, because resends come in order. */
+  /**
+   * Reads one message, or returns undefined if retention has deleted it. Reads ahead, because resends are sequential.
+   */
   async readAt(
     { shard, offset }: { readonly shard: number; readonly offset: number },
     consumer: string,
@@ -87,7 +88,7 @@ export class MessageReader {
     return first?.offset === offset ? first.message : undefined;
   }
 
-  /** A consumer could not read on. */
+  /** Logs a consumer's read failure. */
   onFailed(consumer: string, error: unknown): void {
     this.#failures.say({ consumer, error: errorMessage(error) }, 'stored messages could not be read; trying again');
   }
@@ -95,7 +96,7 @@ export class MessageReader {
   async #readPage(shard: number, { from, maxRecords, consumer }: MessageRange): Promise<MessagePage> {
     const id = at(this.#shards, shard);
     try {
-      // positions were offsets
+      // `from` originates from a storage offset.
       const found = await this.#storage.read(id, { from: from as Offset, maxRecords, maxBytes: PAGE_BYTES });
       const page = { messages: this.#decode(id, found.records), next: found.next };
       this.#cache[shard] = { from, page };
@@ -103,12 +104,12 @@ export class MessageReader {
     } catch (error) {
       if (!(error instanceof StorageError)) throw error;
       if (error.goOnAt !== undefined && error.goOnAt > from) {
-        this.#onLost({ shard: id, from, to: error.goOnAt }); // nobody waits for what never comes back
+        this.#onLost({ shard: id, from, to: error.goOnAt }); // skip permanently lost records
         return { messages: [], next: error.goOnAt };
       }
       if (error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
       const { logStart, end } = await this.#storage.describeShard(id);
-      if (from > end) throw error; // the shard lost its end: nothing to go on from
+      if (from > end) throw error; // the shard was truncated; cannot resume
       this.#reached.reached('retention', { consumer, shard: id, records: logStart - from });
       return { messages: [], next: logStart };
     }
@@ -121,7 +122,7 @@ export class MessageReader {
       try {
         messages.push({ offset, message: new OutgoingMessage(new StoredMessage(payload), nowMs, 'chunk') });
       } catch (error) {
-        // A record that no one can read must not stop everything behind it.
+        // A corrupt record must not block the records after it.
         this.#logger.error(
           { shard: id, offset, error: errorMessage(error) },
           'a stored message cannot be read; skipped',

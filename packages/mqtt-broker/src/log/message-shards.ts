@@ -1,5 +1,5 @@
-// The message shards of a tenant, as a start finds or makes them: those that topics are spread over, and behind them
-// those of streams and of topics that lie in other storages (log/shard-slots.ts).
+// Opens or creates a tenant's message shards at startup. The shards over which topics are hashed come first, followed
+// by the shards of streams and storage rules (log/shard-slots.ts).
 
 import { assert } from '@robustmq/stdx/assert';
 import type { ShardConfig, ShardStorage } from '@robustmq/storage-adapter';
@@ -13,7 +13,7 @@ import { holderOf, StreamShards } from './stream-shards.js';
 
 export interface MessageShardOptions {
   readonly tenant: string;
-  /** The number of shards. Undefined: one for new messages, and those that exist. */
+  /** The number of shards. If undefined, new messages go to one shard, and existing shards remain readable. */
   readonly messageShards: number | undefined;
   readonly messageRetentionMs: number;
   readonly messageRetentionBytes: number;
@@ -24,39 +24,34 @@ export interface MessageShardOptions {
 
 export interface MessageShards extends OpenShards {
   readonly streams: StreamShards;
-  /** Streams that have no shard while other brokers run. */
+  /** Streams that cannot be given a shard while peer brokers are running. */
   readonly later: readonly string[];
   readonly rules: StorageRules;
-  /**
-   * Shards from which a message goes when every session has it. In the others, those of streams, only retention removes
-   * messages.
-   */
+  /** Shards that are trimmed once every session has consumed a message. Stream shards are subject only to retention. */
   readonly trimmed: ReadonlySet<number>;
-  /** How many, from 0 on, hold messages of topics without a stream or rule. */
+  /** Number of leading shards that hold topics without a stream or storage rule. */
   readonly spread: number;
-  /** How many of them, from 0 on, get new messages. */
+  /** Number of leading shards that receive new messages. */
   readonly written: number;
-  /** Shards that get no new messages: they hold those that wait since before. */
+  /** Shards that hold only older queued messages and receive no new ones. */
   readonly retired: ReadonlySet<number>;
-  /** The name of the storage that each shard lies in, by shard. */
+  /** The storage name of each shard. */
   readonly storages: readonly string[];
 }
 
-/**
- * Version 0.1.0 spread messages over so many shards, and messageRetentionBytes bounded each: as much is kept in one.
- */
+/** Version 0.1.0 used this many shards, each limited by messageRetentionBytes. A single shard gets the same total. */
 const SHARDS_ONCE = 16;
 
 export interface MessageShardDeps {
   readonly storage: ShardStorage;
   readonly otherStorages: readonly string[];
-  /** The agreement on slots and shards, where several brokers serve. */
+  /** Coordinates slots and the shard count between the brokers of a cluster. */
   readonly agreement?: (SlotAgreement & SpreadAgreement) | undefined;
 }
 
 /**
- * `storage` is all of them as one; `otherStorages` are named in rules and streams. Errors: StorageError,
- * INVALID_OPTION.
+ * Opens the shards. `storage` combines all storages, and `otherStorages` lists the names that rules and streams may
+ * use. Errors: StorageError, INVALID_OPTION.
  */
 export async function openMessageShards(
   options: MessageShardOptions,
@@ -116,7 +111,7 @@ export async function openMessageShards(
   };
 }
 
-/** The retention of one of `count` shards that share a storage's total. */
+/** Returns the retention settings for one of `count` shards that share a storage's total limit. */
 function shardConfig(options: MessageShardOptions, count: number): ShardConfig {
   const limits = [
     options.messageRetentionBytes * (options.messageShards === undefined ? SHARDS_ONCE : 1),
@@ -129,7 +124,7 @@ function shardConfig(options: MessageShardOptions, count: number): ShardConfig {
   };
 }
 
-/** How many exist, without those that are not needed any more. */
+/** Removes retired shards that are no longer needed, and returns the number of remaining shards. */
 async function openable(
   { tenant, messageShards }: MessageShardOptions,
   { prefix, storage, agreement }: Pick<MessageShardDeps, 'storage' | 'agreement'> & { readonly prefix: string },
@@ -137,7 +132,7 @@ async function openable(
   const existing = await countSpread(storage, prefix);
   if (messageShards !== undefined || existing <= 1) return existing;
   const hasSlots = (await storage.listShards(slotPrefix(tenant))).length > 0;
-  // another broker that starts may have removed some, and given slots then
+  // Count again, because another starting broker may have removed shards before it assigned slots.
   if (hasSlots) return await countSpread(storage, prefix);
   return await removeRetired({ prefix, existing, written: 1 }, { storage, agreement });
 }
@@ -146,7 +141,7 @@ async function openSpread(
   storage: ShardStorage,
   { config, prefix, count }: { readonly config: ShardConfig; readonly prefix: string; readonly count: number },
 ): Promise<OpenShards> {
-  // All shards are opened at once: a first start creates them, and each costs a change of meta and of the disk.
+  // Open in parallel, because the first startup creates the shards, and each costs a metadata write and a disk write.
   const opened = await Promise.all(
     Array.from({ length: count }, async (_, n) =>
       storage.describeShard(await storage.createShard(`${prefix}${n}`, config)),

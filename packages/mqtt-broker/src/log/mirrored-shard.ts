@@ -1,10 +1,9 @@
-// A compacted shard that a broker has in memory as well, as a mirror that its owner keeps: read at a start, and up to
-// date from there.
+// A compacted shard with an in-memory mirror, which is loaded at startup and then updated continuously.
 //
 // Invariants:
-//   - The mirror gets the records of a key in the order of their offsets, and the last one counts.
-//   - While this broker alone writes the shard, the mirror gets a record when it is kept: it shows what a start would
-//     find. When other brokers write the shard as well (share()), it gets records when they are read.
+//   - The mirror receives the records of a key in offset order, and the last record wins.
+//   - While this broker is the only writer, the mirror receives a record once it is stored, so it matches what a
+//     restart would load. When peers also write the shard (share()), the mirror receives records as they are read.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import {
@@ -26,13 +25,13 @@ const LOAD_PAGE = { maxRecords: 4096, maxBytes: 4 * 1024 * 1024 } as const;
 export type KeyedAppend = AppendRecord & { readonly key: string };
 export type KeyedRecord = StoredRecord & { readonly key: string };
 
-/** The picture in memory. Its owner gives a `C` with each append, and gets it back with the outcome. */
+/** The in-memory state. The owner passes a `C` with each append, and gets it back with the outcome. */
 export interface ShardMirror<C> {
-  /** The record counts from here on, in the place of the one before it under its key. */
+  /** Applies a record, replacing the previous record with the same key. */
   onRecord(record: KeyedRecord): void;
-  /** Called behind each page of records that was read. */
+  /** Called after each page of records has been read. */
   onPage(): void;
-  /** Called when an append of this broker is kept. The mirror may get its record later. */
+  /** Called when a local append is stored. The mirror may receive the record later. */
   onKept(change: C, offset: Offset): void;
   onFailed(change: C, error: unknown): void;
   /** See ShardAppenderHandler. */
@@ -48,13 +47,13 @@ export interface MirroredShardDeps extends FollowedShardDeps {
 }
 
 export interface MirroredShardOptions extends Pick<ShardAppenderDeps<unknown>, 'successorOf'> {
-  /** What a line of the log calls the records. */
+  /** The name of the records in log messages. */
   readonly recordsAre: string;
-  /** A key that no record has: see ShardAppenderDeps.fence. */
+  /** A key that no record uses. See ShardAppenderDeps.fence. */
   readonly unusedKey: string;
   /**
-   * When the mirror gets records of this broker while others write the shard: when they are kept, or in their turn
-   * among those of the others.
+   * When the mirror receives local records of a shared shard: as soon as they are stored (`when kept`), or in offset
+   * order with the records of peers (`in turn`).
    */
   readonly ownRecords: 'when kept' | 'in turn';
 }
@@ -71,14 +70,14 @@ export class MirroredShard<C> {
   readonly #options: MirroredShardOptions;
   readonly #mirror: ShardMirror<C>;
   readonly #log: ShardAppender<Own<C>>;
-  /** Reads the shard where other brokers write it as well. */
+  /** Tails the shard if peers also write it. */
   #reader: FollowedShard | undefined;
-  /** By key, the offset of a record of this broker that the mirror has and the reader has not come to. */
+  /** By key, the offset of a local record that the mirror has applied but the reader has not reached yet. */
   readonly #ahead = new Map<string, number>();
-  /** Callers that wait until the reader has come to an offset. */
+  /** Callers waiting for the reader to reach an offset. */
   readonly #waiting = new Set<{ readonly end: number; readonly resolve: () => void }>();
 
-  /** `place`: the shard as it is found at a start. The mirror is empty until load(). */
+  /** `place` describes the shard at startup. The mirror is empty until load(). */
   constructor(
     deps: MirroredShardDeps,
     place: ShardDescription,
@@ -91,8 +90,8 @@ export class MirroredShard<C> {
     this.#mirror = mirror;
     const handler = {
       onStored: (own: Own<C>, _shard: number, offset: Offset) => this.#onStored(own, offset),
-      onRepeated: () => {}, // no append here has a producer
-      onReleased: () => {}, // and nothing is enqueued behind one
+      onRepeated: () => {}, // no idempotent appends here
+      onReleased: () => {}, // no record-less publications here
       onFailed: ({ change }: Own<C>, error: unknown) => mirror.onFailed(change, error),
       onOverdue: ({ change }: Own<C>) => mirror.onOverdue?.(change),
     };
@@ -114,13 +113,13 @@ export class MirroredShard<C> {
     }
   }
 
-  /** From now on other brokers write the shard as well. They may have begun since this broker has found it. */
+  /** Starts tailing the writes of peers, including those made since this broker opened the shard. */
   share(): void {
     const place = { id: this.id, holds: this.#options.recordsAre, end: this.#place.end };
     this.#reader ??= new FollowedShard(this.#deps, place, (records) => this.#onRead(records));
   }
 
-  /** Ends reading what other brokers write. */
+  /** Stops tailing the writes of peers. */
   unshare(): void {
     this.#reader?.stop();
   }
@@ -134,7 +133,7 @@ export class MirroredShard<C> {
     return this.#reader?.next ?? this.end;
   }
 
-  /** The offset behind the last record that this broker has appended, or has found at its start. */
+  /** The offset after the last local append, initially the log end at startup. */
   get end(): Offset {
     return this.#log.endOf(0);
   }
@@ -143,12 +142,12 @@ export class MirroredShard<C> {
     return this.#log.isBusy(0);
   }
 
-  /** Records of this broker that wait to be kept. */
+  /** Local records that are waiting to be stored. */
   get backlog(): Backlog {
     return this.#log.backlogOf(0);
   }
 
-  /** Whether the next start has to find out what became of an append. */
+  /** Whether the outcome of an append is left for the next startup to determine. */
   get hasGivenUp(): boolean {
     return this.#log.hasGivenUp;
   }
@@ -158,8 +157,8 @@ export class MirroredShard<C> {
   }
 
   /**
-   * Appends records to a shared shard, but only if the mirror has all that anybody has appended. The mirror gets them
-   * when they are read. Errors: StorageError.
+   * Appends to a shared shard only if the mirror is at the log end (compare-and-append). The mirror receives the
+   * records when they are read. Errors: StorageError.
    */
   async appendNext(records: readonly AppendRecord[]): Promise<'stored' | 'overtaken'> {
     try {
@@ -171,12 +170,12 @@ export class MirroredShard<C> {
     }
   }
 
-  /** Resolves when all that this broker is appending is kept, or will not be. */
+  /** Resolves when all current local appends have been stored or have failed. */
   settled(): Promise<void> {
     return this.#log.settled();
   }
 
-  /** Resolves when the mirror has all that anybody has appended by now. Errors: StorageError. */
+  /** Resolves when the mirror has reached the current log end. Errors: StorageError. */
   async caughtUp(): Promise<void> {
     const { end } = await this.#deps.storage.describeShard(this.id);
     if (end <= this.mirroredTo) return;
@@ -185,7 +184,7 @@ export class MirroredShard<C> {
     });
   }
 
-  /** Resolves when no append is under way. */
+  /** Resolves when no append is in flight. */
   quiet(): Promise<void> {
     return this.#log.quiet();
   }

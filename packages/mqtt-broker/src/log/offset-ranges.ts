@@ -1,29 +1,27 @@
-// Offsets in one shard, kept as ranges: all that was added lies in them, and perhaps some of what lies between.
+// A compact set of offsets in one shard, stored as ranges. It contains every added offset, and may also contain offsets
+// between them.
 
 import { assert } from '@robustmq/stdx/assert';
 
-/** `to` is the offset behind the last one. */
+/** `to` is exclusive. */
 export interface OffsetRange {
   readonly from: number;
   readonly to: number;
 }
 
-/** Offsets that are closer share a range: to read a few foreign records costs less than another read. */
+/** Offsets this close share a range, because reading a few unrelated records is cheaper than another read. */
 const GAP = 16;
 /**
- * Ranges of one list. Beyond it neighbours are joined: it stays within 32 KiB, and its reader passes more foreign
- * records.
+ * Maximum ranges per list (32 KiB). Above it, adjacent ranges are merged and the reader skips more unrelated records.
  */
 const RANGES_MAX = 2048;
-/**
- * The part of the list that was taken from the front is dropped when it is half of the list, and at least this long.
- */
+/** The consumed prefix is removed once it is half of the array and at least this long. */
 const TAKEN_WORTH_DROPPING = 64;
 
 export class OffsetRanges {
-  /** from, to, from, to …, rising. */
+  /** Flattened pairs (from, to, from, to, …) in ascending order. */
   #bounds: number[] = [];
-  /** The index at which the first remaining range begins. */
+  /** Index of the first remaining range. */
   #head = 0;
   #gap = GAP;
 
@@ -35,29 +33,29 @@ export class OffsetRanges {
     return this.#rangeAt(this.#head);
   }
 
-  /** The offset behind the last range; 0 where there is none. */
+  /** The end of the last range, or 0 if the set is empty. */
   get end(): number {
     return this.isEmpty ? 0 : (this.#bounds.at(-1) ?? 0);
   }
 
-  /** Ranges that are left. */
+  /** Number of remaining ranges. */
   get size(): number {
     return (this.#bounds.length - this.#head) / 2;
   }
 
-  /** Adds a range behind all that were added before, or within the last one. */
+  /** Adds a range, which must not start before the last range does. */
   add(from: number, to: number = from + 1): void {
     this.#append(from, to);
     if (this.size > RANGES_MAX) this.thin(RANGES_MAX / 2);
   }
 
-  /** Takes over what another list has, wherever it lies. */
+  /** Adds ranges in any order. */
   merge(others: Iterable<OffsetRange>): void {
     this.#replace([...this.values(), ...others].sort((a, b) => a.from - b.from));
     if (this.size > RANGES_MAX) this.thin(RANGES_MAX / 2);
   }
 
-  /** Joins neighbours, the closest first, until so many ranges are left. */
+  /** Merges adjacent ranges, closest first, until at most `rangesMax` remain. */
   thin(rangesMax: number): void {
     while (this.size > Math.max(1, rangesMax)) {
       this.#gap *= 2;
@@ -76,13 +74,13 @@ export class OffsetRanges {
     this.#head = 0;
   }
 
-  /** The first offset at or behind this one that lies in a range. */
+  /** Returns the first offset in the set at or after `offset`. */
   firstFrom(offset: number): number | undefined {
     const range = this.#rangeAt(this.#find(offset));
     return range && Math.max(range.from, offset);
   }
 
-  /** The parts of all ranges at or behind an offset. */
+  /** Yields the ranges from `offset` onward, clipping the first. */
   *valuesFrom(offset: number): Generator<OffsetRange> {
     for (let at = this.#find(offset), range = this.#rangeAt(at); range !== undefined; range = this.#rangeAt(at)) {
       yield range.from < offset ? { from: offset, to: range.to } : range;
@@ -94,7 +92,7 @@ export class OffsetRanges {
     return this.valuesFrom(0);
   }
 
-  /** The index of the first range that ends behind the offset. */
+  /** Returns the index of the first range that ends after `offset`. */
   #find(offset: number): number {
     let low = this.#head / 2;
     let high = this.#bounds.length / 2;

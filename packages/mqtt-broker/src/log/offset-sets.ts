@@ -1,6 +1,6 @@
 import type { StoredAt } from './stored-at.js';
 
-/** A set of places in the message shards. */
+/** A set of positions (shard and offset). */
 export class OffsetSets {
   #sets: Map<number, Set<number>> | undefined;
 
@@ -23,7 +23,7 @@ export class OffsetSets {
     return this.#sets?.get(shard)?.size ?? 0;
   }
 
-  /** The offset that was added to a shard first, of those that are left. */
+  /** Returns the earliest added offset of the shard that is still in the set. */
   oldestOf(shard: number): number | undefined {
     for (const offset of this.#sets?.get(shard) ?? []) return offset;
     return undefined;

@@ -1,6 +1,6 @@
 import type { Offset, ShardId } from '@robustmq/storage-adapter';
 
-/** The message shards as a start finds them; one entry per shard in each list. */
+/** The message shards at startup. Each list has one entry per shard. */
 export interface OpenShards {
   readonly ids: readonly ShardId[];
   readonly starts: readonly Offset[];

@@ -1,8 +1,7 @@
-// Replaces a delayed message of QoS 2 that one broker has published, while the broker that had accepted it may not have
-// noted its packet. The next broker with the client's session finds the mark, and knows the packet when it is sent
-// again.
+// Encodes the marker that replaces a delayed QoS 2 message after it is published. The broker that accepted the message
+// may not have logged its packet. The marker lets the session's next broker detect a resend of that packet.
 //
-// It is a stored message without a topic. Its payload is where the message lay, in eight bytes.
+// The marker is a stored message with an empty topic. Its payload is the original offset, in eight bytes.
 
 import { encodeStoredMessage, type PacketOrigin, type StoredMessage } from './stored-message.js';
 
@@ -24,7 +23,7 @@ export function encodePublishedMark(
   return encodeStoredMessage({ ...mark, publisherId, publishedAtMs }, from.origin);
 }
 
-/** The former offset of the message; undefined where this is a message, and no mark. */
+/** Returns the original offset from a marker, or undefined for an ordinary message. */
 export function offsetOfPublished({ topicName, payload }: StoredMessage): number | undefined {
   return topicName === '' && payload.length === 8 ? Number(payload.readBigUInt64BE()) : undefined;
 }

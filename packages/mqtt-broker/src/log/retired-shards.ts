@@ -1,37 +1,37 @@
-// Version 0.1.0 spread messages over sixteen shards. Without a setting for more shards, new messages go to the first,
-// and a start removes the others when all sessions have their messages.
+// Removes retired message shards. Version 0.1.0 spread messages over sixteen shards. Unless more shards are configured,
+// new messages go to the first shard, and startup removes the others once they are fully consumed.
 //
-//   - One that holds something keeps those below it: numbers of shards stand in what sessions keep.
-//   - All are looked at together, and removed together: nobody is served meanwhile. A crash may leave any of them, and
-//     the next start goes on.
-//   - Streams, and topics in other storages, have the numbers behind: where there are some, all shards stay. They get
-//     theirs when all retired shards are gone.
+//   - A non-empty shard keeps all lower shards in place, because stored session state refers to shards by number.
+//   - Shards are checked and removed in parallel, because no client is served meanwhile. A crash may leave any subset,
+//     which the next startup removes.
+//   - Streams and storage rules use the shard numbers that follow. If any exist, no shard is removed. New ones get
+//     their numbers once all retired shards are gone.
 
 import { assert } from '@robustmq/stdx/assert';
 import { type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 
-/** The agreement on the number of shards, where several brokers have the same shards. */
+/** Coordinates the shard count between brokers that share the shards. */
 export interface SpreadAgreement {
-  /** How many stay, of so many that exist and so many that hold something or lie below one that does. */
+  /** Returns the number of shards to retain. `needed` counts the shards up to the last non-empty one. */
   agreeOnSpread(existing: number, needed: number): Promise<number>;
 }
 
 export interface SpreadShards {
-  /** The beginning of their names; a number follows. */
+  /** The shard name without its number. */
   readonly prefix: string;
-  /** countSpread() */
+  /** The result of countSpread(). */
   readonly existing: number;
-  /** How many get new messages. */
+  /** Number of shards that receive new messages. */
   readonly written: number;
 }
 
-/** The number of shards whose names are taken, from 0 on; some may be free since a crash. Errors: StorageError. */
+/** Returns the highest shard number plus one. A crash may have left gaps. Errors: StorageError. */
 export async function countSpread(storage: ShardStorage, prefix: string): Promise<number> {
   const numbers = (await storage.listShards(prefix)).map((shard) => Number(shard.slice(prefix.length)));
   return Math.max(-1, ...numbers) + 1;
 }
 
-/** Removes shards that no session needs any more. Returns how many are left. Errors: StorageError. */
+/** Removes shards that no session needs any more. Returns the number of remaining shards. Errors: StorageError. */
 export async function removeRetired(
   { prefix, existing, written }: SpreadShards,
   { storage, agreement }: { readonly storage: ShardStorage; readonly agreement?: SpreadAgreement | undefined },
@@ -52,7 +52,7 @@ async function isEmpty(storage: ShardStorage, shard: ShardId): Promise<boolean> 
   return found === undefined || found.logStart === found.end;
 }
 
-/** Undefined where another broker that starts was faster. */
+/** Returns undefined if another starting broker has already deleted the shard. */
 async function unlessGone<T>(call: Promise<T>): Promise<T | undefined> {
   try {
     return await call;

@@ -1,22 +1,23 @@
-// The message shards: what is appended in a turn, and what follows when it is kept.
+// Batches appends to shards and reports their outcomes in order.
 //
-// A shard's topics are fixed (topic-shard.ts), so the order of a shard is the order of each of its topics.
-// Publications of one turn are gathered into one append per shard; storage groups appends into fewer syncs.
+// Each topic maps to a fixed shard (topic-shard.ts), so shard order implies topic order. The publications of one
+// event-loop iteration form one append per shard, and storage groups appends into fewer fsyncs.
 //
 // Invariants:
-//   - onStored is called in the order of offsets, which is the order of enqueue() and enqueueBehind().
-//   - A publication without a record (QoS 0, or nobody durable wants it) is released after everything that was
-//     enqueued before it, so that it does not overtake an earlier message of its publisher.
-//   - `end` is moved before onStored is called for the record that ends there: whoever reads up to `end`
-//     meanwhile has seen everything that was handed out, and nothing twice.
-//   - An append whose answer was lost (UNKNOWN_OUTCOME) is neither stored nor failed until the shard has been read: who
-//     was told of a failure would publish again what everybody gets, or have the next packet of its id taken for it.
-//     Appends behind it wait for that. Appends with a producer are repeated by their owners instead. An
-//     append that is not found may still land, but not behind its successor: a fence is appended where there is none.
-//     Logs without one (of sessions) take what is absent for not done: a start finds what landed later.
-//   - With `behindRefused`, what was enqueued behind a record that is not kept, before anybody heard of that, is not
-//     kept either: its publisher may send both again, and the first must not come behind the second. Storage sees to
-//     what it was given, this class to the rest.
+//   - onStored is called in offset order, which is the order of enqueue() and enqueueBehind().
+//   - A publication without a record (QoS 0, or no persistent subscriber) is released after everything enqueued before
+//     it, so that it does not overtake an earlier message of its publisher.
+//   - `end` advances past a record before onStored is called for it. A reader that reads up to `end` therefore sees
+//     every dispatched record exactly once.
+//   - An append with a lost response (UNKNOWN_OUTCOME) stays pending until a read of the shard reveals its outcome, and
+//     later appends wait for it. A false failure would make the client publish a duplicate, or make its next packet
+//     with that id look like a resend. Idempotent appends are retried by their owners instead.
+//   - An append that is not found may still be applied, but not after a later append, so a fence is appended if there
+//     is none. Logs without a fence (session logs) treat the append as failed, and the next startup finds it if it was
+//     applied later.
+//   - With `behindRefused`, records enqueued after a failed record and before its failure was reported fail too.
+//     Otherwise the publisher's retry could reorder them. Storage enforces this for batches already sent, and this
+//     class for the rest.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -53,33 +54,32 @@ import {
   type SearchOutcome,
 } from './lost-append.js';
 
-/** A batch is cut here: within what one append may carry, and small enough to be written in one go. */
+/** Batch limits: within the maximum append size, and small enough for a single write. */
 const BATCH_RECORDS_MAX = 8192;
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 const { appendingBytesMax, appendingMessagesMax } = SESSION_OPTIONS;
 assert(2 * BATCH_BYTES_MAX <= appendingBytesMax.standard, 'a batch is gathered while the one before is under way');
 assert(2 * BATCH_RECORDS_MAX <= appendingMessagesMax.standard, 'the same holds for small messages');
-/** Delay between attempts to read a shard whose storage is away. */
+/** Delay between attempts to read a shard whose storage is unavailable. */
 const SEARCH_RETRY_MS = 1000;
 /**
- * An append can be in doubt for as long as an outage lasts. After this time it is reported as overdue, and records
- * that were enqueued after it are refused.
+ * An append can be in doubt for the whole of an outage. After this time it is reported as overdue, and records enqueued
+ * after it are rejected.
  */
 const WAITING_MS_MAX = 30_000;
 
 export interface ShardAppenderHandler<P> {
   /**
-   * The record of this publication is kept at this offset. `later`: others have appended before it, and it is read in
-   * its turn.
+   * Called when the publication's record is stored. `later` means that peers have appended earlier records, so it is
+   * dispatched when the shard is read.
    */
   onStored(publication: P, shard: number, offset: Offset, handOut: 'now' | 'later'): void;
-  /** An earlier attempt had put it there: it is kept, and was handed out or will be read. */
+  /** Called when an earlier attempt already stored the record. The record has been dispatched or will be read. */
   onRepeated(publication: P, shard: number, offset: Offset): void;
-  /** A publication without a record: everything before it is out. */
+  /** Called for a publication without a record, once all earlier publications are settled. */
   onReleased(publication: P): void;
   /**
-   * Called when the record of this publication is not kept; or when that cannot be known, where the error says so
-   * (`next` is unknown).
+   * Called when the record was not stored, or when the outcome cannot be determined (the error's `next` is `unknown`).
    */
   onFailed(publication: P, error: unknown, shard: number): void;
   /** Called every 30 seconds while the publication depends on an append whose outcome is unknown. It stays pending. */
@@ -90,22 +90,24 @@ export interface ShardAppenderDeps<P> {
   readonly storage: ShardStorage;
   readonly clock: Clock;
   readonly handler: ShardAppenderHandler<P>;
-  /** Appended behind a lost append when no other record is; readers of the shard pass it by. */
+  /** Appended after a lost append if no other record follows. Readers skip it. */
   readonly fence?: AppendRecord;
   readonly successorOf?: SearchedStorage['successorOf'];
-  /** Says which records are handed out at once, where other brokers append, too. Default: all. */
+  /** Decides which records are dispatched immediately when peers also append. Default: all records. */
   readonly follower?: Pick<LogFollower, 'onStored' | 'pass'>;
-  /** Default: each record is kept or not, whatever became of those before it. */
+  /**
+   * If set, a rejected record also fails the records after it. Default: each record succeeds or fails independently.
+   */
   readonly behindRefused?: 'refused';
-  /** Given to storage with each append that has no producer. */
+  /** Passed to storage with each non-idempotent append. */
   readonly priority?: AppendOptions['priority'];
-  /** Makes the backlog of a storage. Default: it is never full. */
+  /** Creates the backlog of one storage. Default: unlimited. */
   readonly newBacklog?: () => Backlog;
 }
 
 /**
- * Appends the records of several shards. The message shards have one appender; retained messages, delayed messages and
- * the session log have one each. `P` is given back to its owner with the outcome.
+ * Appends records to a set of shards. The message shards share one appender. Retained messages, delayed messages and
+ * the session log have one each. `P` is passed back to the handler with the outcome.
  */
 export class ShardAppender<P> {
   readonly #storage: ShardStorage;
@@ -121,7 +123,7 @@ export class ShardAppender<P> {
   readonly #backlogs = new Map<string, Backlog>();
   #onQuiet: (() => void)[] = [];
   #searches: 'until-found-out' | 'once' = 'until-found-out';
-  /** Whether the outcome of an append is unknown for good: the next start finds it out. */
+  /** Whether the outcome of an append is left for the next startup to determine. */
   hasGivenUp = false;
 
   constructor(
@@ -154,7 +156,7 @@ export class ShardAppender<P> {
     return this.#shards.length;
   }
 
-  /** The records that wait for the storage of this shard, in all its shards. */
+  /** Returns the backlog of the shard's storage, which all shards in that storage share. */
   backlogOf(shard: number): Backlog {
     return this.#at(shard).backlog;
   }
@@ -163,7 +165,7 @@ export class ShardAppender<P> {
     return this.#at(shard).id;
   }
 
-  /** The offset behind the last record whose append has ended well. */
+  /** Returns the offset after the last successfully appended record. */
   endOf(shard: number): Offset {
     return this.#at(shard).end;
   }
@@ -176,7 +178,7 @@ export class ShardAppender<P> {
   enqueue(shard: number, record: AppendRecord, publication: P): void {
     const target = this.#at(shard);
     const gathered = target.gathering?.bytes ?? 0;
-    // a large one goes alone
+    // Send a large record in its own batch.
     if (gathered > 0 && gathered + record.payload.length > BATCH_BYTES_MAX) this.#submit(target);
     const batch = target.gathering ?? this.#open(target);
     assert(batch.producer === undefined, 'a record that counts once travels alone');
@@ -187,7 +189,7 @@ export class ShardAppender<P> {
     if (batch.records.length >= BATCH_RECORDS_MAX || batch.bytes >= BATCH_BYTES_MAX) this.#submit(target);
   }
 
-  /** The record counts once for this producer, also when a restart tries it again: it travels alone. */
+  /** Appends a record idempotently for this producer, even across restarts. The record gets its own batch. */
   enqueueOnce(
     shard: number,
     record: AppendRecord,
@@ -203,14 +205,14 @@ export class ShardAppender<P> {
     this.#submit(target);
   }
 
-  /** Hands what was gathered to storage now instead of at the end of the turn. */
+  /** Sends the current batch to storage now, instead of at the end of the event-loop iteration. */
   flush(shard: number): void {
     this.#submit(this.#at(shard));
   }
 
   /**
-   * Releases the publication after all that is under way in the shard; only while isBusy(). `bytes`: what it holds
-   * until then.
+   * Releases the publication after everything pending in the shard. Requires isBusy(). `bytes` is the memory that it
+   * holds until then.
    */
   enqueueBehind(shard: number, publication: P, bytes: number): void {
     const target = this.#at(shard);
@@ -220,15 +222,15 @@ export class ShardAppender<P> {
     this.#putBehind(batch, { publication, bytes });
   }
 
-  /** Resolves when all that is under way now is kept, or will not be: the newest batch of a shard ends last. */
+  /** Resolves when all currently pending batches are stored or have failed. A shard's newest batch settles last. */
   async settled(): Promise<void> {
     const newest = this.#shards.flatMap(({ gathering, underWay }) => gathering ?? underWay.at(-1) ?? []);
     await Promise.all(newest.map((batch) => endOf(batch).promise));
   }
 
   /**
-   * Resolves when nothing is under way in any shard. From the first call on, a storage that is away is not waited for:
-   * this is the end.
+   * Resolves when no shard has pending batches. Used at shutdown: after the first call, unavailable storage is not
+   * retried.
    */
   quiet(): Promise<void> {
     this.#searches = 'once';
@@ -269,10 +271,10 @@ export class ShardAppender<P> {
 
   #submit(target: LogShard<P>): void {
     const batch = target.gathering;
-    if (!batch) return; // it went earlier in the turn
+    if (!batch) return; // already submitted
     assert(batch.records.length > 0, 'a batch has a record');
     target.gathering = undefined;
-    const isBehindWaiting = target.underWay.at(-1)?.outcome.kind === 'waiting'; // nothing overtakes what waits
+    const isBehindWaiting = target.underWay.at(-1)?.outcome.kind === 'waiting'; // preserves order
     const mustWait = isBehindWaiting || (this.#behindRefused === 'refused' && isInDoubt(target));
     target.underWay.push(batch);
     if (mustWait) {
@@ -281,7 +283,7 @@ export class ShardAppender<P> {
     } else this.#send(target, batch);
   }
 
-  /** Storage was never given these batches, so it is certain that they are not stored. */
+  /** Fails the waiting batches. They were never sent to storage, so they are definitely not stored. */
   #refuseWaiting(target: LogShard<P>): void {
     target.waitLimit = undefined;
     const error = notDone('the outcome of an earlier append is still unknown');
@@ -304,7 +306,7 @@ export class ShardAppender<P> {
     batch.sentMs = this.#clock.now();
     this.#storage.append(target.id, batch.records, producer === undefined ? this.#options : { producer }).then(
       (result) => {
-        // Storage may answer a repeated append, which it had done before, while earlier appends are under way.
+        // Storage may confirm a duplicate append while earlier appends are still in flight.
         if (target.underWay[0] === batch) this.#stored(target, batch, result);
         else this.#settleLater(target, batch, { kind: 'stored', result });
       },
@@ -324,7 +326,7 @@ export class ShardAppender<P> {
 
   #reportOverdue(batch: Batch<P>, afterMs: number): void {
     if (this.#handler.onOverdue === undefined) return;
-    // The search gets a moment even after a long append: storage may just have recovered.
+    // Give the search some time even after a slow append, because storage may just have recovered.
     batch.overdue = this.#clock.setTimer(Math.max(afterMs, SEARCH_RETRY_MS), () => {
       this.#reportOverdue(batch, WAITING_MS_MAX);
       const followers = [...batch.waitingBehind.values()].flat().map(({ publication }) => publication);
@@ -332,7 +334,7 @@ export class ShardAppender<P> {
     });
   }
 
-  /** Called whenever something has changed that a search may have waited for. */
+  /** Starts a search if one is needed. Called after every state change that may unblock a search. */
   #searchNow(target: LogShard<P>): void {
     const first = target.underWay[0]?.outcome.kind ?? 'under-way';
     if (target.search === 'running' || first === 'under-way' || first === 'waiting') return;
@@ -341,7 +343,7 @@ export class ShardAppender<P> {
     void this.#search(target);
   }
 
-  /** Settles batches from the first on, as far as it can be found out what became of them. */
+  /** Settles batches in order, as far as their outcomes can be determined. */
   async #search(target: LogShard<P>): Promise<void> {
     const storage = { storage: this.#storage, fence: this.#fence, successorOf: this.#successorOf };
     let away: SearchOutcome | undefined;
@@ -352,7 +354,7 @@ export class ShardAppender<P> {
         continue;
       }
       const range = outcome.kind === 'lost' ? searchedRange(target) : undefined;
-      if (outcome.kind !== 'lost' || range === undefined) break; // the next one that is settled calls again
+      if (outcome.kind !== 'lost' || range === undefined) break; // resumes when the next batch settles
       const last = lastSent(target);
       const found = away ?? (await findBatch(storage, first.records, range));
       if (found.kind === 'unread' && found.next === 'later') {
@@ -360,10 +362,10 @@ export class ShardAppender<P> {
           target.search = this.#clock.setTimer(SEARCH_RETRY_MS, () => this.#searchNow(target));
           return;
         }
-        away = found; // for the others too: each attempt may take as long as storage has patience
+        away = found; // reuse for later batches, since each attempt may take a full storage timeout
         this.hasGivenUp = true;
       }
-      if (range.to === undefined && lastSent(target) !== last) continue; // it may be one that came meanwhile
+      if (range.to === undefined && lastSent(target) !== last) continue; // may have matched a newer batch
       if (found.kind === 'absent' && found.before !== undefined) noteFence(target, found.before);
       if (found.kind === 'found') this.#stored(target, first, found);
       else this.#failed(target, first, found.kind === 'absent' ? notDone(outcome.error) : outcome.error);
@@ -385,8 +387,8 @@ export class ShardAppender<P> {
       return;
     }
     for (let i = 0; i < batch.publications.length; i++) {
-      const offset = (firstOffset + i) as Offset; // the offsets of a batch follow each other
-      target.end = (offset + 1) as Offset; // before anybody is told: who reads up to the end has everything below
+      const offset = (firstOffset + i) as Offset; // a batch has consecutive offsets
+      target.end = (offset + 1) as Offset; // advance before the callbacks; see the invariants
       const handOut = this.#follower?.onStored({ shard, offset }) ?? 'now';
       this.#handler.onStored(at(batch.publications, i), shard, offset, handOut);
       if (batch.waitingBehind.size > 0) this.#release(target, batch, i);
@@ -403,7 +405,7 @@ export class ShardAppender<P> {
     for (const resolve of this.#onQuiet.splice(0)) resolve();
   }
 
-  /** Called when the record of a producer was stored before: it is safe, and readers of the log get it from there. */
+  /** Handles a duplicate idempotent append. The record is already stored, and readers get it from the log. */
   #repeated(batch: Batch<P>, shard: number, offset: Offset): void {
     assert(batch.producer, 'only a repeated append has an old offset');
     assert(batch.records.length === 1, 'a record that counts once travels alone');
@@ -417,18 +419,18 @@ export class ShardAppender<P> {
   #failed(target: LogShard<P>, batch: Batch<P>, error: unknown): void {
     const reason = batch.producer === undefined ? refusalBehind(error) : undefined;
     const takesOthers = this.#behindRefused === 'refused' && reason !== undefined;
-    // These are taken first: a caller that hears of a refusal may append at once, as a will does, and would hand on the
-    // gathered records.
+    // Collect these first. A failure handler may append immediately (a will, for example), which would submit the
+    // batched records.
     const behind = takesOthers ? this.#notSent(target) : [];
     this.#drop(target, batch, error);
     for (const next of behind) this.#drop(target, next, reason);
     if (takesOthers) target.lastRefused = lastSent(target);
     this.#sendWaiting(target);
-    if (target.search === 'none') this.#searchNow(target); // else storage is away, and it has its time
+    if (target.search === 'none') this.#searchNow(target); // otherwise a search or retry is pending
     this.#checkQuiet();
   }
 
-  /** Batches that storage was not given yet, but for records that count once: their owners repeat those. */
+  /** Returns the batches not yet sent to storage, except idempotent batches, which their owners retry. */
   #notSent(target: LogShard<P>): readonly Batch<P>[] {
     const { gathering, underWay } = target;
     if (gathering !== undefined) {
@@ -439,7 +441,9 @@ export class ShardAppender<P> {
     return underWay.filter(({ outcome, producer }) => outcome.kind === 'waiting' && producer === undefined);
   }
 
-  /** A refusal may come out of turn, while earlier batches are under way: what waited behind it waits behind those. */
+  /**
+   * Fails a batch. If earlier batches are still in flight, its record-less publications move to the preceding batch.
+   */
   #drop(target: LogShard<P>, batch: Batch<P>, error: unknown): void {
     const place = target.underWay.indexOf(batch);
     assert(place >= 0, 'a batch ends once');
@@ -449,7 +453,7 @@ export class ShardAppender<P> {
     const before = target.underWay[place - 1];
     if (batch.ended !== undefined) {
       if (before === undefined) batch.ended.resolve();
-      else void endOf(before).promise.then(batch.ended.resolve); // who waits for it waits for those before it, too
+      else void endOf(before).promise.then(batch.ended.resolve); // wait for earlier batches too
     }
     const shard = this.#shards.indexOf(target);
     for (let i = 0; i < batch.publications.length; i++) {

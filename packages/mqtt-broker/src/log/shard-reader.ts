@@ -1,4 +1,4 @@
-// Reads message shards page by page for one consumer, at the pace at which it takes messages.
+// Reads message shards page by page for one consumer, at the consumer's pace.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
@@ -7,32 +7,32 @@ import type { UnreadRange } from './log-positions.js';
 import type { MessageReader } from './message-reader.js';
 import type { StoredAt } from './stored-at.js';
 
-/** A receiver of messages of the log: a session, a share group, a replay, or the broker for all of them. */
+/** A consumer of the log: a session, a share group, a replay, or the broker on behalf of all of them. */
 export interface LogConsumer {
-  /** Names it where retention has taken what it had not read. */
+  /** The name to report if retention has deleted unread messages. */
   readonly consumer: string;
-  /** Sends what has to go out before anything is read, one step at a time; undefined when nothing is left of it. */
+  /** Performs one step of the work that must precede reading. Returns undefined when none is left. */
   readonly beforeReading?: () => Promise<void> | undefined;
-  /** The next range to read; undefined when nothing is left, or when no more can be taken. */
+  /** Returns the next range to read, or undefined if the consumer is caught up or has no capacity. */
   next(): UnreadRange | undefined;
   /**
-   * Asked when a page of the range has come: the present end of the range. Undefined: it is not to be read any more.
+   * Called when a page arrives. Returns the current end of the range, or undefined if the range is no longer needed.
    */
   endOfRange(range: UnreadRange): number | undefined;
-  /** `refused`: reading ends here, and goes on with this message when it is started again. */
+  /** Offers a message. On `refused`, reading stops, and resumes at this message on the next start(). */
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused';
-  /** Called when everything before this place was offered. */
+  /** Called when everything before this position has been offered. */
   moveTo(at: StoredAt): void;
-  /** Reading has ended. It may be started again from here. */
+  /** Called when reading has stopped. May call start() again. */
   readonly onIdle?: () => void;
 }
 
 const PAGE_RECORDS = 256;
-/** Pages in one turn: a page is decoded in well under a millisecond. */
+/** Pages per event-loop iteration. Decoding a page takes well under a millisecond. */
 const PAGES_PER_TURN = 8;
 const RETRY_MS = 1000;
 
-/** Reads message shards for one consumer, from the first time on that it is behind. */
+/** The log reader of one consumer, created when the consumer first lags. */
 export class ShardReader {
   readonly #messages: MessageReader;
   readonly #consumer: LogConsumer;
@@ -48,12 +48,12 @@ export class ShardReader {
     return this.#state === 'reading';
   }
 
-  /** Reads, or tries again soon. */
+  /** Whether a read is running or a retry is scheduled. */
   get isUnderWay(): boolean {
     return this.isReading || this.#retry !== undefined;
   }
 
-  /** Reads until nothing is left or no more is taken. A failure is logged, and tried again. */
+  /** Reads until the consumer is caught up or has no capacity. Failures are logged and retried. */
   start(): void {
     if (this.#state === 'reading') return;
     this.cancelRetry();
@@ -68,7 +68,7 @@ export class ShardReader {
     );
   }
 
-  /** Does not try again after a failure. */
+  /** Cancels a scheduled retry. */
   cancelRetry(): void {
     this.#retry?.cancel();
     this.#retry = undefined;
@@ -76,7 +76,7 @@ export class ShardReader {
 
   async #read(): Promise<void> {
     for (let steps = 1; this.#state === 'reading'; steps++) {
-      // A long way through a log that holds little for this consumer must not hold the loop.
+      // Yield, so that a long scan with few matches does not block the event loop.
       if (steps % PAGES_PER_TURN === 0) await new Promise<void>((go) => this.#messages.clock.setImmediate(go));
       const before = this.#consumer.beforeReading?.();
       if (before !== undefined) {
@@ -84,7 +84,7 @@ export class ShardReader {
         continue;
       }
       const range = this.#consumer.next();
-      // with nothing in between that could start it in vain
+      // Go idle in the same tick as next(), so that no start() call is missed.
       if (range === undefined || (await this.#readPage(range)) === 'refused') this.#state = 'idle';
     }
   }

@@ -1,14 +1,14 @@
-// Message shards behind those that topics are spread over: one for each stream, and one for the topics that rules send
-// to another storage.
+// Assigns message shards to streams and to the storages named by storage rules. These shards are numbered after the
+// shards over which topics are hashed. Shard names:
+//   - `mqtt/<tenant>/streams/<slot>-<name>` holds the messages of a stream in the default storage.
+//   - `mqtt/<tenant>/streams/<slot>-<name>.<storage>` is an empty shard that reserves the slot for a stream in another
+//     storage. The name is empty for storage rules.
+//   - `mqtt/<tenant>/at/<storage>/<name>` holds the messages in that storage. The name is `messages` for storage rules.
 //
-//   mqtt/<tenant>/streams/<slot>-<name>             a stream in the default storage: its messages
-//   mqtt/<tenant>/streams/<slot>-<name>.<storage>   one in another storage, or with no name the topics of rules: empty,
-//                                                   it holds the slot
-//   mqtt/<tenant>/at/<storage>/<name>               their messages, in that storage; `messages` for those of rules
-//
-//   - The slot is the place of a shard behind the others, which sessions name in what they keep. Whoever has one keeps
-//     it, configured or not; another one takes the next.
-//   - What lies in another storage is reached, or the start ends: messages for sessions may wait there.
+// Invariants:
+//   - A slot determines the shard number, to which stored session state refers. A holder therefore keeps its slot even
+//     if it is removed from the configuration. A new holder takes the next slot.
+//   - Startup fails if a storage that holds a shard is unavailable, because the shard may contain queued messages.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { ShardConfig, ShardId, ShardStorage } from '@robustmq/storage-adapter';
@@ -17,9 +17,9 @@ import { MqttError } from '../protocol/errors.js';
 import type { OpenShards } from './open-shards.js';
 import { DEFAULT_STORAGE } from './storage-rules.js';
 
-/** The stream, or the storage, that is to have a shard. */
+/** A stream or storage that needs a shard. */
 export interface SlotHolder {
-  /** The name of the stream; empty for the topics that rules send to the storage. */
+  /** The stream name. Empty for the shard of storage rules. */
   readonly name: string;
   readonly storage: string;
   readonly config: ShardConfig;
@@ -27,22 +27,25 @@ export interface SlotHolder {
 
 export interface ShardSlots {
   readonly shards: OpenShards;
-  /** Slots whose messages are not read again: they go when all sessions have them. */
+  /**
+   * The slots of storage rules. Their messages are not replayed, so they are trimmed once all sessions have consumed
+   * them.
+   */
   readonly ofRules: ReadonlySet<number>;
   /** The storage of each slot. */
   readonly storages: readonly string[];
-  /** Negative where it has to wait for one. */
+  /** Returns the holder's slot, or a negative number if none is assigned yet. */
   slotOf(holder: Pick<SlotHolder, 'name' | 'storage'>): number;
 }
 
-/** By slot, its holder; undefined for a free slot. */
+/** The holder of each slot. Undefined for a free slot. */
 export type SlotLabels = readonly (string | undefined)[];
 
-/** The agreement on slots, where several brokers have the same ones. */
+/** Coordinates slot assignment between the brokers of a cluster. */
 export interface SlotAgreement {
   /**
-   * `inStorage`: whose shards exist, behind so many others. `assign` gives slots to those that have none; what it says
-   * does not count while they have to wait.
+   * Returns the agreed slots. `inStorage` lists the slots whose shards exist, and the number of shards before them.
+   * `assign` adds the new holders, but its result is ignored while they have to wait.
    */
   agree(
     inStorage: { readonly labels: SlotLabels; readonly behind: number },
@@ -51,24 +54,24 @@ export interface SlotAgreement {
 }
 
 interface SlotDeps {
-  /** All storages as one: allStorages(). */
+  /** The combined storage from allStorages(). */
   readonly storage: ShardStorage;
   readonly tenant: string;
-  /** The names of the storages beside the default one. */
+  /** The names of the non-default storages. */
   readonly otherStorages: readonly string[];
   readonly agreement?: SlotAgreement | undefined;
-  /** How many message shards lie before the slots. */
+  /** Number of message shards before the first slot. */
   readonly behind: number;
 }
 
-/** The beginning of the names of all shards in slots. */
+/** Returns the name prefix of all slot shards. */
 export const slotPrefix = (tenant: string): string => `mqtt/${tenant}/streams/`;
 
-/** The part of a shard's name that says whose slot it is. */
+/** Returns the part of a shard name that identifies the slot's holder. */
 const labelOf = ({ name, storage }: Pick<SlotHolder, 'name' | 'storage'>): string =>
   storage === DEFAULT_STORAGE ? name : `${name}.${storage}`;
 
-/** Creates and opens them. Errors: StorageError, INVALID_OPTION. */
+/** Creates and opens the slot shards. Errors: StorageError, INVALID_OPTION. */
 export async function openSlots(holders: readonly SlotHolder[], deps: SlotDeps): Promise<ShardSlots> {
   for (const { name, storage } of holders) {
     if (storage === DEFAULT_STORAGE || deps.otherStorages.includes(storage)) continue;
@@ -118,8 +121,8 @@ function hold(labels: string[], { slot, label }: { readonly slot: number; readon
 }
 
 /**
- * Gives slots to holders that have none. A stream in memory left no shard behind: it takes the first free slot. A
- * stored stream never does, because sessions remember places there that it has not reached.
+ * Assigns slots to new holders. An in-memory stream leaves no shard after a restart, so it takes the first free slot. A
+ * persistent stream never reuses a slot, because sessions may have cursors there beyond its log end.
  */
 function withSlots(known: SlotLabels, holders: readonly SlotHolder[]): SlotLabels {
   const labels = Array.from(known); // without holes
@@ -135,9 +138,7 @@ function withSlots(known: SlotLabels, holders: readonly SlotHolder[]): SlotLabel
   return labels;
 }
 
-/**
- * Opens the shard of a slot. `config` is that of its holder; a shard that is not configured any more keeps what it had.
- */
+/** Opens the shard of a slot. Without `config`, the holder is no longer configured and the shard keeps its settings. */
 async function openSlot(
   { label, id, config }: { readonly label: string; readonly id: string; readonly config: ShardConfig | undefined },
   { storage, tenant, otherStorages }: SlotDeps,
@@ -146,7 +147,7 @@ async function openSlot(
   if (elsewhere === undefined) {
     if (config !== undefined) await storage.createShard(id, config);
     else if (!(await storage.listShards(id)).includes(id as ShardId))
-      // another broker that is just starting has the slot, and not its shard yet
+      // Another starting broker has reserved the slot, but has not created the shard yet.
       await storage.createShard(id, { cleanup: 'delete' });
     return await storage.describeShard(id as ShardId); // was listed, or created just now
   }
@@ -154,7 +155,7 @@ async function openSlot(
     throw new MqttError(
       'INVALID_OPTION',
       `${name === '' ? 'messages of topics' : `the stream ${name}`} lie in the storage "${elsewhere}", which is not given any more: sessions may wait for them`,
-    ); // messages for sessions may wait there
+    ); // it may hold queued messages
   await storage.createShard(id, { cleanup: 'keep' });
   const there = `${placeIn(tenant, elsewhere)}${name === '' ? 'messages' : name}`;
   const isThere = (await storage.listShards(there)).includes(there as ShardId); // only compared
@@ -162,10 +163,10 @@ async function openSlot(
   return await storage.describeShard(there as ShardId); // as above
 }
 
-/** The beginning of the names of a tenant's shards in another storage. */
+/** Returns the name prefix of a tenant's shards in a non-default storage. */
 const placeIn = (tenant: string, storage: string): string => `mqtt/${tenant}/at/${storage}/`;
 
-/** The default storage, and those with a name, each for the shards that name it. */
+/** Combines the default storage and the named storages into one, which routes by shard name. */
 export function allStorages(
   storage: ShardStorage,
   {

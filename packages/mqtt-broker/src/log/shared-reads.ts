@@ -1,15 +1,15 @@
-// Reads one message shard for many who are behind, a few pages at a time.
+// Coalesces concurrent reads of one message shard, and limits their concurrency.
 //
-// A fleet that comes back asks for thousands of places at once. With a read for each, the disk's threads are busy with
-// them for minutes, and a CONNECT that has to be written waits behind them all. So whoever wants something of the same
-// page waits for one read of it, and pages are read in the order in which somebody first asked for them.
+// A reconnecting fleet requests thousands of offsets at once. One read per request would occupy the I/O threads for
+// minutes and delay every CONNECT that needs a write. So requests for the same page share one read, and pages are read
+// in the order of their first request.
 
 import { assert } from '@robustmq/stdx/assert';
 import { type MessagePage, type MessageRange, pageFrom } from './message-page.js';
 
-/** Offsets that are read together. */
+/** Number of offsets per page. */
 const PAGE_RECORDS = 256;
-/** Node has four threads for files unless it is told otherwise; one slow read must not hold up the others. */
+/** Maximum concurrent reads. Node has four I/O threads by default, and one slow read must not block the others. */
 const READS_MAX = 3;
 
 interface Request {
@@ -20,7 +20,7 @@ interface Request {
 
 export class SharedReads {
   readonly #readPage: (range: MessageRange) => Promise<MessagePage>;
-  /** By page, the requests in the order in which the first of each came. A reader has one request at a time. */
+  /** Pending requests by page, in order of each page's first request. A reader has at most one request. */
   readonly #waiting = new Map<number, Request[]>();
   #underWay = 0;
 
@@ -57,7 +57,7 @@ export class SharedReads {
     }
   }
 
-  /** Never rejects: who asked is told. */
+  /** Never rejects. Errors are passed to the requests. */
   async #serve(page: number, requests: readonly Request[]): Promise<void> {
     const [first, ...others] = requests.toSorted((a, b) => a.range.from - b.range.from);
     assert(first !== undefined, 'a page is read for somebody');
@@ -69,11 +69,11 @@ export class SharedReads {
       first.resolve(found);
       for (const request of others) {
         if (request.range.from < found.next) request.resolve(pageFrom(found, request.range.from));
-        else this.#enqueue(request); // the page was too large for one read
+        else this.#enqueue(request); // beyond the size limit of this read
       }
     } catch (error) {
       first.reject(error);
-      for (const request of others) this.#enqueue(request); // what it met may lie before their places
+      for (const request of others) this.#enqueue(request); // the error may precede their offsets
     }
   }
 }

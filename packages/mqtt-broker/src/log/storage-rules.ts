@@ -1,25 +1,24 @@
-// Topics whose messages lie in another storage than the others.
+// Storage rules route the messages of some topics to a non-default storage. The syntax is `<storage> <topic filter>`,
+// for example `redis telemetry/#`.
 //
-//   <storage> <topic filter>      redis telemetry/#
-//
-//   - The first rule that fits a topic counts. `default` is the storage of everything else, for exceptions.
-//   - Topics of a stream lie where the stream says (store=).
-//   - Messages of one storage share a message shard there, so rules may change: what waits is found where it is.
+//   - The first matching rule applies. Use `default` as the storage to define an exception.
+//   - The topics of a stream use the stream's `store=` option instead.
+//   - All rules for a storage share one message shard, so queued messages remain readable when rules change.
 
 import { type EntrySyntax, quoteTopic, readEntry, type Warn, warnOfShadowed } from '../protocol/entry.js';
 import { MqttError } from '../protocol/errors.js';
 import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
 
 export interface StorageRule {
-  /** The name of a storage that the broker is given beside the default one; or `default`. */
+  /** The name of an additional storage passed to the broker, or `default`. */
   readonly storage: string;
   readonly topicFilter: string;
 }
 
 export const DEFAULT_STORAGE = 'default';
-/** Part of the names of shards, where a dot has a meaning. */
+/** A storage name becomes part of shard names, in which the dot is a separator. */
 const STORAGE_NAME = /^[A-Za-z0-9_-]{1,32}$/;
-/** A topic that was not seen before is compared with each. */
+/** Bounded because every new topic is compared with each rule. */
 const RULES_MAX = 256;
 const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 
@@ -59,7 +58,7 @@ function whyInvalid({ storage, topicFilter }: StorageRule): string | undefined {
   return target.kind === 'plain' ? undefined : 'its filter is written without $share/ and other prefixes';
 }
 
-/** The rules, with the message shard that each of their storages has for them. */
+/** Maps topics to message shards according to the storage rules. */
 export class StorageRules {
   readonly #rules: readonly { readonly topicFilter: string; readonly shard: number | undefined }[];
 
@@ -67,7 +66,7 @@ export class StorageRules {
     this.#rules = rules.map(({ storage, topicFilter }) => ({ topicFilter, shard: shardIn(storage) }));
   }
 
-  /** The shard of the topic; undefined for a topic that is spread over the shards of the default storage. */
+  /** Returns the topic's shard, or undefined if the topic uses the hashed shards of the default storage. */
   shardOf(topicName: string): number | undefined {
     return this.#rules.find(({ topicFilter }) => topicMatches(topicFilter, topicName))?.shard;
   }

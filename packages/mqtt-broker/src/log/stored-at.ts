@@ -1,10 +1,10 @@
-/** The place of a stored message. */
+/** The position of a stored message. */
 export interface StoredAt {
   readonly shard: number;
   readonly offset: number;
   /**
-   * Of a retained message whose client may send it again: tells also when it has gone from there whether something
-   * newer is retained.
+   * Set for a retained message that its client may resend. Shows whether a newer message is retained, even after this
+   * record is deleted.
    */
   readonly publishedAtMs?: number | undefined;
 }

@@ -1,4 +1,4 @@
-// A message as it lies in storage: the payload of one record.
+// Encodes and decodes the storage format of a message, which is the payload of one record.
 //
 //   byte 0       layout, 1
 //   byte 1       QoS 03, retain 04, expires 08, from a QoS 2 packet 10, properties 20, user name 40
@@ -8,15 +8,14 @@
 //   2 + n bytes  topic name
 //   2 + n bytes  client id of the publisher
 //   2 + n bytes  user name of the publisher                 only when 40
-//   v + n bytes  properties, encoded as in PUBLISH (§2.2.2)  only when 20, and only those of a message
+//   v + n bytes  properties, encoded as in PUBLISH (§2.2.2)  only when 20; message properties only
 //   the rest     payload
 //
-// Numbers are big-endian. All lengths of the head are known from its own bytes, so a reader may take the
-// topic, the times and the QoS without touching payload or properties. Integrity is storage's: a record
-// has a checksum there.
+// Numbers are big-endian. The header is self-describing, so a reader can get the topic, times and QoS without
+// decoding the properties or payload. Storage checksums each record, so this format has no checksum.
 //
-// The packet id and epoch of a QoS 2 packet lie with its message, in one append: whether a repeated packet
-// is a repetition is then known from the same bytes that say the message is kept (QoS 2 exactly once).
+// The packet id and epoch of a QoS 2 packet are stored in the same record as its message. So the write that stores
+// the message also makes a resend detectable, which exactly-once delivery requires.
 
 import { assert } from '@robustmq/stdx/assert';
 import { readU64, writeU64 } from '@robustmq/stdx/u64';
@@ -29,7 +28,7 @@ import type { MessageProperties, PacketId, QoS } from '../protocol/packets.js';
 import { PropertyPlace } from '../protocol/property-rules.js';
 import { utf8Bytes, writeUtf8 } from '../protocol/short-text.js';
 
-/** Which packet of which session brought a QoS 2 message. */
+/** Identifies the packet and session from which a QoS 2 message came. */
 export interface PacketOrigin {
   readonly packetId: PacketId;
   readonly sessionEpoch: number;
@@ -89,8 +88,8 @@ export function encodeStoredMessage(message: Message, origin?: PacketOrigin): Bu
 }
 
 /**
- * A message over the bytes it was read from. Topic, properties and payload are decoded when asked for;
- * the payload is a view. Throws MqttError CORRUPT_STORED_MESSAGE when the bytes are not a message.
+ * A lazily decoded view of a stored record. The payload is not copied. Throws MqttError CORRUPT_STORED_MESSAGE if the
+ * bytes are not a valid message.
  */
 export class StoredMessage implements Message {
   readonly #bytes: Buffer;
@@ -116,7 +115,7 @@ export class StoredMessage implements Message {
   }
 
   get qos(): QoS {
-    return (this.#flags & Flag.qos) as QoS; // 3 was refused
+    return (this.#flags & Flag.qos) as QoS; // 3 was rejected
   }
 
   get retain(): boolean {
@@ -131,7 +130,7 @@ export class StoredMessage implements Message {
     return this.#has(Flag.expires) ? readU64(this.#bytes, 10) : undefined;
   }
 
-  /** The QoS 2 packet in which the message came; undefined when it came in another way. */
+  /** The QoS 2 packet that carried the message, if any. */
   get origin(): PacketOrigin | undefined {
     if (!this.#has(Flag.origin)) return undefined;
     const at = this.#topicAt - 10;
@@ -159,7 +158,7 @@ export class StoredMessage implements Message {
     return this.#decodeBody().payload;
   }
 
-  /** The stored bytes; the message may be stored again without encoding it anew. */
+  /** The encoded record, which can be stored again without re-encoding. */
   get bytes(): Buffer {
     return this.#bytes;
   }
@@ -174,7 +173,7 @@ export class StoredMessage implements Message {
   }
 }
 
-/** A view that is valid until the next call. */
+/** Returns a view that is valid until the next call. */
 function encodeProperties(properties: MessageProperties): Buffer {
   const lengthAt = propertyWriter.begin().openProperties();
   writeMessageProperties(propertyWriter, properties);

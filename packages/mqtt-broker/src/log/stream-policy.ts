@@ -1,11 +1,11 @@
-// A policy that keeps a stream: every message of its topics, of any QoS, for some time, to be read again.
+// The configuration of a stream, which retains all messages of its topics, at any QoS, for replay.
 //
 //   <name> [keep=N(s|m|h|d)] [bytes=N[KiB|MiB|GiB|TiB]] [store=strict|relaxed|memory|<storage>] <topic filter>
 //
 //   sensors keep=30d bytes=50GiB sensors/#
 //
-//   - A topic belongs to one stream: filters of two policies may not overlap.
-//   - A stream keeps its name for ever: its messages lie under it, and what sessions remember of it.
+//   - A topic belongs to at most one stream, so the filters of two policies must not overlap.
+//   - A stream cannot be renamed, because its messages and session cursors are stored under its name.
 
 import { parseByteSize } from '@robustmq/stdx/byte-size';
 import { milliseconds, parseDuration } from '@robustmq/stdx/duration';
@@ -14,37 +14,41 @@ import { MqttError } from '../protocol/errors.js';
 import { overlaps, parseTopicFilter } from '../protocol/topic-filter.js';
 
 export interface StreamPolicy {
-  /** 1 to 64 of A-Z a-z 0-9 _ - */
+  /** 1 to 64 characters of A-Z a-z 0-9 _ - */
   readonly name: string;
   readonly topicFilter: string;
   /**
-   * How long a message can be read again, in milliseconds; 0 sets no bound. Default 7 days, as for messages that wait
-   * for a session. The same time bounds how long a message of these topics waits for a session that does not come.
+   * How long a message can be replayed, in milliseconds; 0 means unlimited. It also limits how long messages of these
+   * topics are queued for offline sessions. Default: 7 days, as for other queued messages.
    */
   readonly retentionMs?: number;
-  /** Bytes kept; beyond it the oldest messages go. Default 0, which sets no bound: only who sized the disk knows. */
+  /**
+   * Size limit in bytes, above which the oldest messages are deleted. Default: 0 (unlimited), because a suitable limit
+   * depends on the disk.
+   */
   readonly retentionBytes?: number;
   /**
-   * What a message of these topics is acknowledged for. `strict`: it is kept as every other one. `relaxed`: at once,
-   * and it is on disk 100 ms or 256 KiB later; a crash may take the newest. `memory`: it is never written and gone with
-   * the process. Any other word is the name of a storage beside the default one, where the messages are to lie. Default
-   * strict.
+   * The durability of acknowledged messages. Default: `strict`.
+   *   - `strict`: stored like any other message.
+   *   - `relaxed`: acknowledged immediately, and synced within 100 ms or 256 KiB. A crash may lose the newest messages.
+   *   - `memory`: never written to disk, and lost when the process exits.
+   *   - Any other value names the non-default storage that holds the messages.
    */
   readonly store?: string;
 }
 
 export type ResolvedStreamPolicy = Required<StreamPolicy>;
 
-/** Every durable session remembers a place in every stream. */
+/** Bounded because every persistent session has a cursor in every stream. */
 const STREAMS_MAX = 64;
 const STORES: readonly string[] = ['strict', 'relaxed', 'memory'];
 const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 const DEFAULT_RETENTION = '7d';
 
-/** Whether `store` says how safe a message is in the default storage; it is the name of another one otherwise. */
+/** Returns whether `store` is a durability level of the default storage, rather than the name of another storage. */
 export const isKindOfStore = (store: string): boolean => STORES.includes(store);
 
-/** Fills in the defaults. Errors: INVALID_OPTION. */
+/** Validates the policies and applies defaults. Errors: INVALID_OPTION. */
 export function resolveStreamPolicies(
   given: readonly (StreamPolicy | string)[],
   warn?: Warn,

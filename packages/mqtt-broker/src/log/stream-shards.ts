@@ -1,9 +1,8 @@
-// Streams as message shards: each has one shard of its own (shard-slots.ts).
+// Maps streams to message shards. Each stream has its own shard (shard-slots.ts).
 //
-//   - A message is appended once: a topic of a stream lies in the stream's shard and in no other. Sessions read it
-//     there like any message shard, and replays read it again.
-//   - One shard per stream, so that its messages have one order, and one number says how far a reader has come.
-//   - Only retention takes messages away, not the cursors of sessions.
+//   - A message of a stream is appended only to the stream's shard. Sessions and replays both read it there.
+//   - With one shard per stream, messages are totally ordered and a single offset describes a reader's progress.
+//   - Only retention deletes messages. Session cursors do not.
 
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { ShardConfig } from '@robustmq/storage-adapter';
@@ -13,9 +12,9 @@ import type { SlotHolder } from './shard-slots.js';
 import { DEFAULT_STORAGE } from './storage-rules.js';
 import { isKindOfStore, type ResolvedStreamPolicy } from './stream-policy.js';
 
-/** A stream that is configured. */
+/** A configured stream. */
 export interface Stream extends ResolvedStreamPolicy {
-  /** Among the message shards. */
+  /** Index among the message shards. */
   readonly shard: number;
 }
 
@@ -30,17 +29,17 @@ export class StreamShards {
     return this.#streams.length === 0;
   }
 
-  /** The shard that a topic's messages are kept in; undefined when no stream has it. */
+  /** Returns the shard of the topic's stream, or undefined if no stream matches. */
   shardOf(topicName: string): number | undefined {
     return this.#streams.find(({ topicFilter }) => topicMatches(topicFilter, topicName))?.shard;
   }
 
-  /** The stream that keeps everything the filter can match. */
+  /** Returns the stream that contains every topic that the filter can match. */
   covering(topicFilter: string): Stream | undefined {
     return this.#streams.find((stream) => covers(stream.topicFilter, topicFilter));
   }
 
-  /** Whether the shard is that of a configured stream which has no topic of the filter. */
+  /** Returns whether the shard belongs to a configured stream that does not overlap the filter. */
   excludes(shard: number, filter: string): boolean {
     return this.#streams.some((stream) => stream.shard === shard && !overlaps(stream.topicFilter, filter));
   }
@@ -54,10 +53,10 @@ export class StreamShards {
   }
 }
 
-/** The loss that a relaxed stream allows in a crash: a tenth of a second, and no more than a socket's worth. */
+/** The most that a relaxed stream may lose in a crash: 100 ms of messages, and at most about one socket buffer. */
 const RELAXED = { kind: 'relaxed', ms: 100, bytes: 256 * KiB } as const;
 
-/** The shard a stream is to have. */
+/** Returns the shard specification for a stream. */
 export function holderOf({ name, retentionMs, retentionBytes, store }: ResolvedStreamPolicy): SlotHolder {
   const config: ShardConfig = {
     cleanup: 'delete',

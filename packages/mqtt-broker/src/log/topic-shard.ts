@@ -1,7 +1,10 @@
 import { assert } from '@robustmq/stdx/assert';
 import { hash32 } from '@robustmq/stdx/hash32';
 
-/** The message shard of a topic, by the hash of its UTF-8 bytes. What is stored depends on it, so it never changes. */
+/**
+ * Returns a topic's message shard, from the hash of its UTF-8 bytes. Stored data depends on this mapping, so it must
+ * never change.
+ */
 export function topicShard(topicName: string, shards: number): number {
   assert(shards > 0, 'topics are spread over shards');
   return hash32(topicName) % shards;

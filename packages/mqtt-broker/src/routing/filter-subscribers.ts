@@ -4,20 +4,22 @@ import type { Presence } from './presence.js';
 import { type Receiver, receiverOf } from './receiver.js';
 import { NO_SEAT, type Subscriber, type Subscription } from './subscription.js';
 
-/** From this number of subscribers on only those that are here are listed: the others cost a message nothing. */
+/** From this many subscribers, only locally connected ones are listed, so that the others add no per-message cost. */
 export const MANY = 8;
 
-/** Everyone who subscribed to one filter. Most filters have one subscriber; lists are only made for the second. */
+/**
+ * The subscribers of one filter. Most filters have one subscriber, so lists are created only when a second is added.
+ */
 export class FilterSubscribers<Session extends Subscriber> {
   #only: Subscription<Session> | undefined;
   #many: SubscriberLists<Session> | undefined;
-  /** Made at the first match after a change, and shared by the results of all topics. */
+  /** Built on the first match after a change, and shared by the match results of all topics. */
   #receivers: readonly Receiver<Session>[] | undefined;
-  /** The changes of presence when it was made. */
+  /** The value of `Presence.changes` when `#receivers` was built. */
   #asOf = 0;
-  /** Subscriptions that messages are kept for: those of durable sessions at QoS 1 and 2. */
+  /** Number of subscriptions that require messages to be stored: those of persistent sessions at QoS 1 or 2. */
   kept = 0;
-  /** Belongs to the caller, and is dropped with the last subscription to the filter. */
+  /** Caller-owned data, dropped with the filter's last subscription. */
   attachment: unknown = undefined;
 
   constructor(first: Subscription<Session>) {
@@ -60,7 +62,7 @@ export class FilterSubscribers<Session extends Subscriber> {
     return this.#only?.session === session ? this.#only : undefined;
   }
 
-  /** The receivers of messages for this filter; where there are many, only those that are here. */
+  /** Returns the filter's receivers. From MANY subscribers on, returns only those that are connected locally. */
   receivers(presence: Presence): readonly Receiver<Session>[] {
     const isMany = this.size >= MANY;
     if (this.#receivers === undefined || (isMany && this.#asOf !== presence.changes)) {
@@ -71,16 +73,14 @@ export class FilterSubscribers<Session extends Subscriber> {
     return this.#receivers;
   }
 
-  /**
-   * All subscriptions. Subscribers may come and go during the iteration: those that are there all the time are seen.
-   */
+  /** Returns all subscriptions. They may change during iteration, and those present throughout are visited. */
   values(): Iterable<Subscription<Session>> {
     if (this.#many !== undefined) return this.#many.values();
     return this.#only === undefined ? [] : [this.#only];
   }
 }
 
-/** Several subscribers, each with a place in all lists: one that changes costs one. */
+/** Parallel arrays of subscribers, with constant-time updates. */
 class SubscriberLists<Session extends Subscriber> {
   readonly #places = new Map<Session, number>();
   readonly #subscriptions: Subscription<Session>[] = [];
@@ -120,7 +120,7 @@ class SubscriberLists<Session extends Subscriber> {
     this.#seats[place] = subscription.session.seat;
   }
 
-  /** Removes a subscription. The last one in the list takes its place. */
+  /** Removes a subscription by moving the last entry into its index. */
   delete(session: Session): void {
     const place = this.#places.get(session);
     if (place === undefined) return;

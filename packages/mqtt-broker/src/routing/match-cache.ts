@@ -1,13 +1,12 @@
 import { assert } from '@robustmq/stdx/assert';
 
 /**
- * A bounded map for results that can be found again. Two generations of half the size each: what is asked
- * for moves to the young one, and when that is full the old one is dropped whole. Unlike the eviction of
- * single entries from a Map, which leaves holes that every look for the oldest must step over, this costs
- * nothing per entry.
+ * A bounded two-generation cache of match results. Each generation has half the capacity. A hit moves the entry to the
+ * young generation, and when that is full the old generation is dropped. Evicting single entries from a Map would be
+ * slower, because it leaves holes that every search for the oldest entry must skip.
  *
- * The size is a sum of weights, so that a few results with many receivers count as much as they hold. One
- * result above half the size is still kept, alone in its generation.
+ * Size is measured by weight, so a result with many receivers counts proportionally. A result above half the capacity
+ * is still cached, alone in its generation.
  */
 export class MatchCache<Result extends { readonly weight: number }> {
   readonly #youngMax: number;

@@ -1,15 +1,14 @@
-// Which of the sessions with subscriptions have a connection here: a byte for each. Of 100,000 subscribers those that
-// are here are then found in a fraction of a millisecond; to ask each session takes ten, because they lie all over the
-// memory.
+// Tracks which subscribers are connected to this broker, in one byte per session. Scanning 100,000 bytes takes a
+// fraction of a millisecond. Checking each session object would take ten milliseconds because of cache misses.
 
 import { assert } from '@robustmq/stdx/assert';
 
 const FIRST_SEATS = 1024;
 
 export class Presence {
-  /** By seat: 1 where the session is here. */
+  /** One slot per session: 1 if the session is connected locally. */
   seats = new Uint8Array(FIRST_SEATS);
-  /** Rises when a client has come, or is to be looked at anew. A client that goes is noticed when something is sent. */
+  /** Incremented when a client connects or must be re-evaluated. A disconnect is detected on the next send instead. */
   changes = 0;
   #taken = 0;
   readonly #free: number[] = [];

@@ -3,22 +3,22 @@ import { at } from '@robustmq/stdx/at';
 import type { QoS } from '../protocol/packets.js';
 import type { Subscription } from './subscription.js';
 
-/** One session in a result (subscription-index.ts). Immutable, and shared by results. */
+/** One session in a match result (subscription-index.ts). Immutable and shared between results. */
 export interface Receiver<Session> {
   readonly session: Session;
-  /** The highest granted; the message goes out with the lower of this and its own. */
+  /** The highest granted QoS. A message is sent at the lower of this and its own QoS. */
   readonly qos: QoS;
   readonly retainAsPublished: boolean;
   /** Undefined when no matching subscription has an identifier. */
   readonly subscriptionIdentifiers: readonly number[] | undefined;
   /**
-   * The terms for a message that the session's own client has published: this receiver when no matching subscription is
-   * no-local, undefined when all are [MQTT-3.8.3-3], and otherwise what the remaining ones ask for.
+   * The receiver to use for the session's own publishes. It is this receiver if no matching subscription is No Local,
+   * undefined if all are [MQTT-3.8.3-3], and otherwise the merge of the remaining subscriptions.
    */
   readonly toPublisher: Receiver<Session> | undefined;
 }
 
-/** The receiver for a session that matches by one subscription. */
+/** Creates the receiver for a single matching subscription. */
 export function receiverOf<Session>(subscription: Subscription<Session>): Receiver<Session> {
   const { session, qos, retainAsPublished, subscriptionIdentifier } = subscription;
   const subscriptionIdentifiers = subscriptionIdentifier === undefined ? undefined : [subscriptionIdentifier];
@@ -27,8 +27,8 @@ export function receiverOf<Session>(subscription: Subscription<Session>): Receiv
 }
 
 /**
- * One receiver per session out of those of every matching filter: the highest QoS, every identifier,
- * retain-as-published when one asks for it. Sessions keep the order in which they are found first.
+ * Merges the receivers of all matching filters into one per session, with the highest QoS, all identifiers, and Retain
+ * As Published if any subscription sets it. Sessions stay in order of first appearance.
  */
 export function mergeReceivers<Session>(byFilter: readonly (readonly Receiver<Session>[])[]): Receiver<Session>[] {
   const bySession = new Map<Session, Receiver<Session> | Receiver<Session>[]>();
@@ -70,11 +70,11 @@ function mergeSession<Session>(receivers: readonly Receiver<Session>[]): Receive
   return new MergedSubscriptions(all, new MergedSubscriptions(merge(foreign), 'itself'));
 }
 
-/** Joins the terms of at least one receiver, all to one session. */
+/** Merges the options of one or more receivers of the same session. */
 function merge<Session>(receivers: readonly Receiver<Session>[]): ReceiverTerms<Session> {
   const first = at(receivers, 0);
   let { qos, retainAsPublished } = first;
-  const identifiers: number[] = []; // with repeats, when two subscriptions have the same one (§3.3.4)
+  const identifiers: number[] = []; // duplicates are allowed (§3.3.4)
   for (const receiver of receivers) {
     assert(receiver.session === first.session, 'only what one session gets is merged');
     if (receiver.qos > qos) qos = receiver.qos;

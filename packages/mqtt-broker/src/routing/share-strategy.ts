@@ -1,15 +1,15 @@
-// How a shared group chooses among its members. A strategy sees members and a message, nothing else; its
-// own state (a cursor, a favourite) lives as long as the group.
+// Load-balancing strategies for share groups. A strategy sees only the members and the message. Its state lasts as long
+// as the group.
 
 import { unreachable } from '@robustmq/stdx/assert';
 import { hash32 } from '@robustmq/stdx/hash32';
 import type { Prng } from '@robustmq/stdx/prng';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 
-/** A member as strategies see it; a session answers by getters, so that nothing is copied per message. */
+/** The view of a member that strategies use. Sessions implement it with getters, so nothing is copied per message. */
 export interface ShareMember {
   readonly clientId: string;
-  /** Connected, with room in its window and on its socket. */
+  /** True if the member is connected, and has send quota and an uncongested socket. */
   readonly canTakeMessage: boolean;
   /** QoS 1 and 2 messages sent and not yet acknowledged. */
   readonly inflightCount: number;
@@ -30,24 +30,25 @@ export interface ShareChoice<Session> {
 type Members<Session> = readonly { readonly session: Session }[];
 
 export interface ShareStrategy {
-  /** The place of the chosen member among `members`, or -1 when none is eligible. */
+  /** Returns the index of the chosen member, or -1 if none is eligible. */
   pick<Session extends ShareMember>(members: Members<Session>, choice: ShareChoice<Session>): number;
 }
 
 /**
- *   round_robin     each in turn
- *   random          any
- *   sticky          the same one until it can take no more
- *   hash_client     by publisher: one publisher's messages stay with one member, in order
- *   hash_topic      by topic name: one topic's messages stay with one member, in order
- *   least_inflight  the one with the fewest unacknowledged messages
- *   local_first     in turn among the members on this node, then among the others
+ * The available strategies:
+ *   - round_robin: the members in rotation.
+ *   - random: a random member.
+ *   - sticky: the same member until it has no capacity.
+ *   - hash_client: by publisher, so that one member receives a publisher's messages in order.
+ *   - hash_topic: by topic name, so that one member receives a topic's messages in order.
+ *   - least_inflight: the member with the fewest unacknowledged messages.
+ *   - local_first: round robin over the members on this node, falling back to remote members.
  */
 export const SHARE_STRATEGIES = SESSION_OPTIONS.shareStrategy.choices;
 
 export type ShareStrategyName = (typeof SHARE_STRATEGIES)[number];
 
-/** Creates the strategy of one group. Groups do not share strategies, because these have state. */
+/** Creates the strategy for one group. Strategies are stateful, so groups do not share them. */
 export function createShareStrategy(name: ShareStrategyName, prng: Prng): ShareStrategy {
   switch (name) {
     case 'round_robin':
@@ -69,7 +70,7 @@ export function createShareStrategy(name: ShareStrategyName, prng: Prng): ShareS
   }
 }
 
-/** The first eligible member from `start` on, around the list. */
+/** Returns the index of the first eligible member from `start`, wrapping around, or -1. */
 function eligibleFrom<Session>(
   members: Members<Session>,
   start: number,
@@ -124,7 +125,7 @@ class Sticky implements ShareStrategy {
   }
 }
 
-/** Rendezvous hashing: when a member comes or goes, only its own keys move. */
+/** Rendezvous hashing: when a member joins or leaves, only its own keys move. */
 class Hashed implements ShareStrategy {
   readonly #keyOf: (message: ShareMessage) => string;
   readonly #seeds = new WeakMap<ShareMember, number>();
@@ -164,7 +165,7 @@ class LeastInflight implements ShareStrategy {
   pick<Session extends ShareMember>(members: Members<Session>, { eligible }: ShareChoice<Session>): number {
     let best = -1;
     let fewest = Number.POSITIVE_INFINITY;
-    // The search begins at another member each time, so that equals take turns.
+    // Rotate the starting point, so that ties are broken round-robin.
     for (let i = 0; i < members.length; i++) {
       const at = (this.#cursor + i) % members.length;
       const session = members[at]?.session;
@@ -188,7 +189,7 @@ class LocalFirst implements ShareStrategy {
   }
 }
 
-/** The finalizer of MurmurHash3: every bit of the input moves every bit of the result. */
+/** The MurmurHash3 finalizer: every input bit affects every output bit. */
 function mix(value: number): number {
   let hash = value;
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);

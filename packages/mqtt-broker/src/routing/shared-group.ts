@@ -1,4 +1,4 @@
-// The members of one shared subscription, and the choice of the one that gets the next message (MQTT5 §4.8.2).
+// Tracks the members of one shared subscription and picks the recipient of each message (MQTT5 §4.8.2).
 
 import { assert } from '@robustmq/stdx/assert';
 import type { QoS } from '../protocol/packets.js';
@@ -47,8 +47,8 @@ export class SharedGroup<Session extends ShareMember> {
   }
 
   /**
-   * Picks the member that gets the message: one that can take one now, otherwise any; undefined when all have been
-   * tried. `tried` are the members that refused it before, or lost their connection with it.
+   * Picks a member for the message, preferring members with capacity. Skips `tried`, the members that rejected the
+   * message or disconnected with it in flight. Returns undefined if all members have been tried.
    */
   pick(message: ShareMessage, tried?: ReadonlySet<Session>): SharedSubscription<Session> | undefined {
     const ready = (member: Session) => member.canTakeMessage && tried?.has(member) !== true;

@@ -1,16 +1,16 @@
-// Finds the receivers of a message by topic name: all subscriptions of this node.
+// Indexes all subscriptions on this node, to find the receivers of a topic.
 //
-//   - A session appears once in a result, however many of its filters match: with the highest QoS of
-//     them [MQTT-3.3.4-2] and all their subscription identifiers [MQTT-3.3.4-4].
-//   - Shared subscriptions stand beside: a result names the groups, and each group picks a member.
-//   - A result is kept by topic name and is the same object until a subscription changes that could
-//     match the topic, so a caller may hang its own work on it (`attachment`).
-//   - The cache is bounded (match-cache.ts). Losing a result costs a match, nothing else.
+//   - A session appears once in a result, however many of its filters match, with the highest QoS [MQTT-3.3.4-2] and
+//     all subscription identifiers [MQTT-3.3.4-4].
+//   - Shared subscriptions are separate. A result lists the groups, and each group picks a member.
+//   - Results are cached by topic name. A result stays the same object until a subscription that could match the topic
+//     changes, so callers may attach data to it (`attachment`).
+//   - The cache is bounded (match-cache.ts). An eviction costs only another match.
 //
-// When is a kept result out of date? A change of a filter without wildcards concerns one topic, whose
-// result is dropped. A change of a filter with wildcards counts up a generation: the one of its first two
-// levels when both are literal, else of its first level, else of all. A result notes the sum of the three
-// generations that concern its topic; each only grows, so equal sums mean that none has changed.
+// Invalidation: a change to a filter without wildcards drops the result of that one topic. A change to a wildcard
+// filter increments a generation counter: that of its first two levels if both are literal, otherwise that of its first
+// level if literal, otherwise the global one. A result stores the sum of the three counters for its topic. Counters
+// only increase, so an equal sum means that none has changed.
 
 import { assert } from '@robustmq/stdx/assert';
 import { hash32 } from '@robustmq/stdx/hash32';
@@ -29,18 +29,18 @@ export type { Subscription } from './subscription.js';
 
 export class MatchResult<Session extends Subscriber, Member extends ShareMember = Session> {
   readonly topicName: string;
-  /** All sessions with a matching filter, by filter, without share groups. */
+  /** The non-shared subscribers of each matching filter. */
   readonly subscribers: readonly FilterSubscribers<Session>[];
   readonly groups: readonly SharedGroup<Member>[];
-  /** Belongs to the caller, and is dropped with the result. */
+  /** Caller-owned data, dropped with the result. */
   attachment: unknown = undefined;
-  /** @internal What the cache holds for it, in receivers. */
+  /** @internal The result's cache weight, in receivers. */
   readonly weight: number;
-  /** @internal The sum of the generations when this was found, and where two of them stand. */
+  /** @internal The sum of the generation counters at match time, and the slots of the two prefix counters. */
   readonly stamp: MatchStamp;
   readonly #presence: Presence;
   #receivers: readonly Receiver<Session>[] | undefined;
-  /** The changes of presence when they were listed. */
+  /** The value of `Presence.changes` when `#receivers` was built. */
   #asOf = 0;
 
   constructor(topicName: string, found: Found<Session, Member>, stamp: MatchStamp) {
@@ -48,7 +48,7 @@ export class MatchResult<Session extends Subscriber, Member extends ShareMember 
     this.subscribers = found.subscribers;
     this.groups = found.groups;
     this.#presence = found.presence;
-    this.weight = RESULT_WEIGHT + (topicName.length >> 6) + found.groups.length; // usual names weigh nothing
+    this.weight = RESULT_WEIGHT + (topicName.length >> 6) + found.groups.length; // names under 64 characters add 0
     for (const { size } of found.subscribers) {
       assert(size > 0, 'a filter that nobody has is not in the index');
       this.weight += size;
@@ -61,8 +61,8 @@ export class MatchResult<Session extends Subscriber, Member extends ShareMember 
   }
 
   /**
-   * The receivers of a message, each once. Where there are many, only those that are here; the list stays the same
-   * until one of them has come.
+   * The distinct receivers. Filters with many subscribers contribute only locally connected ones. The list is cached
+   * until presence changes.
    */
   get receivers(): readonly Receiver<Session>[] {
     const { changes } = this.#presence;
@@ -73,7 +73,7 @@ export class MatchResult<Session extends Subscriber, Member extends ShareMember 
     return this.#receivers;
   }
 
-  /** Whether a message of QoS 1 or 2 is to be kept for a session that has a filter of its own. */
+  /** Whether a non-shared subscription requires QoS 1 and 2 messages to be stored. */
   get isKept(): boolean {
     for (const { kept } of this.subscribers) if (kept > 0) return true;
     return false;
@@ -94,24 +94,21 @@ interface MatchStamp {
 
 export interface SubscriptionIndexOptions {
   /**
-   * Results kept, by the sum of their receivers and sixteen for each result itself. Default 1,048,576: at most a few
-   * tens of megabytes, and above the topics that are hot at one time on one node.
+   * Capacity of the match cache. Each result counts as its receivers plus sixteen. Default: 1,048,576, which takes at
+   * most a few tens of megabytes and covers the hot topics of one node.
    */
   readonly cachedReceiversMax?: number;
-  /** Chooses how the members of a new shared group take turns. */
+  /** Returns the load-balancing strategy for a new share group. */
   readonly strategyFor: (group: string, filter: string) => ShareStrategy;
 }
 
 const GENERATIONS = 1024;
-/** The weight of a result beside its receivers, in the size of a receiver: some 250 bytes to 16. */
+/** The fixed weight of a result, in receivers. A result takes about 250 bytes, and a receiver 16. */
 const RESULT_WEIGHT = 16;
 const NO_GROUPS: readonly never[] = [];
 const NOBODY: readonly never[] = [];
 
-/**
- * The subscriptions of all sessions of one broker, by filter. `Member`: the members of share groups; sessions, unless
- * said otherwise.
- */
+/** The subscriptions of one broker, by filter. `Member` is the type of share group members. */
 export class SubscriptionIndex<Session extends Subscriber, Member extends ShareMember = Session> {
   readonly #plain = new TopicTrie<FilterSubscribers<Session>>();
   /** Filter → group name → group. */
@@ -124,7 +121,7 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
   #subscriptions = 0;
   /** The groups of each member. */
   readonly #groupsOf = new Map<Member, Set<SharedGroup<Member>>>();
-  /** How many of the subscriptions are shared. */
+  /** Number of shared subscriptions. */
   sharedSize = 0;
   readonly #presence = new Presence();
   // Reused by every match.
@@ -135,7 +132,7 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
     this.#cache = new MatchCache(options.cachedReceiversMax ?? 1_048_576);
   }
 
-  /** Subscriptions held, plain and shared. */
+  /** Number of subscriptions, shared and non-shared. */
   get size(): number {
     return this.#subscriptions;
   }
@@ -144,7 +141,7 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
     return this.#cache.size;
   }
 
-  /** Adds a subscription, or replaces the session's one to the same filter [MQTT-3.8.4-3]. */
+  /** Adds a subscription, or replaces the session's existing subscription to the same filter [MQTT-3.8.4-3]. */
   add(filter: string, subscription: Subscription<Session>): 'added' | 'replaced' {
     const { session } = subscription;
     if (session.seat === NO_SEAT) {
@@ -169,19 +166,19 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
     return true;
   }
 
-  /** Notes whether the session's client is connected here. */
+  /** Records whether the session's client is connected to this broker. */
   noteLink({ seat, isLocal }: Session): void {
     if (seat !== NO_SEAT) this.#presence.set(seat, isLocal);
   }
 
-  /** The session has no subscriptions any more. */
+  /** Frees the presence slot of a session that has no subscriptions left. */
   dismiss(session: Session): void {
     if (session.seat === NO_SEAT) return;
     this.#presence.giveBack(session.seat);
     session.seat = NO_SEAT;
   }
 
-  /** Has the receivers listed anew for the next message, because one of them has changed. */
+  /** Invalidates the cached receiver lists after a receiver has changed. */
   forgetReceivers(): void {
     this.#presence.changes++;
   }
@@ -208,24 +205,24 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
     return outcome;
   }
 
-  /** All subscribers of this very filter, without share groups. */
+  /** Returns the non-shared subscribers of exactly this filter. */
   subscribersOf(filter: string): FilterSubscribers<Session> | undefined {
     return this.#plain.get(filter);
   }
 
-  /** By filter, all subscribers whose filters match the topic, without share groups. */
+  /** Returns the non-shared subscribers of each filter that matches the topic. */
   filtersOf(topicName: string): readonly FilterSubscribers<Session>[] {
     const found: FilterSubscribers<Session>[] = [];
     this.#plain.collect(topicName, found);
     return found;
   }
 
-  /** The group while it has members. */
+  /** Returns the group, or undefined if it has no members. */
   groupOf(name: { readonly group: string; readonly filter: string }): SharedGroup<Member> | undefined {
     return this.#shared.get(name.filter)?.get(name.group);
   }
 
-  /** The share groups that the member belongs to. */
+  /** Returns the share groups to which the member belongs. */
   groupsOf(member: Member): ReadonlySet<SharedGroup<Member>> | undefined {
     return this.#groupsOf.get(member);
   }
@@ -246,16 +243,14 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
     return true;
   }
 
-  /**
-   * Drops the kept results for the topics of this filter. No subscription here has changed, but other brokers want
-   * these topics now, or no longer.
-   */
+  /** Invalidates the cached results for this filter's topics. Called when the subscriptions of peer brokers change. */
   forgetMatches(filter: string): void {
     this.#invalidate(filter);
   }
 
   /**
-   * The match for a topic. It is valid within this turn; the next message asks again, and usually gets the same object.
+   * Returns the match result for a topic, usually from the cache. It is valid only in the current event-loop iteration,
+   * so call again for each message.
    */
   match(topicName: string): MatchResult<Session, Member> {
     const cached = this.#cache.get(topicName);
@@ -303,7 +298,10 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
   }
 }
 
-/** Where one filter matches, the list is its own, shared by all topics: a message to many costs no list. */
+/**
+ * Returns the merged receivers. If only one filter matches, its own list is reused, so a large fan-out allocates
+ * nothing.
+ */
 function receiversOf<Session extends Subscriber>(
   found: readonly FilterSubscribers<Session>[],
   presence: Presence,
@@ -318,7 +316,7 @@ function bump(generations: Float64Array, at: number): void {
   generations[at] = (generations[at] ?? 0) + 1;
 }
 
-/** The slot of the first `length` characters. Two prefixes in one slot only invalidate more than they must. */
+/** Hashes the first `length` characters to a counter slot. A collision only causes extra invalidations. */
 function slot(text: string, length: number): number {
   assert(length <= text.length, 'a level ends within its topic');
   return hash32(text, length) % GENERATIONS;

@@ -1,20 +1,23 @@
 import type { QoS } from '../protocol/packets.js';
 import type { ShareMember } from './share-strategy.js';
 
-/** A session, or a program, that may have subscriptions. */
+/** A session or in-process listener that can have subscriptions. */
 export interface Subscriber extends ShareMember {
   readonly lifetime: 'transient' | 'durable';
-  /** The place where presence.ts notes whether the subscriber is here; NO_SEAT while it has no subscriptions. */
+  /** The subscriber's slot in presence.ts, or NO_SEAT while it has no subscriptions. */
   seat: number;
 }
 
 export const NO_SEAT = -1;
 
-/** The terms that a subscription had until its QoS became 0, by message shard from `since` to below `until`. */
+/**
+ * The grant that a subscription had before its QoS became 0. It applies to the offsets [`since`, `until`) of each
+ * message shard.
+ */
 export interface EarlierGrant {
   readonly qos: QoS;
   readonly since: ReadonlyMap<number, number>;
-  /** The end of the grant, only in shards in which messages waited. */
+  /** The end of the grant. Only shards that had queued messages are listed. */
   readonly until: ReadonlyMap<number, number>;
 }
 
@@ -26,10 +29,10 @@ export interface Subscription<Session> {
   readonly retainAsPublished: boolean;
   readonly subscriptionIdentifier: number | undefined;
   /**
-   * By message shard, where the subscription begins: messages published before are not for it. Undefined: at the
-   * beginning.
+   * The offset at which the subscription starts, by message shard. Earlier messages do not match. Undefined means the
+   * log start.
    */
   readonly since?: ReadonlyMap<number, number>;
-  /** The oldest first. */
+  /** Earlier grants, oldest first. */
   readonly earlier?: readonly EarlierGrant[] | undefined;
 }

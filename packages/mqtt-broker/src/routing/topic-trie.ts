@@ -1,24 +1,23 @@
-// Topic filters, each with a value, found by the topic names they match (MQTT5 §4.7).
+// Maps topic filters to values, and finds the filters that match a topic name (MQTT5 §4.7).
 //
-//   - Filters without a wildcard are kept in a map by their text: most subscriptions are such, and
-//     a topic that only they match costs one look-up.
-//   - The others form a trie, one node per level. A match carries a frontier of nodes from level to
-//     level: no recursion, no backtracking, no regular expression. Its work is bounded by the nodes
-//     that agree with the topic so far, and its depth by the levels that filters may have.
+//   - Filters without wildcards, the common case, are stored in a Map and cost one lookup.
+//   - Wildcard filters form a trie with one node per level. A match advances a frontier of nodes level by level,
+//     without recursion, backtracking or regular expressions. Its cost is bounded by the nodes that match the topic's
+//     prefix, and its depth by the level limit for filters.
 //   - A filter starting with a wildcard does not match a name starting with `$` [MQTT-4.7.2-1].
-//   - `a/#` matches `a` (§4.7.1.2). An empty level is a level: `/a` has two.
+//   - `a/#` matches `a` (§4.7.1.2). Empty levels count, so `/a` has two levels.
 //
-// Level names are keys of Maps, so no name a client chooses means anything to the language.
+// Level names are Map keys, so client-chosen names such as `__proto__` are safe.
 
 import { assert } from '@robustmq/stdx/assert';
 import { endOfLevel, hasWildcard } from '../protocol/topic-filter.js';
 
-/** Filters are valid (topic-filter.ts); a filter has one value. */
+/** Filters must be valid (topic-filter.ts). Each filter has one value. */
 export class TopicTrie<Value> {
   readonly #exact = new Map<string, Value>();
   readonly #root = new TrieNode<Value>();
   #wildcards = 0;
-  // Reused by every match: the frontier of this level and of the next.
+  // The frontiers of the current and next level, reused by every match.
   #frontier: TrieNode<Value>[] = [];
   #next: TrieNode<Value>[] = [];
 
@@ -52,7 +51,7 @@ export class TopicTrie<Value> {
     node.value = value;
   }
 
-  /** True when the filter was there. Nodes that lead nowhere any more are taken out. */
+  /** Removes a filter and prunes empty nodes. Returns whether the filter existed. */
   delete(filter: string): boolean {
     if (!hasWildcard(filter)) return this.#exact.delete(filter);
     const path: { readonly parent: TrieNode<Value>; readonly level: string }[] = [];
@@ -84,7 +83,7 @@ export class TopicTrie<Value> {
     assert(this.#frontier.length === 0, 'one topic is matched at a time');
     this.#frontier.push(this.#root);
     const length = topicName.length;
-    // a wildcard at the first level does not match it [MQTT-4.7.2-1]
+    // A first-level wildcard does not match a `$` topic. [MQTT-4.7.2-1]
     let wildcardsCount = topicName.charCodeAt(0) !== DOLLAR;
     for (let at = 0; at <= length && this.#frontier.length > 0; wildcardsCount = true) {
       const end = endOfLevel(topicName, at);
@@ -99,8 +98,8 @@ export class TopicTrie<Value> {
   }
 
   /**
-   * Every filter with its value, in no particular order. Others may come and go meanwhile, and one may then be given
-   * twice; none is left out that is there all the time.
+   * Yields every filter and its value, in no particular order. Under concurrent changes a filter may be yielded twice,
+   * but no filter that is present throughout is missed.
    */
   *entries(): IterableIterator<[filter: string, value: Value]> {
     yield* this.#exact;
@@ -118,7 +117,7 @@ export class TopicTrie<Value> {
     }
   }
 
-  /** One level further: from every node of the frontier by name, by `+`, and out by `#`. */
+  /** Advances the frontier one level through literal and `+` children, and collects the values of `#` children. */
   #advance(level: string, wildcards: 'all' | 'literal', found: Value[]): void {
     const next = this.#next;
     assert(next.length === 0, 'the nodes of the level before are gone');
@@ -139,12 +138,12 @@ const DOLLAR = 0x24;
 const SINGLE = '+';
 const MULTI = '#';
 
-/** Most nodes have one child; a Map is only made for the second. */
+/** Most nodes have one child, so a Map is created only when a second is added. */
 class TrieNode<Value> {
   value: Value | undefined;
-  /** The child by `+`. */
+  /** The `+` child. */
   single: TrieNode<Value> | undefined;
-  /** The child by `#`. */
+  /** The `#` child. */
   multi: TrieNode<Value> | undefined;
   #onlyLevel = '';
   #onlyChild: TrieNode<Value> | undefined;
