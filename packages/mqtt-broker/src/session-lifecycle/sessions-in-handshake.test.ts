@@ -41,7 +41,7 @@ it('A snapshot asks sessions with packets of QoS 2 under way, and no others', ()
   expect(states()).toEqual(['stored']);
   expect(asked).toEqual(['idle', 'storing', 'stored']);
   asked = [];
-  storing.incoming.set(1, { kind: 'received', at: { shard: 0, offset: 8 } }); // it has its place now
+  storing.incoming.set(1, { kind: 'received', at: { shard: 0, offset: 8 } }); // now it has a position
   expect(states()).toEqual(['storing', 'stored']);
   expect(asked).toEqual(['storing', 'stored']);
 });

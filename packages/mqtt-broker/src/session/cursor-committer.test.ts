@@ -8,14 +8,14 @@ import { CursorCommitter } from './cursor-committer.js';
 const start = 0 as Offset;
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
-/** Commits are answered when a test says so. */
+/** Creates a committer whose commits complete only when the test resolves them. */
 function committerOfOne() {
   const clock = new ManualClock();
   const commits: (() => void)[] = [];
   const storage = {
     commitOffsets: () => new Promise<void>((resolve) => commits.push(resolve)),
     deleteGroup: async () => {},
-  } as unknown as ShardStorage; // nothing else is asked
+  } as unknown as ShardStorage; // no other method is called
   const committer = new CursorCommitter({
     ...{ storage, clock, logger: nullLogger, endOf: () => 1, knownEndOf: () => 1 },
     floors: { beginTrim: () => {}, agree: async (needed) => needed },
@@ -55,7 +55,7 @@ it('A place that was deleted while it was committed is written again when it is 
   await committer.forget(owner);
   commits[0]?.();
   await first;
-  owner.cursorState = 'kept'; // a share group has a durable member again
+  owner.cursorState = 'kept'; // a share group has a persistent member again
   void committer.commitWhole(owner);
   await settled();
   expect(commits).toHaveLength(2);

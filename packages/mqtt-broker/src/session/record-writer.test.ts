@@ -29,7 +29,7 @@ const sessionOf = (current: () => SessionRecord) => ({
 /** The writer of a session that has no record yet. */
 const writerOf = (current: () => SessionRecord) => new RecordWriter({ clock, store }, sessionOf(current), undefined);
 
-/** The client has gone, and meta is not there to hear of it. */
+/** Disconnects the client while the metadata service is unavailable. */
 async function leaveUnnoticed(): Promise<void> {
   meta.setReachability('unreachable');
   record = { ...record, offlineSinceMs: clock.wallTime() };
@@ -85,7 +85,7 @@ describe('RecordWriter, when a write of a client that is away has failed', () =>
   it('writes it with the next connection, also when the attempt before that fails only then', async () => {
     await leaveUnnoticed();
     clock.advance('5s');
-    await Promise.resolve(); // the second attempt is under way
+    await Promise.resolve(); // the second attempt is in flight
     const next = writer.save(() => false);
     meta.setReachability('reachable');
     await next;
@@ -219,7 +219,7 @@ it('RecordWriter replaces what the broker has written that let the session go, a
   writer.doubt({ broker: 6, epoch: 2 });
   await writer.save();
   expect((await kept())?.holder?.broker).toBe(5);
-  await writeAs(7, 6); // it was given the session by the one that lets it go now
+  await writeAs(7, 6); // it received the session from the peer that now releases it
   record = { ...record, epoch: 9 };
   writer.doubt({ broker: 6, epoch: 6 });
   await expect(writer.save()).rejects.toMatchObject({ code: 'SESSION_FENCED' });
@@ -236,7 +236,7 @@ it('RecordWriter replaces nothing of a broker that was given the session again',
 });
 
 describe('RecordWriter, when the metadata applies a write behind the next read', () => {
-  /** `late` writes and has no answer; it is applied when the next transaction arrives, before that one. */
+  /** The write of `late` gets no response, and is applied just before the next transaction. */
   async function applyLate(late: () => Promise<unknown>): Promise<void> {
     const { transact } = meta;
     const waiting: Parameters<typeof transact>[] = [];
@@ -283,7 +283,7 @@ describe('RecordWriter, when the metadata applies a write behind the next read',
     const refused = writerOf(() => record);
     await applyLate(() => refused.save());
     await refused.remove();
-    await store.write('other', { born: 1, record, subscriptions: NONE }, NO_REVISION); // brings what is late
+    await store.write('other', { born: 1, record, subscriptions: NONE }, NO_REVISION); // triggers the delayed write
     expect(await kept()).toBeUndefined();
   });
 

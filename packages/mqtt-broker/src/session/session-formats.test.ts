@@ -1,4 +1,4 @@
-// The formats written to meta and storage, byte by byte: a change here is a change of format.
+// Pins the stored formats byte by byte. A change to these tests is a format change.
 
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
@@ -16,7 +16,7 @@ const packetId = fc.integer({ min: 1, max: 65_535 });
 describe('the shard of a topic', () => {
   it('is FNV-1a of its UTF-8 bytes', () => {
     expect([topicShard('a', 2 ** 32), topicShard('foobar', 2 ** 32)]).toEqual([0xe40c292c, 0xbf9cf968]); // published vectors
-    // Computed elsewhere.
+    // Computed independently.
     expect(['sensors/1/temperature', 'größe/✓', 'a/b'].map((topic) => topicShard(topic, 16))).toEqual([9, 6, 1]);
     expect(['sensors/1/temperature', 'größe/✓', 'a/b'].map((topic) => topicShard(topic, 1024))).toEqual([
       697, 326, 449,

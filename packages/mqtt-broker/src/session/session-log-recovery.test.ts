@@ -7,7 +7,7 @@ import { type RecoveredLog, recoverSessionLog } from './session-log-recovery.js'
 const stepOf = ({ kind, packetId, offset }: Pick<SessionStep, 'kind' | 'packetId'> & { readonly offset: number }) =>
   encodeStep({ kind, clientId: 'c', epoch: 1, packetId, at: { shard: 0, offset } });
 
-/** What a start finds when the only message shard ends at 3. */
+/** Recovers a session log whose only message shard ends at offset 3. */
 function recover(steps: readonly Buffer[]): Promise<RecoveredLog> {
   const log = parseShardId('log');
   const storage = {
@@ -16,7 +16,7 @@ function recover(steps: readonly Buffer[]): Promise<RecoveredLog> {
       records: steps.map((payload, offset) => ({ offset, payload })),
       ...{ next: steps.length, end: steps.length },
     }),
-  } as unknown as ShardStorage; // nothing else is asked
+  } as unknown as ShardStorage; // no other method is called
   return recoverSessionLog(log, {
     ...{ storage, logger: nullLogger, messageShards: [parseShardId('messages')], ends: [3] },
     ...{ delayedShard: parseShardId('delayed'), bornOf: () => 1, losses: { messagesLost: () => {} } },
@@ -24,7 +24,7 @@ function recover(steps: readonly Buffer[]): Promise<RecoveredLog> {
 }
 
 it('A message whose packet id an older one had before is sent again behind those that left before it', async () => {
-  // Of the first one it was never noted that the client had it.
+  // The client's receipt of the first message was never recorded.
   const steps = [1, 2, 1].map((packetId, offset) => stepOf({ kind: 'sent', packetId, offset }));
   const { sessions } = await recover(steps);
   expect([...(sessions.get('c')?.outbound.values() ?? [])].map(({ at }) => at.offset)).toEqual([1, 2]);

@@ -32,7 +32,7 @@ it('Sessions that are too many for a snapshot are counted once a minute, and no 
   sessions = 2;
   await log.snapshotIfDue(now, states);
   expect(await entries()).toBe(0);
-  await log.snapshotIfDue(now, states, 0); // as a broker does that closes
+  await log.snapshotIfDue(now, states, 0); // as during shutdown
   expect(await entries()).toBe(3);
   await storage.close();
 });

@@ -44,7 +44,7 @@ async function load(meta: MemoryMeta): Promise<StoredSession[]> {
 
 const keysOf = async (meta: MemoryMeta, prefix: string) => (await meta.range({ prefix })).kvs.map(({ key }) => key);
 
-/** A service whose answers wait until the test gives them. */
+/** Creates a metadata service whose responses the test releases. */
 function slowMeta() {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const waiting: { answer(): void; fail(error: Error): void }[] = [];
@@ -108,7 +108,7 @@ describe('SessionStore', () => {
     const results = Promise.allSettled([store.write('gone', changes, NO_REVISION), writeAll(store, 1)]);
     isThere = false;
     for (; waiting.length > 0; await settled()) waiting.shift()?.answer();
-    expect(await sent).toBeGreaterThan(0); // it has happened
+    expect(await sent).toBeGreaterThan(0); // the write was applied
     expect(await results).toMatchObject([
       { reason: { code: 'CONNECTION_CLOSED' } },
       { value: [{ status: 'fulfilled' }] },
@@ -179,7 +179,7 @@ it('SessionStore removes what is left of earlier sessions of a client when its s
   const revision = await store.write('c', { ...NEW, subscriptions: subscriptions(200) }, NO_REVISION);
   const next = { born: 2, record: { ...RECORD, born: 2 }, subscriptions: new Map([[1, subscription(1)]]) };
   await store.write('c', next, revision);
-  // those of a session that is about to begin at another broker: its record follows
+  // Subscriptions of a new session on a peer, whose record is not written yet.
   await store.write('d', { born: 3, record: RECORD, subscriptions: subscriptions(1) }, NO_REVISION);
   await Promise.all(['c', 'd'].map((clientId) => store.readWhole(clientId)));
   expect(await keysOf(meta, 'mqtt/default/subs/')).toEqual(['mqtt/default/subs/c/1', 'mqtt/default/subs/d/0']);
@@ -209,7 +209,7 @@ describe('A session of format 1, with its subscriptions inside the record', () =
       return await meta.transact(transaction);
     };
     const dying = { transact } as MemoryMeta;
-    // The client ends its first subscription, and makes a new one.
+    // The client removes its first subscription and adds a new one.
     const changed = new Map([...subscriptions(COUNT + 1), [0, undefined]]);
     const changes = { born: 1, record: RECORD, subscriptions: changed };
     const moved = storeOf(dying).write('c', changes, before?.revision ?? 0);
@@ -230,7 +230,7 @@ describe('A session of format 1, with its subscriptions inside the record', () =
     const get = meta.get.bind(meta);
     meta.get = async (key) => {
       meta.get = get;
-      await settled(); // the subscriptions are read first, and then its client has another one
+      await settled(); // the subscriptions are read before the client adds another
       await store.write('c', { ...NEW, subscriptions: subscriptions(2) }, revision);
       return await get(key);
     };

@@ -4,10 +4,10 @@ import type { SessionDelivery } from '../delivery/session-delivery.js';
 import { Session } from './session.js';
 import { FROM_NOW_ON, type SubscriptionRecord } from './subscription-record.js';
 
-/** As many as three digits in base 36 name. */
+/** The range of three base-36 digits. */
 const NUMBERS = 36 ** 3;
 
-/** Subscribes, and counts how often the numbers of subscriptions are looked at. */
+/** Subscribes, and counts reads of the subscription numbers. */
 function numbering() {
   const session = new Session({
     clientId: 'c',
@@ -43,7 +43,7 @@ function numbering() {
 it('A subscription costs as little behind the last number of three digits as before', () => {
   const { looked, subscribe } = numbering();
   for (let i = 0; i < NUMBERS; i++) subscribe(`s/${i}`);
-  const numbers = [subscribe('one more')]; // which numbers are left is counted once
+  const numbers = [subscribe('one more')]; // the free numbers are computed once
   looked.times = 0;
   for (let i = 0; i < 1000; i++) numbers.push(subscribe(`more/${i}`));
   expect(numbers).toEqual(numbers.map((_, i) => NUMBERS + i));

@@ -13,14 +13,14 @@ it('a message that moves from a shared group to a session during a trim stays in
   const storage = {
     commitOffsets: async () => {},
     trim: async (_shard: unknown, before: number) => void trimmed.push(before),
-  } as unknown as ShardStorage; // nothing else is asked
+  } as unknown as ShardStorage; // no other method is called
   const committer = new CursorCommitter({
     ...{ storage, clock, logger: nullLogger, endOf: () => 20, knownEndOf: () => 20 },
     floors: { beginTrim: () => {}, agree: async (needed) => needed },
     options: { cursorCommitIntervalMs: 1000, trimIntervalMs: 60_000 },
     shards: { ids: [parseShardId('messages')], starts: [start], ends: [start], trimmed: new Set([0]) },
   });
-  // The message at offset 5 is the group's, and becomes that of the session as soon as one of them was asked.
+  // The message at offset 5 passes from the group to the session as soon as either is queried.
   let owner: 'group' | 'session' = 'group';
   const ownerOf = (name: typeof owner): CursorOwner => ({
     ...{ consumer: name, cursorState: 'kept', committedAt: [20], cursors: () => [20], committed: () => {} },

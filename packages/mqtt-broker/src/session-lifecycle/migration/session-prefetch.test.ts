@@ -5,7 +5,7 @@ import { PreparedSessions } from './session-prefetch.js';
 
 const DEAD = { broker: 1, since: 1 };
 
-/** With the fields of its record that count here. */
+/** Builds a session with only the record fields that matter here. */
 function session(clientId: string, changes: Partial<SessionRecord> = {}): StoredSession {
   const record = { beginnings: [0], holder: DEAD, ...changes } as SessionRecord;
   return { clientId, record, subscriptions: [], revision: 7, subscriptionsAre: 'apart' };
@@ -28,7 +28,7 @@ it('Sessions are read ahead that nobody has taken, and whose places stand as the
   const clientIds = all.map(({ clientId }) => clientId);
   prepared.expect(clientIds);
   const taken = await Promise.all(clientIds.map((clientId) => prepared.take(clientId)));
-  expect(asked).toEqual(['of reader', 'of beyond']); // once for all
+  expect(asked).toEqual(['of reader', 'of beyond']); // one batched read
   expect(taken.map((one) => one?.places)).toEqual([[4], [], undefined, undefined]);
-  expect(await prepared.take('reader')).toBeUndefined(); // once
+  expect(await prepared.take('reader')).toBeUndefined(); // returned only once
 });
