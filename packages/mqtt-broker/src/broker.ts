@@ -39,11 +39,11 @@ import { BROKER_VERSION } from './protocol/version.js';
 import type { ConsumeOptions, StreamMessage } from './streams/stream-consumers.js';
 import type { BrokerNumbers } from './sys/broker-stats.js';
 import { SysTopics } from './sys/sys-topics.js';
-import { type AttachOptions, attachTo, type WebServer } from './transport/attached-server.js';
+import { transportOf } from './transport/application-stream.js';
+import { type AttachOptions, attachTo, type WebServer } from './transport/attach-websocket.js';
 import type { Listener, OpenListener, OpenListenerDeps } from './transport/listener.js';
 import type { ResolvedListener } from './transport/listener-options.js';
 import { openListener } from './transport/open-listener.js';
-import { transportOf } from './transport/own-stream.js';
 import type { ClientTransport, PeerAddress } from './transport/transport.js';
 
 export interface Reconfiguration {

@@ -14,7 +14,7 @@ import { TopicRewrite } from './connection/topic-rewrite.js';
 import { resolveStorageRules } from './log/storage-rules.js';
 import { resolveStreamPolicies } from './log/stream-policy.js';
 import { type BrokerOptions, resolveBrokerOptions } from './options.js';
-import { quoteTopic } from './protocol/entry.js';
+import { quoteTopic } from './protocol/config-entry-parser.js';
 import { parseTopicFilter } from './protocol/topic-filter.js';
 import { capturesOf, fillTemplate, parseTopicTemplate } from './protocol/topic-template.js';
 

@@ -31,7 +31,7 @@ export interface ProgramMessage {
 /** The maximum remaining length of a packet [MQTT-1.5.5-1], minus the longest topic name and its length prefix. */
 const PAYLOAD_BYTES_MAX = VARIABLE_BYTE_INTEGER_MAX - (TEXT_BYTES_MAX + 2);
 const EXPIRY_SECONDS_MAX = 0xffff_ffff;
-/** Characters that are also rejected in strings from clients (protocol/encoded-text.ts). */
+/** Characters that are also rejected in strings from clients (protocol/decode-utf8.ts). */
 const UNWANTED = /[\p{Cc}\p{Cs}\p{Noncharacter_Code_Point}]/u;
 
 export interface ProgramMessagesDeps {

@@ -29,6 +29,6 @@ export type { MessageProperties, PublishPacket, QoS, SubscriptionRequest } from 
 export { ReasonCode } from './protocol/reason-codes.js';
 export { type StartBrokerDeps, startBroker } from './start-broker.js';
 export type { ConsumeOptions, StreamMessage } from './streams/stream-consumers.js';
-export type { AttachOptions, WebServer } from './transport/attached-server.js';
+export type { AttachOptions, WebServer } from './transport/attach-websocket.js';
 export type { TlsOptions } from './transport/tls-credentials.js';
 export type { ClientTransport, PeerAddress, TransportReceiver } from './transport/transport.js';

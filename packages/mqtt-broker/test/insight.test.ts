@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { EventLog } from '../src/diagnostics/event-log.js';
 import { LiveTopics } from '../src/diagnostics/live-topics.js';
-import { Rate } from '../src/diagnostics/rate.js';
+import { Rate } from '../src/diagnostics/message-rate.js';
 import { nodeAt, Publishers, topicsBelow } from '../src/diagnostics/topic-report.js';
 import { TestBroker } from '../src/testing/index.js';
 

@@ -8,7 +8,7 @@ export const BROKER_PLANTED_FAULTS = [
   {
     name: 'loses-cut-frames',
     what: 'the server forgets the beginning of a frame that a listener process has sent in two pieces',
-    file: `${BROKER}/processes/link-frames.ts`,
+    file: `${BROKER}/processes/ipc-frames.ts`,
     changes: [['if (at < chunk.length) this.#rest = chunk.subarray(at);', '']],
   },
   {

@@ -16,7 +16,13 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
-import { ambiguousEntry, type EntrySyntax, invalidEntry, parseEntry, quoteTopic } from '../protocol/entry.js';
+import {
+  ambiguousEntry,
+  type EntrySyntax,
+  invalidEntry,
+  parseEntry,
+  quoteTopic,
+} from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import { parseTopicFilter } from '../protocol/topic-filter.js';
 import { levelOf } from './client-placeholder.js';

@@ -1,4 +1,4 @@
-import { quoted } from '../protocol/quoted.js';
+import { quoted } from '../protocol/quote-client-text.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
 
 /** The certificate field that is used as the user name. */

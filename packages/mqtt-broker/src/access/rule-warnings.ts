@@ -1,6 +1,6 @@
 // Finds active access rules that probably do not do what their author intended.
 
-import { shadowedEntry } from '../protocol/entry.js';
+import { shadowedEntry } from '../protocol/config-entry-parser.js';
 import { covers } from '../protocol/topic-filter.js';
 import type { AclRule, PlainNames } from './acl-rule.js';
 import { isPlainLevel } from './client-placeholder.js';

@@ -17,7 +17,7 @@ import type { Extension } from '../connection/extension.js';
 import type { DeliveredMessage, ListenedTo, LocalMessage, MessageListener } from '../delivery/local-message.js';
 import { MqttError } from '../protocol/errors.js';
 import type { PublishPacket } from '../protocol/packets.js';
-import { transportOf } from '../transport/own-stream.js';
+import { transportOf } from '../transport/application-stream.js';
 import type { ClientTransport, PeerAddress } from '../transport/transport.js';
 import { Client, type ClientOwner, type Done } from './client.js';
 import type { AedesEvents } from './events.js';

@@ -2,6 +2,7 @@
 export { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-path.js';
 export type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-sessions.js';
 export { ClientFrameDecoder } from '../protocol/client-frame-decoder.js';
+export { type EntrySyntax, quoteTopic, readEntry, type Warn, warnOfShadowed } from '../protocol/config-entry-parser.js';
 export {
   ACK_BYTES,
   ackFirstByte,
@@ -14,7 +15,6 @@ export {
   PLAIN_PROFILE,
   writeAck,
 } from '../protocol/encode.js';
-export { type EntrySyntax, quoteTopic, readEntry, type Warn, warnOfShadowed } from '../protocol/entry.js';
 export { MqttError } from '../protocol/errors.js';
 export { PROPERTY_COUNT_MAX } from '../protocol/frame-decoder.js';
 export type { PacketReader } from '../protocol/packet-reader.js';

@@ -11,7 +11,7 @@
 //     client id with `/`, `+` or `#`), the entry is skipped for that client and this is logged.
 
 import { type ClientNames, levelOf } from '../access/client-placeholder.js';
-import { type EntrySyntax, readEntry, type Warn } from '../protocol/entry.js';
+import { type EntrySyntax, readEntry, type Warn } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import type { QoS, RetainHandling, SubscriptionRequest } from '../protocol/packets.js';
 import { parseTopicFilter } from '../protocol/topic-filter.js';

@@ -26,7 +26,7 @@ import { LARGE_BYTES } from '../protocol/frame-reader.js';
 import type { AuthPacket, ConnectPacket, DisconnectPacket, Properties, ProtocolVersion } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { reasonText } from '../protocol/reason-text.js';
-import { closedBecause } from '../transport/connection-closed.js';
+import { closedBecause } from '../transport/connection-closed-error.js';
 import type { ClientTransport, PeerAddress, TransportReceiver } from '../transport/transport.js';
 import { ClientProof, noMethod, offered, type ProofOwner } from './client-proof.js';
 import { askedExpiry, type ConnackTerms } from './connack-terms.js';

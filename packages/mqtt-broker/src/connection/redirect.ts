@@ -1,7 +1,7 @@
 import type { ClientIdentity } from '../access/authorizer.js';
+import { utf8Bytes } from '../protocol/encode-utf8.js';
 import { TEXT_BYTES_MAX } from '../protocol/packet-writer.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import { utf8Bytes } from '../protocol/short-text.js';
 
 /** Redirects a client to another server (MQTT5 §4.13). MQTT 3 clients get "server unavailable" or are disconnected. */
 export interface Redirect {

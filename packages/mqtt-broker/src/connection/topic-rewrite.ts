@@ -17,7 +17,7 @@
 //     is rejected. Otherwise a client could evade a rule through its choice of name.
 
 import { type ClientNames, levelOf } from '../access/client-placeholder.js';
-import { type EntrySyntax, readEntry, type Warn, warnOfShadowed } from '../protocol/entry.js';
+import { type EntrySyntax, readEntry, type Warn, warnOfShadowed } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import { covers, parseTopicFilter } from '../protocol/topic-filter.js';
 import { capturesOf, fillTemplate, parseTopicTemplate, type TopicTemplate } from '../protocol/topic-template.js';

@@ -11,7 +11,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { RecordTime } from '@robustmq/stdx/record-time';
 import { topicMatches } from '../protocol/topic-filter.js';
-import { Foremost } from './foremost.js';
+import { Foremost } from './top-k.js';
 import { Traces } from './traces.js';
 
 export const EVENT_KINDS = ['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit'] as const;

@@ -2,7 +2,7 @@
 
 import type { Message } from '../protocol/message.js';
 import type { MessageProperties, QoS } from '../protocol/packets.js';
-import { Rate } from './rate.js';
+import { Rate } from './message-rate.js';
 
 /** Publishers counted individually per topic. Further publishers share one counter. */
 const PUBLISHERS_MAX = 16;

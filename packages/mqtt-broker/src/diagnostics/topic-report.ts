@@ -2,8 +2,8 @@
 
 import type { QoS } from '../protocol/packets.js';
 import { topicMatches } from '../protocol/topic-filter.js';
-import { Foremost } from './foremost.js';
 import type { Counting } from './live-topics.js';
+import { Foremost } from './top-k.js';
 import type { TopicCount, TopicNode } from './topic-node.js';
 
 export interface RowsQuery {

@@ -3,7 +3,7 @@
 import { type OptionsOf, resolveOptions, SESSION_OPTIONS } from '../limits/option-tables.js';
 import { resolveStorageRules, type StorageRule } from '../log/storage-rules.js';
 import { type ResolvedStreamPolicy, resolveStreamPolicies, type StreamPolicy } from '../log/stream-policy.js';
-import type { Warn } from '../protocol/entry.js';
+import type { Warn } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 
 export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {

@@ -5,7 +5,7 @@
 //   - The topics of a stream use the stream's `store=` option instead.
 //   - All rules for a storage share one message shard, so queued messages remain readable when rules change.
 
-import { type EntrySyntax, quoteTopic, readEntry, type Warn, warnOfShadowed } from '../protocol/entry.js';
+import { type EntrySyntax, quoteTopic, readEntry, type Warn, warnOfShadowed } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
 

@@ -20,13 +20,13 @@
 import { assert } from '@robustmq/stdx/assert';
 import { readU64, writeU64 } from '@robustmq/stdx/u64';
 import { decodeProperties } from '../protocol/decode-properties.js';
+import { utf8Bytes, writeUtf8 } from '../protocol/encode-utf8.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';
 import { PacketReader } from '../protocol/packet-reader.js';
 import { PacketWriter, TEXT_BYTES_MAX, writeMessageProperties } from '../protocol/packet-writer.js';
 import type { MessageProperties, PacketId, QoS } from '../protocol/packets.js';
 import { PropertyPlace } from '../protocol/property-rules.js';
-import { utf8Bytes, writeUtf8 } from '../protocol/short-text.js';
 
 /** Identifies the packet and session from which a QoS 2 message came. */
 export interface PacketOrigin {

@@ -9,7 +9,7 @@
 
 import { parseByteSize } from '@robustmq/stdx/byte-size';
 import { milliseconds, parseDuration } from '@robustmq/stdx/duration';
-import { type EntrySyntax, readEntry, type Warn } from '../protocol/entry.js';
+import { type EntrySyntax, readEntry, type Warn } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import { overlaps, parseTopicFilter } from '../protocol/topic-filter.js';
 

@@ -14,10 +14,7 @@ import { MqttError } from '../protocol/errors.js';
 import type { Listener } from '../transport/listener.js';
 import { openListener } from '../transport/open-listener.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { ALL_UNREAD_BYTES_MAX } from './flow.js';
-import { HeldClient } from './held-client.js';
-import { ClientNumbers, Link } from './link.js';
-import { FrameKind } from './link-frames.js';
+import { HeldClient } from './client-relay.js';
 import {
   ALIVE_EVERY_MS,
   FRAMES_VERSION,
@@ -26,7 +23,10 @@ import {
   type Opened,
   type Order,
   type Report,
-} from './orders.js';
+} from './control-messages.js';
+import { ALL_UNREAD_BYTES_MAX } from './flow-control-limits.js';
+import { ClientNumbers, Link } from './ipc-channel.js';
+import { FrameKind } from './ipc-frames.js';
 
 export interface ListenerProcessDeps {
   /** The stream to the server. */

@@ -1,12 +1,12 @@
 import { assert } from '@robustmq/stdx/assert';
 import { decodeAuth, decodeDisconnect, decodeSubscriptionAck, takeAck } from './decode-acks.js';
 import { checkAuthentication } from './decode-connect.js';
+import { malformed, protocolError } from './decode-errors.js';
 import { decodeProperties } from './decode-properties.js';
 import { decodePublish, type PublishContext } from './decode-publish.js';
 import type { DecodeContext } from './decode-subscribe.js';
 import { MqttError } from './errors.js';
 import { FrameReader, type FrameReaderState } from './frame-reader.js';
-import { malformed, protocolError } from './malformed.js';
 import type { PacketReader } from './packet-reader.js';
 import {
   type ClientPacketHandler,

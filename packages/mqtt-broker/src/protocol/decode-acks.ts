@@ -5,9 +5,9 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { checkAuthentication } from './decode-connect.js';
+import { protocolError } from './decode-errors.js';
 import { decodeProperties } from './decode-properties.js';
 import { type DecodeContext, decodePacketId } from './decode-subscribe.js';
-import { protocolError } from './malformed.js';
 import type { PacketReader } from './packet-reader.js';
 import {
   type AckHandler,

@@ -7,13 +7,13 @@
 //   properties      MQTT 5 only
 //   payload         client identifier, will properties (5), will topic, will payload, user name, password
 
+import { malformed, protocolError } from './decode-errors.js';
 import { decodeProperties } from './decode-properties.js';
 import { MqttError } from './errors.js';
-import { malformed, protocolError } from './malformed.js';
 import type { PacketReader } from './packet-reader.js';
 import type { ConnectPacket, Properties, ProtocolVersion, QoS, Will } from './packets.js';
 import { PropertyPlace } from './property-rules.js';
-import { quoted } from './quoted.js';
+import { quoted } from './quote-client-text.js';
 
 const Flag = {
   reserved: 0x01,

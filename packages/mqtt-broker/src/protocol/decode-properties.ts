@@ -1,10 +1,10 @@
 import { assert } from '@robustmq/stdx/assert';
+import { malformed, protocolError } from './decode-errors.js';
 import { MqttError } from './errors.js';
-import { malformed, protocolError } from './malformed.js';
 import type { PacketReader } from './packet-reader.js';
 import type { Properties } from './packets.js';
 import { PropertyPlace, type PropertyRule, RULE_BY_ID } from './property-rules.js';
-import { quoted } from './quoted.js';
+import { quoted } from './quote-client-text.js';
 import { ReasonCode } from './reason-codes.js';
 
 type Value = number | string | Buffer;

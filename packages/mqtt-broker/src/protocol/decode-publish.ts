@@ -1,8 +1,9 @@
 // Decodes PUBLISH (MQTT5 §3.3): topic name, packet id for QoS 1 and 2, properties in MQTT 5, and payload.
 
 import { assert } from '@robustmq/stdx/assert';
+import { malformed, protocolError } from './decode-errors.js';
 import { decodeProperties } from './decode-properties.js';
-import { malformed, protocolError } from './malformed.js';
+import { readTopicName } from './decode-topic-name.js';
 import type { PacketReader } from './packet-reader.js';
 import { variableByteIntegerBytes } from './packet-writer.js';
 import {
@@ -15,7 +16,6 @@ import {
 } from './packets.js';
 import type { PropertyPlace } from './property-rules.js';
 import { INLINE_PAYLOAD_BYTES_MAX, PublishFrame, type PublishShape } from './publish-frame.js';
-import { readTopicName } from './topic-names.js';
 
 /**
  * A decoded PUBLISH. All instances have the same shape, so that handlers stay monomorphic. Fields are `declare`d

@@ -2,9 +2,9 @@
 // (wildcards, $share) is checked in protocol/topic-filter.ts. A syntax error is reported in SUBACK, whereas an encoding
 // error closes the connection.
 
+import { malformed, protocolError } from './decode-errors.js';
 import { decodeProperties } from './decode-properties.js';
 import { MqttError } from './errors.js';
-import { malformed, protocolError } from './malformed.js';
 import type { PacketReader } from './packet-reader.js';
 import type {
   ProtocolVersion,
@@ -15,7 +15,7 @@ import type {
   UnsubscribePacket,
 } from './packets.js';
 import { PropertyPlace } from './property-rules.js';
-import { quoted } from './quoted.js';
+import { quoted } from './quote-client-text.js';
 import { ReasonCode } from './reason-codes.js';
 
 export interface DecodeContext {

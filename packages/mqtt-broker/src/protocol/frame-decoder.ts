@@ -1,11 +1,11 @@
 import { assert } from '@robustmq/stdx/assert';
 import { decodeAuth, decodeDisconnect, takeAck } from './decode-acks.js';
 import { decodeConnect } from './decode-connect.js';
+import { malformed, protocolError } from './decode-errors.js';
 import { decodePublish, type PublishContext } from './decode-publish.js';
 import { type DecodeContext, decodeSubscribe, decodeUnsubscribe } from './decode-subscribe.js';
-import { foreignProtocolOf } from './foreign-protocol.js';
+import { foreignProtocolOf } from './detect-protocol.js';
 import { FrameReader, type FrameReaderState } from './frame-reader.js';
-import { malformed, protocolError } from './malformed.js';
 import type { PacketReader } from './packet-reader.js';
 import { PacketType, type ProtocolVersion, type ServerPacketHandler } from './packets.js';
 import { PropertyPlace } from './property-rules.js';

@@ -16,8 +16,8 @@
 //   - The buffer of a spanning packet is handed over with the packet and never reused, so views of it remain valid.
 
 import { assert } from '@robustmq/stdx/assert';
+import { malformed } from './decode-errors.js';
 import { MqttError } from './errors.js';
-import { malformed } from './malformed.js';
 import { PacketReader } from './packet-reader.js';
 import { variableByteIntegerBytes, writeVariableByteInteger } from './packet-writer.js';
 

@@ -1,6 +1,6 @@
 import { assert } from '@robustmq/stdx/assert';
-import { readText, type TextRule } from './encoded-text.js';
-import { malformed } from './malformed.js';
+import { malformed } from './decode-errors.js';
+import { readText, type TextRule } from './decode-utf8.js';
 
 const NO_MEMORY = new ArrayBuffer(0);
 /** The class of `Buffer.subarray()` results, whose constructor takes a range of an ArrayBuffer. */

@@ -1,7 +1,7 @@
 import { assert } from '@robustmq/stdx/assert';
+import { utf8Bytes, writeUtf8 } from './encode-utf8.js';
 import { type MessageProperties, type Properties, VARIABLE_BYTE_INTEGER_MAX } from './packets.js';
 import { type PropertyPlace, type PropertyRule, RULES_BY_PLACE } from './property-rules.js';
-import { utf8Bytes, writeUtf8 } from './short-text.js';
 
 const FIXED_HEADER_BYTES_MAX = 5;
 export const TEXT_BYTES_MAX = 65_535;

@@ -7,6 +7,7 @@
 // written by reference.
 
 import { assert } from '@robustmq/stdx/assert';
+import { utf8Bytes, writeUtf8 } from './encode-utf8.js';
 import {
   PacketWriter,
   TEXT_BYTES_MAX,
@@ -15,7 +16,6 @@ import {
   writeVariableByteInteger,
 } from './packet-writer.js';
 import { type MessageProperties, PacketType, type ProtocolVersion, type PublishPacket, type QoS } from './packets.js';
-import { utf8Bytes, writeUtf8 } from './short-text.js';
 
 /** Copying up to this size is cheaper than an extra buffer in a vectored write. */
 export const INLINE_PAYLOAD_BYTES_MAX = 4096;

@@ -1,5 +1,5 @@
 // Validates and matches topic names and filters (MQTT5 §4.7), including shared subscriptions (§4.8.2) and the broker's
-// `$exclusive/` and `$replay/` prefixes. The input has already passed UTF-8 validation (protocol/encoded-text.ts).
+// `$exclusive/` and `$replay/` prefixes. The input has already passed UTF-8 validation (protocol/decode-utf8.ts).
 
 import { ReasonCode } from './reason-codes.js';
 import type { ReplayStart } from './replay-start.js';

@@ -3,7 +3,7 @@
 
 import { at } from '@robustmq/stdx/at';
 import type { SharedPortions } from '@robustmq/stdx/portioned-loop';
-import { Foremost } from '../diagnostics/foremost.js';
+import { Foremost } from '../diagnostics/top-k.js';
 import { MULTI, type RetainedNode, SINGLE } from './retained-trie.js';
 
 export interface FirstTopicsQuery<Value> {

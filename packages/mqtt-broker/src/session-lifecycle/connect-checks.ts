@@ -5,7 +5,7 @@ import { type AttachRequest, GONE_BEFORE_CONNACK } from '../engine-api/engine-co
 import type { LimitReport } from '../limits/limit-report.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Session } from '../session/session.js';
-import { closedBecause } from '../transport/connection-closed.js';
+import { closedBecause } from '../transport/connection-closed-error.js';
 
 /** Prevents an older CONNECT from taking over the client's newer connection. Errors: CONNECTION_CLOSED. */
 export function checkIsNewest(session: Session | undefined, { ticket }: AttachRequest): void {

@@ -18,7 +18,7 @@ import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { MqttError } from '../protocol/errors.js';
-import { closedBecause } from '../transport/connection-closed.js';
+import { closedBecause } from '../transport/connection-closed-error.js';
 
 /** One below the metadata service's limit, to leave room for the condition that checks the broker's epoch. */
 export const OPERATIONS_MAX = 127;

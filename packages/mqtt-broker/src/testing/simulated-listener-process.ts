@@ -2,10 +2,10 @@
 // framing of both ends, and frames arrive in chunks of any length.
 
 import { Duplex } from 'node:stream';
-import { HeldClient } from '../processes/held-client.js';
-import { Link, type LinkOptions } from '../processes/link.js';
-import { FrameKind } from '../processes/link-frames.js';
-import { LinkedTransport } from '../processes/linked-transport.js';
+import { HeldClient } from '../processes/client-relay.js';
+import { Link, type LinkOptions } from '../processes/ipc-channel.js';
+import { FrameKind } from '../processes/ipc-frames.js';
+import { LinkedTransport } from '../processes/ipc-transport.js';
 import type { ClientTransport } from '../transport/transport.js';
 
 export interface HeldElsewhereOptions {

@@ -11,7 +11,7 @@ import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { DEFAULT_CIPHERS, type SecureContextOptions, type TLSSocket } from 'node:tls';
 import { MqttError } from '../protocol/errors.js';
-import { quoted } from '../protocol/quoted.js';
+import { quoted } from '../protocol/quote-client-text.js';
 
 /** OpenSSL's maximum identity length, and a key length that every OpenSSL version accepts. */
 const IDENTITY_BYTES_MAX = 256;

@@ -12,7 +12,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { connectTimedOut } from '../limits/refusal-log.js';
 import { MqttError } from '../protocol/errors.js';
-import { closedBecause } from './connection-closed.js';
+import { closedBecause } from './connection-closed-error.js';
 import { bindError, type Listener, type OpenListenerDeps } from './listener.js';
 import type { ResolvedListener } from './listener-options.js';
 import { StreamTransport } from './stream-transport.js';

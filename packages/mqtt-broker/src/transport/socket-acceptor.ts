@@ -15,8 +15,8 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { OpenSockets } from '../limits/open-sockets.js';
 import type { RefusalLog } from '../limits/refusal-log.js';
 import { acceptDirectly } from './direct-tcp.js';
+import { acceptQuickly } from './fast-accept.js';
 import { type ProxyHeader, parseProxyHeader, type Source } from './proxy-header.js';
-import { acceptQuickly } from './quick-accept.js';
 import { type ClientTransport, type PeerAddress, plainAddress, scopeOf } from './transport.js';
 import type { TrustedAddresses } from './trusted-addresses.js';
 

@@ -6,7 +6,7 @@ import { peerCertificateOf } from './peer-certificate.js';
 import { pskIdentityOf } from './pre-shared-keys.js';
 import type { SocketAcceptor } from './socket-acceptor.js';
 import { StreamTransport } from './stream-transport.js';
-import { sayFailed, sayUntrusted } from './tls-refusals.js';
+import { sayFailed, sayUntrusted } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
 
 /** Binds and listens, with TLS if `credentials` is set. Errors: ADDRESS_IN_USE. */

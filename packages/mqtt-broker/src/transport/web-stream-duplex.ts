@@ -5,7 +5,7 @@ import type {
   WritableStream,
   WritableStreamDefaultWriter,
 } from 'node:stream/web';
-import { closedBecause } from './connection-closed.js';
+import { closedBecause } from './connection-closed-error.js';
 
 /**
  * Adapts a pair of web streams to a Duplex for transports and MQTT.js.

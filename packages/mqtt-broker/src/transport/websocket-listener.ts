@@ -2,10 +2,10 @@ import { createServer, type Server } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { connectTimedOut } from '../limits/refusal-log.js';
-import { foreignProtocolOf } from '../protocol/foreign-protocol.js';
+import { foreignProtocolOf } from '../protocol/detect-protocol.js';
 import type { Accept, ListenDeps, Listener, OpenListenerDeps } from './listener.js';
 import { boundHost, boundPort, closed, hostOfUrl, listenAt } from './tcp-listener.js';
-import { sayFailed } from './tls-refusals.js';
+import { sayFailed } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
 import { type UpgradeOptions, upgradesTo } from './websocket-upgrade.js';
 

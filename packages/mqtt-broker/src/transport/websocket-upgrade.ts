@@ -8,7 +8,7 @@ import { WebSocketServer } from 'ws';
 import { forwardedClient } from './forwarded-client.js';
 import type { Accept, OpenListenerDeps } from './listener.js';
 import { withCertificate } from './tcp-listener.js';
-import { sayUntrusted } from './tls-refusals.js';
+import { sayUntrusted } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
 import type { TrustedAddresses } from './trusted-addresses.js';
 import { type WebSocketCarrier, WebSocketTransport } from './websocket-transport.js';

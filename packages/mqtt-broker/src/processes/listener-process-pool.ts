@@ -16,8 +16,8 @@ import type { Listener, OpenListenerDeps } from '../transport/listener.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
 import { openListener } from '../transport/open-listener.js';
 import { boundPort, closed, listenAt } from '../transport/tcp-listener.js';
-import type { ListenerAddress } from './orders.js';
-import { type OrderOf, RunningProcess, type SharedListener, type StartedProcess } from './running-process.js';
+import type { ListenerAddress } from './control-messages.js';
+import { type OrderOf, RunningProcess, type SharedListener, type StartedProcess } from './process-handle.js';
 
 /** The size that Node.js requires for TLS ticket keys. */
 const TICKET_KEYS_BYTES = 48;

@@ -1,8 +1,8 @@
 import { assert } from '@robustmq/stdx/assert';
-import { readText } from './encoded-text.js';
-import { malformed } from './malformed.js';
+import { malformed } from './decode-errors.js';
+import { readText } from './decode-utf8.js';
 import type { PacketReader } from './packet-reader.js';
-import { quoted } from './quoted.js';
+import { quoted } from './quote-client-text.js';
 
 const PLUS = 0x2b;
 const HASH = 0x23;

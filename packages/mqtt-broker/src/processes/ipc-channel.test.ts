@@ -1,7 +1,7 @@
 import { Duplex } from 'node:stream';
 import { expect, it } from '@jest/globals';
-import { Link } from './link.js';
-import { FrameParser } from './link-frames.js';
+import { Link } from './ipc-channel.js';
+import { FrameParser } from './ipc-frames.js';
 
 const CLIENTS = 100;
 

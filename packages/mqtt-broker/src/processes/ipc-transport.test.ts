@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { memoryLink } from '../testing/memory-transport.js';
 import { heldElsewhere } from '../testing/simulated-listener-process.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { CLIENT_BYTES_MAX, UNREAD_BYTES_MAX } from './flow.js';
+import { CLIENT_BYTES_MAX, UNREAD_BYTES_MAX } from './flow-control-limits.js';
 
 const later = setImmediate;
 

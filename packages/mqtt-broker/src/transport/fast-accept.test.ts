@@ -2,7 +2,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { expect, it } from '@jest/globals';
-import { acceptQuickly } from './quick-accept.js';
+import { acceptQuickly } from './fast-accept.js';
 import { boundPort } from './tcp-listener.js';
 
 async function listening(allowHalfOpen = false) {

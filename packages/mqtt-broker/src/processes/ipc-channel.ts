@@ -16,7 +16,7 @@ import {
   HEADER_BYTES,
   LARGE_FRAME_BYTES,
   writeHeader,
-} from './link-frames.js';
+} from './ipc-frames.js';
 
 const SLAB_BYTES = 64 * 1024;
 /** Above this many buffered bytes, the link writes without waiting for the end of the iteration. */

@@ -1,10 +1,10 @@
 import { Duplex } from 'node:stream';
 import { expect, it } from '@jest/globals';
 import { StreamTransport } from '../transport/stream-transport.js';
-import { LEFT_STEP_BYTES } from './flow.js';
-import { HeldClient } from './held-client.js';
-import { Link } from './link.js';
-import { FrameKind, FrameParser } from './link-frames.js';
+import { HeldClient } from './client-relay.js';
+import { LEFT_STEP_BYTES } from './flow-control-limits.js';
+import { Link } from './ipc-channel.js';
+import { FrameKind, FrameParser } from './ipc-frames.js';
 
 it('reports all that has left, also what came while the client was behind', async () => {
   const taken: (() => void)[] = [];

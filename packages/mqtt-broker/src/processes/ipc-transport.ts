@@ -8,9 +8,9 @@
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { ClientTransport, Liveness, PeerAddress, TransportReceiver } from '../transport/transport.js';
-import { ALL_CLIENTS_BYTES_MAX, CLIENT_BYTES_MAX, LEFT_STEP_BYTES, READ_STEP_BYTES } from './flow.js';
-import type { Link } from './link.js';
-import { FrameKind } from './link-frames.js';
+import { ALL_CLIENTS_BYTES_MAX, CLIENT_BYTES_MAX, LEFT_STEP_BYTES, READ_STEP_BYTES } from './flow-control-limits.js';
+import type { Link } from './ipc-channel.js';
+import { FrameKind } from './ipc-frames.js';
 
 /** A link and the total bytes in flight to its clients. */
 export interface CountedLink {

@@ -7,9 +7,6 @@ import { waitAtMost } from '@robustmq/stdx/pause';
 import { MqttError } from '../protocol/errors.js';
 import type { OpenListenerDeps } from '../transport/listener.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
-import { Link } from './link.js';
-import { FrameKind } from './link-frames.js';
-import { type CountedLink, LinkedTransport } from './linked-transport.js';
 import {
   ALIVE_EVERY_MS,
   FRAMES_VERSION,
@@ -17,7 +14,10 @@ import {
   type Opened,
   type Order,
   type Report,
-} from './orders.js';
+} from './control-messages.js';
+import { Link } from './ipc-channel.js';
+import { FrameKind } from './ipc-frames.js';
+import { type CountedLink, LinkedTransport } from './ipc-transport.js';
 
 /** A process is killed after this many missed heartbeats. One is due every ALIVE_EVERY_MS. */
 const MISSED_REPORTS_MAX = 5;

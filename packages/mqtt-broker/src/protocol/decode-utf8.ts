@@ -7,8 +7,8 @@
 
 import { isUtf8 } from 'node:buffer';
 import { assert } from '@robustmq/stdx/assert';
-import { malformed } from './malformed.js';
-import { quoted } from './quoted.js';
+import { malformed } from './decode-errors.js';
+import { quoted } from './quote-client-text.js';
 
 /** A `secret name` is validated like a name but never quoted in errors, because a user name may be a token. */
 export type TextRule = 'name' | 'secret name' | 'free text';

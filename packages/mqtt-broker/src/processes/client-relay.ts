@@ -1,7 +1,7 @@
 import type { ClientTransport, TransportReceiver } from '../transport/transport.js';
-import { LEFT_STEP_BYTES, UNREAD_BYTES_MAX } from './flow.js';
-import type { Link } from './link.js';
-import { FrameKind } from './link-frames.js';
+import { LEFT_STEP_BYTES, UNREAD_BYTES_MAX } from './flow-control-limits.js';
+import type { Link } from './ipc-channel.js';
+import { FrameKind } from './ipc-frames.js';
 
 /** A client connection in a listener process. Relays bytes between the client's socket and the server. */
 export class HeldClient implements TransportReceiver {

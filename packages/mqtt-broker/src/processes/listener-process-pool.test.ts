@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { ListenerProcesses } from './listener-processes.js';
+import { ListenerProcesses } from './listener-process-pool.js';
 
 /** Processes that say nothing, as one does that hangs. */
 function silentProcesses() {
