@@ -74,7 +74,7 @@ const LONG_TESTS = {
     'test/lost-while-starting',
     'test/cluster-raised',
     'test/earlier-programs',
-    'src/delivery/waiting-memory',
+    'src/delivery/outbound-memory',
     'test/http-authorizer',
     'src/access/password-hash',
     'test/sockets',

@@ -19,7 +19,7 @@ import { ClientHooks, type ClientHooksDeps } from './connection/client-hooks.js'
 import { ClientLog } from './connection/client-log.js';
 import { type ConnectionDeps, newConnectionCounters } from './connection/connection-deps.js';
 import { sharedByConnections } from './connection/shared-by-connections.js';
-import type { WaitingMemory } from './delivery/waiting-memory.js';
+import type { WaitingMemory } from './delivery/outbound-memory.js';
 import type { ObservedEngine } from './engine/engine.js';
 import type { ProgramMessages } from './in-process-pubsub.js';
 import { LimitReport } from './limits/limit-report.js';

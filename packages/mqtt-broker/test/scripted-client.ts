@@ -2,8 +2,8 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { SessionPort } from '../src/delivery/client-port.js';
+import { WriteTurn } from '../src/delivery/flush-scheduler.js';
 import { Outbox } from '../src/delivery/outbox.js';
-import { WriteTurn } from '../src/delivery/write-turn.js';
 import type { DetachReason, LinkToSession, PublishTerms, SessionEngine } from '../src/engine-api/engine-contract.js';
 import { ClientFrameDecoder } from '../src/protocol/client-frame-decoder.js';
 import type {

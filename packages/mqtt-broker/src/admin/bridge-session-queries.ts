@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { SharedPortions } from '@robustmq/stdx/portioned-loop';
 import { StorageError } from '@robustmq/storage-adapter';
 import { isBridge } from '../access/bridge-names.js';
-import { earliest } from '../delivery/oldest-waiting.js';
+import { earliest } from '../delivery/oldest-queued-message.js';
 import { StoredMessage } from '../log/stored-message.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-sessions.js';

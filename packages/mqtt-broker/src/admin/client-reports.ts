@@ -2,7 +2,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
-import { earliest } from '../delivery/oldest-waiting.js';
+import { earliest } from '../delivery/oldest-queued-message.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { intervalRate } from '../diagnostics/message-rate.js';
 import { Foremost } from '../diagnostics/top-k.js';

@@ -10,8 +10,8 @@
 //   unsubscribed        the log applies up to the log end known then, for other matching QoS 0 subscriptions
 
 import type { Clock } from '@robustmq/stdx/clock';
-import type { HandedOut } from '../log/handed-out.js';
-import type { StoredAt } from '../log/stored-at.js';
+import type { HandedOut } from '../log/dispatched-offsets.js';
+import type { StoredAt } from '../log/message-position.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { HeldSubscription, Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';

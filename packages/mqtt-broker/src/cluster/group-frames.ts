@@ -14,7 +14,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { SubscriptionTerms } from '../delivery/session-delivery.js';
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import { encodeStoredMessage } from '../log/stored-message.js';
 import { MqttError } from '../protocol/errors.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';

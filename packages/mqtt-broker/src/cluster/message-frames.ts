@@ -1,6 +1,6 @@
 // Encodes and decodes the messages that one broker sends to another.
 
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import { encodeStoredMessage } from '../log/stored-message.js';
 import { MqttError } from '../protocol/errors.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';

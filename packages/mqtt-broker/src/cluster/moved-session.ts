@@ -2,7 +2,7 @@
 // in the log; only their positions are transferred.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { KeptKind, KeptMessage } from '../delivery/kept-message.js';
+import type { KeptKind, KeptMessage } from '../delivery/qos2-snapshot-entry.js';
 import type { UnreadRange } from '../log/log-positions.js';
 import { decodeSessionRecord, encodeSessionRecord, type SessionRecord } from '../session/session-record.js';
 import { decodeSubscription, encodeSubscription, type SubscriptionRecord } from '../session/subscription-record.js';

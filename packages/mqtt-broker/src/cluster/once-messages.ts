@@ -3,7 +3,7 @@
 // its storage producer id or its log position, and each broker drops the ids that it has seen.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import { MqttError } from '../protocol/errors.js';
 
 /**

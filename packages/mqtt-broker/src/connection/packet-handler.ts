@@ -10,7 +10,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { SessionPort } from '../delivery/client-port.js';
-import type { LargeReader } from '../delivery/packet-memory.js';
+import type { LargeReader } from '../delivery/inbound-memory.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
 import { NO_PACKET } from '../engine-api/engine-contract.js';
 import { ClientRates, type RatedReader } from '../limits/client-rates.js';

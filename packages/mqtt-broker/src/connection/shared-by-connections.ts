@@ -1,7 +1,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
-import { PacketMemory } from '../delivery/packet-memory.js';
-import type { WaitingMemory } from '../delivery/waiting-memory.js';
-import { WriteTurn } from '../delivery/write-turn.js';
+import { WriteTurn } from '../delivery/flush-scheduler.js';
+import { PacketMemory } from '../delivery/inbound-memory.js';
+import type { WaitingMemory } from '../delivery/outbound-memory.js';
 import { DeadlineWheel } from '../limits/deadline-wheel.js';
 import { PortionedQueue } from '../limits/portioned-queue.js';
 import type { ConnectionDeps } from './connection-deps.js';

@@ -20,7 +20,7 @@
 //   - In a cluster, every broker accepts delayed messages and one broker publishes them (DelayedDuty). Its successor
 //     may publish a message again, but no client receives it twice (PublishPath.publishOnce). The publishing broker
 //     cannot query the owner of the publisher's session, so the owner records the packet id immediately. The owner may
-//     crash first, so a published message leaves a mark (published-mark.ts) until the packet id is recorded or the
+//     crash first, so publishing leaves a mark (delayed-publish-marker.ts) until the packet id is recorded or the
 //     owner's sessions are adopted.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -38,7 +38,7 @@ import { DELAYED_SHARD } from '../delivery/session-delivery.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import { reasonOfFailure } from '../log/failure-reason.js';
 import { mayBeDone } from '../log/lost-append.js';
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { PacketOrigin, StoredMessage } from '../log/stored-message.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';

@@ -2,7 +2,7 @@
 //
 //   mqtt/<tenant>/delayed     key: unique per message. payload: stored-message.ts, with the due time as the
 //                             publish time. An empty payload deletes the message. In a cluster, a mark may
-//                             replace the message before it is deleted (published-mark.ts).
+//                             replace the message before it is deleted (delayed-publish-marker.ts).
 //
 // Invariants:
 //   - A message is appended once, on acceptance, and acknowledged afterwards. Only its due time and offset stay in
@@ -20,9 +20,9 @@ import type { Offset, ShardDescription, ShardId } from '@robustmq/storage-adapte
 import { DELAYED_SHARD } from '../delivery/session-delivery.js';
 import type { Backlog } from '../limits/backlog.js';
 import type { LimitReport } from '../limits/limit-report.js';
+import { encodePublishedMark, offsetOfPublished } from '../log/delayed-publish-marker.js';
+import type { StoredAt } from '../log/message-position.js';
 import { type KeyedRecord, MirroredShard, type MirroredShardDeps } from '../log/mirrored-shard.js';
-import { encodePublishedMark, offsetOfPublished } from '../log/published-mark.js';
-import type { StoredAt } from '../log/stored-at.js';
 import { encodeStoredMessage, type PacketOrigin, StoredMessage } from '../log/stored-message.js';
 import { readRecords } from '../losses/read-records.js';
 import type { Message } from '../protocol/message.js';

@@ -6,7 +6,7 @@
 //   - After the first rejection every QoS 0 message is rejected, so that the queue drains and QoS 1 and 2 are not
 //     starved.
 
-import type { WriteTurn } from './write-turn.js';
+import type { WriteTurn } from './flush-scheduler.js';
 
 export interface BurstLimits {
   readonly burstBytes: number;

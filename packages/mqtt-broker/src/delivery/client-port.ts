@@ -1,6 +1,6 @@
 import type { ClientIdentity } from '../access/authorizer.js';
 import type { ProtocolCheck } from '../limits/protocol-checks.js';
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { ClientObserver } from './client-observer.js';

@@ -6,8 +6,8 @@
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { DUP, type PublishFrame } from '../protocol/publish-frame.js';
-import { BLOCK_BYTES, type Block, type Holder, type WaitingMemory } from './waiting-memory.js';
-import { SHARED_FRAME_BYTES, type WriteTurn } from './write-turn.js';
+import { SHARED_FRAME_BYTES, type WriteTurn } from './flush-scheduler.js';
+import { BLOCK_BYTES, type Block, type Holder, type WaitingMemory } from './outbound-memory.js';
 
 /** Heap overhead of one entry. */
 const ENTRY_BYTES = 96;

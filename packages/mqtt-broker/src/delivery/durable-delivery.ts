@@ -16,24 +16,24 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientIdentity } from '../access/authorizer.js';
 import type { CursorOwner } from '../log/cursor-owner.js';
 import { LogPositions, type LogPositionsDeps, type UnreadRange } from '../log/log-positions.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { MessageReader } from '../log/message-reader.js';
 import { OffsetRanges } from '../log/offset-ranges.js';
 import { type LogConsumer, ShardReader } from '../log/shard-reader.js';
-import type { StoredAt } from '../log/stored-at.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import { DurableInflight, type DurableInflightDeps, type Inflight, type RestoredDelivery } from './durable-inflight.js';
-import { isInTime } from './is-in-time.js';
-import type { KeptMessage } from './kept-message.js';
-import { sourceOf } from './logged-place.js';
-import { numberedMessage } from './numbered-message.js';
-import { oldestAt } from './oldest-waiting.js';
+import { isInTime } from './message-expiry.js';
+import { oldestAt } from './oldest-queued-message.js';
 import { PacketIdState } from './packet-id-table.js';
+import type { KeptMessage } from './qos2-snapshot-entry.js';
 import { asChanged, type Handshakes, type Sending, sendPublish, shapeFor } from './send-publish.js';
 import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
 import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionTerms } from './session-delivery.js';
+import { sourceOf } from './session-log-position.js';
+import { numberedMessage } from './stream-offset-property.js';
 
 export interface DurableDeliveryDeps {
   /** The consumer group under which the session's cursors are committed. */

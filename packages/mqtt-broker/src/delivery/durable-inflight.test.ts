@@ -2,8 +2,8 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { encodePublishFrame } from '../protocol/publish-frame.js';
 import { DurableInflight, type Inflight } from './durable-inflight.js';
+import { WriteTurn } from './flush-scheduler.js';
 import { Outbox } from './outbox.js';
-import { WriteTurn } from './write-turn.js';
 
 const unused = () => {};
 const deps = { note: unused, onUnsentKept: unused, onReleased: unused };

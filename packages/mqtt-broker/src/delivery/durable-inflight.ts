@@ -13,13 +13,13 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
+import type { StoredAt } from '../log/message-position.js';
 import { OffsetSets } from '../log/offset-sets.js';
-import type { StoredAt } from '../log/stored-at.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
-import type { KeptMessage } from './kept-message.js';
-import { type DeliverySource, type LoggedPlace, loggedPlace, NOWHERE, placeOf } from './logged-place.js';
+import type { KeptMessage } from './qos2-snapshot-entry.js';
 import type { Assignment, SubscriptionTerms } from './session-delivery.js';
+import { type DeliverySource, type LoggedPlace, loggedPlace, NOWHERE, placeOf } from './session-log-position.js';
 
 export type OutboundStep = 'sent' | 'received' | 'completed';
 

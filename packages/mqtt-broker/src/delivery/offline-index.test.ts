@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { FilterPlaces } from './filter-places.js';
+import { FilterPlaces } from './filter-offsets.js';
 import { AwayPlaces } from './offline-index.js';
 
 let thinned = 0;

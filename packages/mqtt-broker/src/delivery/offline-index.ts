@@ -13,9 +13,9 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
 import type { PlacesAway, UnreadRange } from '../log/log-positions.js';
+import type { StoredAt } from '../log/message-position.js';
 import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
-import type { StoredAt } from '../log/stored-at.js';
-import type { FilterPlaces } from './filter-places.js';
+import type { FilterPlaces } from './filter-offsets.js';
 
 /** Maximum number of ranges on the node (64 MiB). Above it, adjacent ranges are merged. */
 const RANGES_MAX = 4_194_304;

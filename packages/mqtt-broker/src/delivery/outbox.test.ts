@@ -5,11 +5,11 @@ import fc from 'fast-check';
 import { encodePublishFrame } from '../protocol/publish-frame.js';
 import { StreamTransport } from '../transport/stream-transport.js';
 import type { ClientTransport } from '../transport/transport.js';
+import { WriteTurn } from './flush-scheduler.js';
+import { BLOCK_BYTES, WaitingMemory } from './outbound-memory.js';
 import { BY_REFERENCE_BYTES, Outbox } from './outbox.js';
 import type { OutboxOwner } from './outbox-contract.js';
 import { SharedBatch } from './shared-batch.js';
-import { BLOCK_BYTES, WaitingMemory } from './waiting-memory.js';
-import { WriteTurn } from './write-turn.js';
 
 class RecordingTransport implements ClientTransport {
   readonly kind = 'memory';

@@ -1,6 +1,6 @@
 // The write buffer of one client connection.
 //
-// Encoded packets are buffered and passed to the transport once per event-loop iteration (write-turn.ts). Small packets
+// Encoded packets are buffered and written out once per event-loop iteration (flush-scheduler.ts). Small packets
 // are copied into one buffer, and large packets are written by reference. Frames that are identical for many clients
 // are buffered once (shared-batch.ts).
 //
@@ -12,7 +12,7 @@
 //   - Buffered bytes are bounded. Above FLUSH_EARLY_BYTES they are flushed immediately. If unsent bytes exceed
 //     `bytesMax` plus one large message, the connection is closed (onOverflow).
 //   - Nothing is written to a transport that has not drained. Further bytes are queued in accounted memory that pins no
-//     other buffers (unsent.ts).
+//     other buffers (unsent-bytes.ts).
 
 import { assert } from '@robustmq/stdx/assert';
 import { packetName } from '../protocol/packets.js';
@@ -21,11 +21,11 @@ import type { ClientTransport } from '../transport/transport.js';
 import { BurstAllowance, type BurstRefusal } from './burst-allowance.js';
 import { copyFrame } from './copy-frame.js';
 import { DeferredPublishes } from './deferred-publishes.js';
+import { type Flushable, SHARED_FRAME_BYTES, type WriteTurn } from './flush-scheduler.js';
 import type { OutboxLimits, OutboxOwner } from './outbox-contract.js';
 import { SendPace } from './send-pace.js';
 import type { BatchMember, JoinedBatch } from './shared-batch.js';
-import { COUNTED_BYTES_MIN, Unsent } from './unsent.js';
-import { type Flushable, SHARED_FRAME_BYTES, type WriteTurn } from './write-turn.js';
+import { COUNTED_BYTES_MIN, Unsent } from './unsent-bytes.js';
 
 /** From this size, copying costs more than adding another buffer to the write. */
 export const BY_REFERENCE_BYTES = 4096;

@@ -1,4 +1,4 @@
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 
 /** The pending acks of one connection, in packet order (ack-queue.ts). */

@@ -6,7 +6,7 @@
 
 import { Backlog, type BacklogKinds, type HeldPublisher } from '../limits/backlog.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import { WaitingMemory } from './waiting-memory.js';
+import { WaitingMemory } from './outbound-memory.js';
 
 /** Overhead of one queue entry, in bytes. A message is counted once for each queue that holds it. */
 const PLACE_BYTES = 128;

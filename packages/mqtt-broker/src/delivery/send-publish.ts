@@ -1,7 +1,7 @@
 // Writes a PUBLISH to one client. Shared by all delivery paths.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { FrameShape, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';

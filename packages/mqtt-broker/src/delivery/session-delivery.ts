@@ -1,4 +1,4 @@
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { WireProfile } from '../protocol/encode.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';

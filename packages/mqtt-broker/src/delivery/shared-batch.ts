@@ -11,7 +11,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { FramePlace } from '../protocol/publish-frame.js';
 import { copyFrame } from './copy-frame.js';
-import type { WriteTurn } from './write-turn.js';
+import type { WriteTurn } from './flush-scheduler.js';
 
 const FIRST_BYTES = 4 * 1024;
 /**

@@ -6,7 +6,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import { lowerQoS } from './lower-qos.js';

@@ -4,7 +4,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { DurableDelivery } from '../delivery/durable-delivery.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Session } from '../session/session.js';
 import type { RecoveredLog } from '../session/session-log-recovery.js';

@@ -15,7 +15,7 @@ import { LogFloors } from '../cluster/log-floors.js';
 import type { OtherBrokers } from '../cluster/other-brokers.js';
 import { ShardLayout } from '../cluster/shard-layout.js';
 import { DelayedStore } from '../delayed/delayed-store.js';
-import type { WaitingMemory } from '../delivery/waiting-memory.js';
+import type { WaitingMemory } from '../delivery/outbound-memory.js';
 import type { EngineStats, SessionEngine } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import { Backlog, heldTimes } from '../limits/backlog.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
-import { HandedOut } from './handed-out.js';
+import { HandedOut } from './dispatched-offsets.js';
 import { LogFollower } from './log-follower.js';
 import type { MessagePage } from './message-page.js';
 import type { MessageReader } from './message-reader.js';

@@ -5,11 +5,11 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { HandedOut } from './handed-out.js';
+import type { HandedOut } from './dispatched-offsets.js';
 import type { UnreadRange } from './log-positions.js';
+import type { StoredAt } from './message-position.js';
 import type { MessageReader } from './message-reader.js';
 import { type LogConsumer, ShardReader } from './shard-reader.js';
-import type { StoredAt } from './stored-at.js';
 
 export interface LogFollowerDeps {
   readonly messages: MessageReader;

@@ -6,8 +6,8 @@
 //   - Unread messages in a retired shard are delivered before later messages in other shards.
 
 import { assert } from '@robustmq/stdx/assert';
+import type { StoredAt } from './message-position.js';
 import { type OffsetRange, OffsetRanges } from './offset-ranges.js';
-import type { StoredAt } from './stored-at.js';
 
 /** One reader's view of the offline index. */
 export interface PlacesAway {

@@ -1,4 +1,4 @@
-import type { StoredAt } from './stored-at.js';
+import type { StoredAt } from './message-position.js';
 
 /** A set of positions (shard and offset). */
 export class OffsetSets {

@@ -33,7 +33,6 @@ import type {
 } from '@robustmq/storage-adapter';
 import { Backlog, backlogKinds, NO_LIMITS } from '../limits/backlog.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
-import type { LogFollower } from './log-follower.js';
 import {
   type Batch,
   type BatchEnd,
@@ -44,7 +43,8 @@ import {
   noteFence,
   searchedRange,
   type WaitingBehind,
-} from './log-shard.js';
+} from './appender-state.js';
+import type { LogFollower } from './log-follower.js';
 import {
   findBatch,
   isAnswerLost,

@@ -1,7 +1,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { AckQueue } from '../delivery/ack-queue.js';
 import type { PendingAck } from '../delivery/pending-ack.js';
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { Session } from '../session/session.js';

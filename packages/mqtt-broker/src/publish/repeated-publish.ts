@@ -6,11 +6,11 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import { NOWHERE } from '../delivery/logged-place.js';
 import type { PendingAck } from '../delivery/pending-ack.js';
 import { DELAYED_SHARD } from '../delivery/session-delivery.js';
+import { NOWHERE } from '../delivery/session-log-position.js';
 import { reasonOfFailure } from '../log/failure-reason.js';
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishPacket } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';

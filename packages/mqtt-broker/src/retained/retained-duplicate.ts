@@ -5,7 +5,7 @@
 //     message, that change remains.
 
 import { type Offset, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import { StoredMessage } from '../log/stored-message.js';
 import type { Message } from '../protocol/message.js';
 import type { RetainedStore } from './retained-store.js';

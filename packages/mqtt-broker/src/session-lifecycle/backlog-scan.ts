@@ -10,7 +10,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
-import type { FilterPlaces } from '../delivery/filter-places.js';
+import type { FilterPlaces } from '../delivery/filter-offsets.js';
 import type { AwayPlaces } from '../delivery/offline-index.js';
 import type { MessageReader } from '../log/message-reader.js';
 import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';

@@ -14,11 +14,11 @@ import type { DurableInflightDeps } from '../delivery/durable-inflight.js';
 import type { AwayPlaces } from '../delivery/offline-index.js';
 import type { QueueBudget } from '../delivery/queue-budget.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import type { HandedOut } from '../log/handed-out.js';
+import type { HandedOut } from '../log/dispatched-offsets.js';
 import type { LogPositionsDeps, PlacesAway } from '../log/log-positions.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { MessageReader } from '../log/message-reader.js';
 import type { MessageShards } from '../log/message-shards.js';
-import type { StoredAt } from '../log/stored-at.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { OwedRetained } from '../retained/pending-retained.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
@@ -68,7 +68,6 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
   get clock(): Clock {
     return this.#broker.clock;
   }
-
 
   get consumer(): string {
     return consumerOf(this.#broker.options.tenant, this.clientId);

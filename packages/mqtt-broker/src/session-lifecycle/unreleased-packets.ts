@@ -10,7 +10,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { IncomingPacket } from '../session/incoming-packets.js';
 import type { Session } from '../session/session.js';
 import type { SessionLog } from '../session/session-log.js';

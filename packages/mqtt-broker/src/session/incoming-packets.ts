@@ -7,7 +7,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { crc32 } from '@robustmq/stdx/crc32';
 import type { PendingAck } from '../delivery/pending-ack.js';
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { PublishPacket } from '../protocol/packets.js';
 
 /**

@@ -4,7 +4,7 @@
 // reuse their offsets. Before any message is written, every offset beyond the end of its shard is therefore lowered to
 // that end and persisted. Otherwise the session would skip the new messages.
 
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { SessionStore, StoredSession } from './session-store.js';
 
 /** More shards than any broker has. */

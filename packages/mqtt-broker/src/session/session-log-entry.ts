@@ -5,7 +5,7 @@
 //   1 to 4, one handshake step:
 //     8 bytes      session epoch
 //     2 bytes      packet id
-//     2 + 8 bytes  message shard and offset (see delivery/logged-place.ts)
+//     2 + 8 bytes  message shard and offset (see delivery/session-log-position.ts)
 //     4 + n bytes  client id
 //
 //   5, the start of a snapshot, which supersedes all earlier entries:
@@ -30,8 +30,8 @@ import { assert } from '@robustmq/stdx/assert';
 import { ByteReader, UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { writeU64 } from '@robustmq/stdx/u64';
-import type { KeptKind, KeptMessage } from '../delivery/kept-message.js';
-import type { StoredAt } from '../log/stored-at.js';
+import type { KeptKind, KeptMessage } from '../delivery/qos2-snapshot-entry.js';
+import type { StoredAt } from '../log/message-position.js';
 import { MqttError } from '../protocol/errors.js';
 
 /**

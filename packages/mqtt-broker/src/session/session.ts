@@ -13,7 +13,7 @@ import { lowerQoS } from '../delivery/lower-qos.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
 import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionTerms } from '../delivery/session-delivery.js';
 import type { HeldPublisher } from '../limits/backlog.js';
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { type SubscriptionTarget, topicMatches } from '../protocol/topic-filter.js';

@@ -1,5 +1,5 @@
 import { assert } from '@robustmq/stdx/assert';
-import { FilterPlaces } from '../delivery/filter-places.js';
+import { FilterPlaces } from '../delivery/filter-offsets.js';
 import type { FilterSubscribers } from '../routing/filter-subscribers.js';
 import type { Session } from './session.js';
 import type { SessionIndex } from './session-index.js';

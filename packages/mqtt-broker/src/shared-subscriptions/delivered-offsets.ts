@@ -4,7 +4,7 @@
 // redeliver all acknowledged messages after it. During a graceful shutdown, the coordinator therefore passes these
 // offsets to its successor (shared-subscriptions/handover-record.ts).
 
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 
 /** Offsets by message shard. */
 export interface HandedAheadOffsets {

@@ -11,16 +11,16 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
-import { FilterPlaces } from '../delivery/filter-places.js';
+import { FilterPlaces } from '../delivery/filter-offsets.js';
 import type { GroupMember } from '../delivery/group-member.js';
 import type { AwayPlaces } from '../delivery/offline-index.js';
 import type { AssignmentOwner } from '../delivery/session-delivery.js';
 import { SubscriberQueue, type SubscriberQueueDeps, shareName } from '../delivery/subscriber-queue.js';
 import type { CursorOwner } from '../log/cursor-owner.js';
 import { LogPositions, type LogPositionsDeps, type UnreadRange } from '../log/log-positions.js';
+import type { StoredAt } from '../log/message-position.js';
 import { OffsetSets } from '../log/offset-sets.js';
 import type { ShardReader } from '../log/shard-reader.js';
-import type { StoredAt } from '../log/stored-at.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SharedGroup } from '../routing/shared-group.js';
 import { type HandedAheadOffsets, NOTHING_AHEAD } from './delivered-offsets.js';

@@ -9,15 +9,15 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { GroupMember } from '../delivery/group-member.js';
-import { isInTime } from '../delivery/is-in-time.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
+import { isInTime } from '../delivery/message-expiry.js';
 import type { AwayPlaces } from '../delivery/offline-index.js';
 import type { Assignment, AssignmentOwner, SubscriptionTerms } from '../delivery/session-delivery.js';
 import { type SubscriberQueueDeps, shareName } from '../delivery/subscriber-queue.js';
 import type { LogPositionsDeps, UnreadRange } from '../log/log-positions.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { MessageReader } from '../log/message-reader.js';
 import { ShardReader } from '../log/shard-reader.js';
-import type { StoredAt } from '../log/stored-at.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { SharedGroup, SharedSubscription } from '../routing/shared-group.js';

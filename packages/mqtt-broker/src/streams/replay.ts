@@ -10,8 +10,8 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Assignment, AssignmentOwner, SubscriptionTerms } from '../delivery/session-delivery.js';
 import type { CursorOwner } from '../log/cursor-owner.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { ShardReader } from '../log/shard-reader.js';
-import type { StoredAt } from '../log/stored-at.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { Session } from '../session/session.js';

@@ -1,7 +1,7 @@
 import type { ConnectionCounters } from '../connection/connection-deps.js';
 import type { ReadTurn } from '../connection/read-turn.js';
-import type { PacketMemory } from '../delivery/packet-memory.js';
-import type { WriteTurn } from '../delivery/write-turn.js';
+import type { WriteTurn } from '../delivery/flush-scheduler.js';
+import type { PacketMemory } from '../delivery/inbound-memory.js';
 import type { EngineStats } from '../engine-api/engine-contract.js';
 import type { LimitReport } from '../limits/limit-report.js';
 import type { ProtocolChecks } from '../limits/protocol-checks.js';

@@ -3,7 +3,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { Readings } from '../cluster/told-readings.js';
 import { newConnectionCounters } from '../connection/connection-deps.js';
-import { WriteTurn } from '../delivery/write-turn.js';
+import { WriteTurn } from '../delivery/flush-scheduler.js';
 import type { EngineStats } from '../engine-api/engine-contract.js';
 import type { BrokerNumbers } from './broker-stats.js';
 import { SysTopics, type SysTopicsDeps } from './sys-topics.js';

@@ -8,7 +8,7 @@ import type { OtherBrokers } from '../../cluster/other-brokers.js';
 import { ANSWER_MS_MAX, type ConnectTicket, type SessionQuestion } from '../../cluster/session-questions.js';
 import type { AttachOutcome, AttachRequest } from '../../engine-api/engine-contract.js';
 import { CONNECTION_OPTIONS } from '../../limits/option-tables.js';
-import type { HandedOut } from '../../log/handed-out.js';
+import type { HandedOut } from '../../log/dispatched-offsets.js';
 import { MqttError } from '../../protocol/errors.js';
 import { isFenced } from '../../session/record-writer.js';
 import type { Session } from '../../session/session.js';

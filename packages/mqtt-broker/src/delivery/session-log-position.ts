@@ -6,7 +6,7 @@
 //   - other: not in a message shard (a retained message). Encoded as NOWHERE.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 import { type Assignment, DELAYED_SHARD } from './session-delivery.js';
 
 export type DeliverySource = 'own' | 'group' | 'replay' | 'other';

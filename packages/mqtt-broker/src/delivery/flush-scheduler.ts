@@ -12,7 +12,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { Traces } from '../diagnostics/traces.js';
 import { type FramePlace, tightCopy } from '../protocol/publish-frame.js';
-import { WaitingMemory } from './waiting-memory.js';
+import { WaitingMemory } from './outbound-memory.js';
 
 export interface Flushable {
   /** Passes the buffered bytes to the transport. Must not throw. */

@@ -1,5 +1,5 @@
+import type { StoredAt } from '../log/message-position.js';
 import type { MessageReader } from '../log/message-reader.js';
-import type { StoredAt } from '../log/stored-at.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SubscriptionTerms } from './session-delivery.js';
 

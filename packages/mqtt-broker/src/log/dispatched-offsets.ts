@@ -1,5 +1,5 @@
 import { assert } from '@robustmq/stdx/assert';
-import type { StoredAt } from './stored-at.js';
+import type { StoredAt } from './message-position.js';
 
 /**
  * Tracks, by message shard, the offset after the last dispatched message. Every message below it has been sent, marked

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { Unsent } from './unsent.js';
-import { WaitingMemory } from './waiting-memory.js';
+import { WaitingMemory } from './outbound-memory.js';
+import { Unsent } from './unsent-bytes.js';
 
 const MIB = 1024 * 1024;
 const nextTurn = () => new Promise((resolve) => setImmediate(resolve));

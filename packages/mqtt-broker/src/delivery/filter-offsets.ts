@@ -1,6 +1,6 @@
 import { assert } from '@robustmq/stdx/assert';
+import type { StoredAt } from '../log/message-position.js';
 import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
-import type { StoredAt } from '../log/stored-at.js';
 
 /**
  * The offsets of stored messages that match one filter, by message shard. An offset is retained while an offline

@@ -1,4 +1,4 @@
-import type { StoredAt } from '../log/stored-at.js';
+import type { StoredAt } from '../log/message-position.js';
 
 /**
  * The stage of a QoS 2 handshake. Outbound stages are `sent`, `released` (PUBREL was sent) and `done`. `inbound` is a

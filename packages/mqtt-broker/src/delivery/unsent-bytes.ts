@@ -1,5 +1,5 @@
 import { assert } from '@robustmq/stdx/assert';
-import { BLOCK_BYTES, type Block, type WaitingMemory } from './waiting-memory.js';
+import { BLOCK_BYTES, type Block, type WaitingMemory } from './outbound-memory.js';
 
 /** Buffers of at least this size are queued by reference, so that many clients can share them. */
 const SHARED_BYTES_MIN = 128 * 1024;
