@@ -35,7 +35,7 @@ it('reports all that has left, also what came while the client was behind', asyn
   transport.open(client);
 
   client.write(Buffer.alloc(LEFT_STEP_BYTES));
-  client.flush(); // the client is behind from here on
+  client.flush(); // the client is now under backpressure
   client.write(Buffer.alloc(10));
   client.flush();
   while (taken.length > 0) {

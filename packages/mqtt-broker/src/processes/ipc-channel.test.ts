@@ -5,7 +5,7 @@ import { FrameParser } from './ipc-frames.js';
 
 const CLIENTS = 100;
 
-/** A link that writes on flush(), and what each client has received through it. */
+/** Creates a link that writes on flush(), and records the bytes that each client receives. */
 function linked() {
   const sent = { bytes: 0 };
   const got = new Map<number, string>();
@@ -32,7 +32,7 @@ it('sends messages of a turn once that several clients get alike', () => {
   const messages = ['a', 'b', 'c'].map((letter) => Buffer.alloc(1000, letter));
   for (let client = 1; client <= CLIENTS; client++) {
     for (const [at, message] of messages.entries()) {
-      link.sendBytes(client, Buffer.from(`${client}.${at}`)); // what is the client's own, such as a packet id
+      link.sendBytes(client, Buffer.from(`${client}.${at}`)); // client-specific bytes, such as a packet id
       link.sendBytes(client, message);
     }
   }

@@ -33,7 +33,7 @@ async function until(isTrue: () => boolean) {
   }
 }
 
-/** Writes until the transport is behind, as an outbox does. */
+/** Writes until the transport signals backpressure, as an outbox does. */
 function writeUntilBehind(transport: ClientTransport, chunk: Buffer): number {
   let written = 0;
   for (; transport.pendingBytes === 0; written += chunk.length) transport.write(chunk);
@@ -49,7 +49,7 @@ it('passes on what both sides write, in whatever pieces the frames arrive', asyn
     fc.asyncProperty(written, async ({ chunks, repeats, piece }) => {
       const { client, transport, heard, got } = connected(() => piece);
       const all = chunks.map(filled);
-      // One and the same buffer again and again, as many readers get it.
+      // Repeats the same buffer, as in a fan-out to many subscribers.
       const repeated = all.flatMap((chunk) => Array.from({ length: repeats }, () => chunk));
       for (const chunk of repeated) transport.write(chunk);
       for (const chunk of all) client.send(chunk);
@@ -93,7 +93,7 @@ it('does not read a client on while the server has paused it', async () => {
   expect(heard.bytes).toEqual([]);
   transport.resume();
   await until(() => heard.bytes.length > 0);
-  // what had come so far: the rest stays with the client until that is taken
+  // Only the bytes already in flight arrive. The rest stays at the client until they are consumed.
   expect(lengthOf(heard.bytes)).toBeLessThanOrEqual(UNREAD_BYTES_MAX + 4000);
   client.end();
   await until(() => heard.events.includes('ended'));
@@ -104,7 +104,7 @@ it('reports the end of a client once, behind its last bytes', async () => {
   const { client, transport, heard } = connected();
   transport.pause();
   client.send(filled(10, 1));
-  for (let turns = 0; turns < 20; turns++) await nextTurn(); // it has come, and waits for resume()
+  for (let turns = 0; turns < 20; turns++) await nextTurn(); // received, and queued until resume()
   client.cut();
   await until(() => heard.events.length > 0);
   expect(lengthOf(heard.bytes)).toBe(10);
@@ -136,7 +136,7 @@ it('delivers each chunk once, and then the end, to a receiver that pauses after 
   });
   for (const text of ['a', 'b', 'c']) client.send(Buffer.from(text));
   client.end();
-  for (let turns = 0; turns < 20; turns++) await nextTurn(); // all has arrived
+  for (let turns = 0; turns < 20; turns++) await nextTurn(); // everything has arrived
   for (let resumes = 0; resumes < 3; resumes++) {
     transport.resume();
     await nextTurn();

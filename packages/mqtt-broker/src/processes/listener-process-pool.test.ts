@@ -5,7 +5,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { ListenerProcesses } from './listener-process-pool.js';
 
-/** Processes that say nothing, as one does that hangs. */
+/** Creates processes that send no heartbeats, as if hung. */
 function silentProcesses() {
   const clock = new ManualClock();
   const lines: string[] = [];

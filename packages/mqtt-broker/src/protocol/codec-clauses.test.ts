@@ -34,7 +34,7 @@ function connect(version: Version, { flags = 2, properties, payload = ['c'] }: C
   return rawPacket(0x10, ...header(version), flags, [0, 60], properties ?? noProperties(version), ...payload);
 }
 
-/** Throws what the server's decoder throws; otherwise tells the packets after CONNECT. */
+/** Decodes the packets with the server's decoder and returns those after CONNECT. Decoder errors propagate. */
 function serve(version: Version, ...packets: readonly Buffer[]) {
   const recorder = new PacketRecorder();
   const decoder = new FrameDecoder(recorder, resolveFrameDecoderOptions());
@@ -67,7 +67,7 @@ function refusal(decode: () => unknown): MqttError {
   throw new Error('the packet was accepted');
 }
 
-/** [what is refused, how, and under which clause the error cites it]. */
+/** The invalid input, the expected error code, and the clause that the error cites. */
 type Row = readonly [what: string, code: Refusal, clause: string, decode: () => unknown];
 
 const publish = (flags: number, ...parts: readonly Part[]) => rawPacket(0x30 | flags, ...parts);

@@ -38,7 +38,9 @@ function connectBytes(version: ProtocolVersion): Buffer {
   });
 }
 
-/** Cuts `bytes` at the given places and feeds the pieces; an error ends it and is part of the result. */
+/**
+ * Splits `bytes` at the given offsets and decodes the chunks. An error stops decoding and is included in the result.
+ */
 function decodeCut(version: ProtocolVersion, bytes: Buffer, cuts: readonly number[]) {
   const recorder = new PacketRecorder();
   const decoder = new FrameDecoder(recorder, OPTIONS);
@@ -50,7 +52,7 @@ function decodeCut(version: ProtocolVersion, bytes: Buffer, cuts: readonly numbe
     for (let i = 1; i < places.length; i++) decoder.push(bytes.subarray(places[i - 1], places[i]));
     return { packets: recorder.packets, error: undefined, held: decoder.heldBytes };
   } catch (error) {
-    if (!(error instanceof MqttError)) throw error; // the one thing that must never happen
+    if (!(error instanceof MqttError)) throw error; // must never happen
     return { packets: recorder.packets, error: `${error.code} ${error.clause}`, held: 0 };
   }
 }
@@ -58,7 +60,7 @@ function decodeCut(version: ProtocolVersion, bytes: Buffer, cuts: readonly numbe
 const cuts = fc.array(fc.nat(5000), { maxLength: 12 });
 const version = fc.constantFrom(...VERSIONS);
 
-/** Bytes that look like packets: a plausible first byte and remaining length, anything in them. */
+/** Random bodies with a plausible first byte and remaining length. */
 const packetLike = fc
   .tuple(
     fc.constantFrom(0x30, 0x32, 0x34, 0x3b, 0x40, 0x50, 0x62, 0x70, 0x82, 0xa2, 0xc0, 0xe0, 0xf0),
@@ -132,9 +134,7 @@ describe('the server’s decoder, fed with anything', () => {
   });
 });
 
-/**
- * What a packet looks like after a round trip: without keys that are undefined, as the encoder has no sign for them.
- */
+/** A round trip drops keys whose value is undefined, because the encoding cannot represent them. */
 const toServer = (version: ProtocolVersion, bytes: Buffer): Recorded | undefined =>
   decodeCut(version, bytes, []).packets[0];
 

@@ -1,6 +1,6 @@
-// Holds the tests of this package against the specifications: each numbered rule of MQTT 5.0 and 3.1.1 has a test. The
-// test names the rule in brackets, in its title or in a comment above it: `[MQTT-1.5.4-1]` is a rule of MQTT 5.0,
-// `[MQTT311-3.8.3-4]` one that only MQTT 3.1.1 has, and `[MQTT5 §2.1.4]` a rule without a number.
+// Checks that each numbered rule of MQTT 5.0 and 3.1.1 has a test in this package. A test cites the rule in brackets,
+// in its title or in a comment above it: `[MQTT-1.5.4-1]` is a rule of MQTT 5.0, `[MQTT311-3.8.3-4]` a rule specific to
+// MQTT 3.1.1, and `[MQTT5 §2.1.4]` an unnumbered rule.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -10,7 +10,7 @@ import { describe, expect, it } from '@jest/globals';
 const SOURCE = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const TESTS = path.resolve(SOURCE, '../test');
 
-/** How many numbered statements each section has; `from` where the numbers do not start at 1. */
+/** The count of numbered statements per section. `from` is set if the numbering does not start at 1. */
 type Sections = Readonly<Record<string, number | { readonly from: number; readonly to: number }>>;
 
 const MQTT5: Sections = {
@@ -37,20 +37,20 @@ function rulesOf(prefix: string, sections: Sections): string[] {
   });
 }
 
-/** Rules that bind clients only. */
+/** Rules that apply only to clients. */
 const OF_CLIENTS = [
   'MQTT-3.1.2-20', 'MQTT-3.1.2-21', 'MQTT-3.2.2-4', 'MQTT-3.2.2-5', 'MQTT-3.2.2-14', 'MQTT-3.3.2-10', 'MQTT-3.3.4-8',
   'MQTT-4.5.0-2', 'MQTT-4.6.0-1',
 ]; // biome-ignore format: a table
 
-/** Rules for servers that leave a feature out, or choose otherwise than this one. */
+/** Rules for servers that omit a feature or make a different choice than this broker. */
 const OF_OTHER_SERVERS = {
   'MQTT-3.2.2-13': 'a retained will is refused by a server without retained messages',
   'MQTT-3.3.4-5': 'overlapping subscriptions get a copy each; here the session gets one',
   'MQTT311-3.8.3-2': 'filters with wildcards are refused by a server without wildcards',
 };
 
-/** Rules of MQTT 3.1.1 that MQTT 5.0 has too, under another number: the test of the second shows the first. */
+/** MQTT 3.1.1 rules that MQTT 5.0 repeats under another number. The MQTT 5.0 test covers both. */
 const ALSO_IN_MQTT5: Readonly<Record<string, string>> = {
   '1.5.3-1': '1.5.4-1', '1.5.3-2': '1.5.4-2', '1.5.3-3': '1.5.4-3', '2.2.2-1': '2.1.3-1', '2.2.2-2': '2.1.3-1',
   '2.3.1-1': '2.2.1-3', '2.3.1-2': '2.2.1-3', '2.3.1-3': '4.4.0-1', '2.3.1-4': '2.2.1-4', '2.3.1-5': '2.2.1-2',
@@ -88,7 +88,7 @@ const filesIn = (directory: string): string[] =>
 
 const isTest = (file: string): boolean => file.endsWith('.test.ts');
 
-/** What tests name: in brackets, or as a value that a row of a table has. */
+/** The rules that tests cite, in brackets or as a value in a table row. */
 const shown = new Set(
   [...filesIn(SOURCE), ...filesIn(TESTS)]
     .filter((file) => isTest(file) && file !== fileURLToPath(import.meta.url))

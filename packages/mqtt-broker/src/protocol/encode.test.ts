@@ -183,6 +183,6 @@ describe('AUTH', () => {
     expect(encodeAuth(packet, limited(whole))).toHaveLength(whole);
     expect(encodeAuth(packet, limited(whole - 1))).toHaveLength(lengthOf(withReason));
     expect(encodeAuth(packet, limited(lengthOf(withReason) - 1))).toHaveLength(lengthOf(bare));
-    expect(encodeAuth(packet, limited(lengthOf(bare) - 1))).toBeUndefined(); // method and data are no explanation
+    expect(encodeAuth(packet, limited(lengthOf(bare) - 1))).toBeUndefined(); // method and data are never dropped
   });
 });

@@ -52,7 +52,7 @@ const codeOf = (action: () => unknown): string => {
   return 'accepted';
 };
 
-/** Counts what Buffer.copy moves meanwhile. */
+/** Counts the bytes that Buffer.copy copies during `action`. */
 function countCopiedBytes(action: () => void): number {
   const { copy } = Buffer.prototype;
   let bytes = 0;
@@ -120,7 +120,7 @@ describe('FrameDecoder', () => {
   });
 
   it('copies each byte a bounded number of times, however the bytes are cut', () => {
-    // A megabyte of CONNECT in pieces of 64 bytes: a decoder that joins what it has at every piece copies 8 GB.
+    // A 1 MB CONNECT in 64-byte chunks. A decoder that concatenates on every chunk would copy 8 GB.
     const pairs = Array.from({ length: 100 }, () => [38, 'n'.repeat(5_000), 'v'.repeat(5_000)]);
     const packet = rawPacket(0x10, 'MQTT', 5, 2, [0, 0], rawProperties(...pairs.flat()), 'c');
     const recorder = new PacketRecorder();

@@ -1,5 +1,5 @@
-// Table 2-4 of MQTT 5.0, written down a second time and from the side of the packets, and held against the
-// decoder for every property at every place.
+// An independent transcription of MQTT 5.0 table 2-4, organized by packet. The decoder is checked against it for every
+// property in every packet.
 
 import { describe, expect, it } from '@jest/globals';
 import { decodeProperties } from './decode-properties.js';
@@ -61,7 +61,7 @@ function outcome(place: PropertyPlace, ...parts: readonly Part[]): string {
   }
 }
 
-const PLACES = Object.keys(ALLOWED) as (keyof typeof PropertyPlace)[]; // the keys of a record with these keys
+const PLACES = Object.keys(ALLOWED) as (keyof typeof PropertyPlace)[]; // the record has exactly these keys
 
 describe.each(PLACES)('properties of %s', (name) => {
   const place = PropertyPlace[name];

@@ -14,7 +14,7 @@ import { PacketRecorder } from './testing/packet-recorder.js';
 const MESSAGE: PublishedMessage = { topicName: 'sensor/1', payload: Buffer.from('21.5'), properties: undefined };
 const SHAPE: PublishShape = { version: 5, qos: 1, retain: false };
 
-/** The packet a receiver with this id makes of the frame. */
+/** Returns the packet that a receiver decodes from the frame. */
 function received(message: PublishedMessage, shape: PublishShape, send = { packetId: 7, dup: false }): PublishPacket {
   const frame = encodePublishFrame(message, shape);
   const bytes = Buffer.alloc(frame.bytes + 3);
@@ -88,7 +88,7 @@ describe('PublishFrame', () => {
   });
 
   it('lets nothing else of the publisher through', () => {
-    // As a hook might hand it on: properties that are not the message's.
+    // A hook might add properties that do not belong to a message.
     const smuggled = {
       contentType: 'x',
       willDelayInterval: 9,
@@ -137,7 +137,7 @@ describe('receivedFrame', () => {
         expect(as).toBe(wanted);
       }
     }
-    expect(found).toBe(shapes.length + 2 * 6); // each for its like; versions 3 and 4 are alike
+    expect(found).toBe(shapes.length + 2 * 6); // versions 3 and 4 share a frame
   });
 
   it('is not of a packet that was changed, has properties, is sent again or is large', () => {
@@ -165,7 +165,7 @@ describe('receivedFrame', () => {
 
 it('copies a payload once for all its receivers, also where Node has a large pool for small buffers', () => {
   const { poolSize } = Buffer;
-  Buffer.poolSize = 64 * 1024; // as Node 24 has it
+  Buffer.poolSize = 64 * 1024; // as in Node 24
   try {
     for (let i = 0; i < 3; i++) Buffer.allocUnsafe(poolSize / 2 - 1); // the next pool is large
     const payload = Buffer.alloc(100_000).subarray(0, 8000);

@@ -64,7 +64,7 @@ async function readToEnd(client: Socket): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-/** Writes until the kernel takes no more, and then some, which the transport has to queue. */
+/** Writes more than the kernel accepts, so that the transport has to queue the rest. */
 function overfill(transport: ClientTransport): Buffer {
   const written: Buffer[] = [];
   const next = (bytes: number) => written[written.push(randomBytes(bytes)) - 1] as Buffer;

@@ -111,7 +111,7 @@ describe('The common name of a client certificate', () => {
   const value = (type: number, content: Buffer) =>
     Buffer.concat([Buffer.from([type, content.length >> 8, content.length & 0xff]), content]);
   const name = value(0x22, Buffer.from('pump-7'));
-  /** As HAProxy writes it: flags, the result of the verification, the version of TLS and the name. */
+  /** Builds a TLS TLV as HAProxy does: flags, verification result, TLS version and name. */
   const tls = (flags: number, result: number, ...values: Buffer[]) =>
     value(0x20, Buffer.concat([Buffer.from([flags, 0, 0, 0, result]), value(0x21, Buffer.from('TLSv1.3')), ...values]));
 

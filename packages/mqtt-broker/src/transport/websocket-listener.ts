@@ -56,7 +56,7 @@ export async function listenWebSocket(options: WebSocketListenerOptions, accept:
   try {
     await listenAt(acceptor, { host: options.host, port, backlog, reusePort });
   } catch (error) {
-    server.close(); // ends its timer
+    server.close(); // stops its timer
     throw error;
   }
   const bound = boundPort(acceptor.server, port);

@@ -6,7 +6,7 @@ import type { WebSocket } from 'ws';
 import type { TransportReceiver } from './transport.js';
 import { WebSocketTransport } from './websocket-transport.js';
 
-/** A client whose frames are those that the test emits. */
+/** Opens a transport whose frames the test emits. */
 function openTransport({ mayBeProxied } = { mayBeProxied: true }) {
   const answers: string[] = [];
   const frames = { read: 0 };
@@ -59,7 +59,7 @@ it('Every frame counts, whatever it holds', () => {
 it('A client that is sent nothing hears of the broker before a proxy closes its connection', async () => {
   const { socket, transport, clock, pings } = openTransport();
   await clock.advance(60_000);
-  expect(pings).toEqual([]); // nobody has let it in
+  expect(pings).toEqual([]); // not accepted yet
   transport.admitted({ keepAliveSeconds: 1200, probeSeconds: 0 });
   await clock.advance(60_000);
   expect(pings).toEqual([85_000, 110_000]);
@@ -68,7 +68,7 @@ it('A client that is sent nothing hears of the broker before a proxy closes its 
   expect(pings.slice(2)).toEqual([160_000]); // 135,000 is soon after the message
   socket.bufferedAmount = 1;
   await clock.advance(60_000);
-  expect(pings).toHaveLength(3); // it does not read
+  expect(pings).toHaveLength(3); // the client does not read
   socket.emit('close', 1000);
   expect(clock.pendingTimers).toBe(0);
 });
