@@ -77,7 +77,7 @@ function decodeFilter(reader: PacketReader): string {
 }
 
 /**
- * Decodes a filter and its option bits: QoS 03, no local 04, retain as published 08, retain handling 30, reserved C0
+ * Decodes a filter and its option bits: QoS 03, no local 04, retain as published 08, retain handling 30, reserved 0xc0
  * (§3.8.3.1).
  */
 function decodeRequest(reader: PacketReader, { version, bridge }: DecodeContext): SubscriptionRequest {
