@@ -52,7 +52,7 @@ const LONG_TESTS = {
     'test/peer-transport',
   ],
   'packages/mqtt-broker': [
-    'src/session/ended-records',
+    'src/session/record-cleanup',
     'test/session-crowds',
     'test/quic',
     'test/slow-links',

@@ -18,7 +18,7 @@ import { LimitReport } from './limits/limit-report.js';
 import { holdStorages } from './log/storage-lock.js';
 import { clusterIdIn } from './metadata/cluster-id.js';
 import { type BrokerOptions, type ResolvedBrokerOptions, resolveBrokerOptions } from './options.js';
-import { plausibleClocks } from './session-lifecycle/unset-clock.js';
+import { plausibleClocks } from './session-lifecycle/fallback-clock.js';
 
 export interface StartBrokerDeps extends BrokerDeps<Broker> {
   /** The message storage. Its durability determines what a QoS 1 or 2 acknowledgement guarantees. */

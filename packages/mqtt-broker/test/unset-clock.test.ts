@@ -6,7 +6,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { BanStore } from '../src/access/index.js';
-import { plausibleClocks } from '../src/session-lifecycle/unset-clock.js';
+import { plausibleClocks } from '../src/session-lifecycle/fallback-clock.js';
 import { TestBroker, type TestClient } from '../src/testing/index.js';
 
 const HOUR_MS = 3_600_000;

@@ -21,8 +21,8 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { ClientTurns } from '../session/client-turns.js';
-import { object, text, wholeNumber } from '../session/written-fields.js';
+import { ClientTurns } from '../session/client-lock.js';
+import { object, text, wholeNumber } from '../session/json-field-validators.js';
 import type { OtherBrokers } from './other-brokers.js';
 
 /** The session that requests a filter. */

@@ -19,7 +19,7 @@ import { encodeStoredMessage } from '../log/stored-message.js';
 import { MqttError } from '../protocol/errors.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
-import { object, text, wholeNumber } from '../session/written-fields.js';
+import { object, text, wholeNumber } from '../session/json-field-validators.js';
 
 export interface GroupName {
   readonly group: string;

@@ -4,9 +4,9 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { KeptKind, KeptMessage } from '../delivery/qos2-snapshot-entry.js';
 import type { UnreadRange } from '../log/log-positions.js';
+import { list, text, wholeNumber } from '../session/json-field-validators.js';
 import { decodeSessionRecord, encodeSessionRecord, type SessionRecord } from '../session/session-record.js';
 import { decodeSubscription, encodeSubscription, type SubscriptionRecord } from '../session/subscription-record.js';
-import { list, text, wholeNumber } from '../session/written-fields.js';
 
 export interface MovedSession {
   readonly record: SessionRecord;

@@ -25,7 +25,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import { list, object, text, wholeNumber } from '../session/written-fields.js';
+import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
 import { type BrokerFrame, FrameType } from './broker-frames.js';
 import { type MovedSession, packSession, unpackSession } from './moved-session.js';
 import type { PeerBroker } from './peer-broker.js';

@@ -21,7 +21,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { SpreadAgreement } from '../log/retired-shards.js';
 import type { SlotAgreement, SlotLabels } from '../log/shard-slots.js';
-import { list, object, text, wholeNumber } from '../session/written-fields.js';
+import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
 import { BROKER_KEYS, decodeBroker, type ListedBroker } from './broker-list.js';
 import { LEASE_MS } from './broker-membership.js';
 

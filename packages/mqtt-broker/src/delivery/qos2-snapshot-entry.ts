@@ -12,6 +12,6 @@ export interface KeptMessage {
   /** 0 for a message that is `done`. */
   readonly packetId: number;
   readonly at: StoredAt;
-  /** The packet checksum of an inbound message, if known (incoming-packets.ts). */
+  /** The packet checksum of an inbound message, if known (inbound-qos2.ts). */
   readonly content?: number | undefined;
 }

@@ -16,7 +16,7 @@ import { SessionFetcher } from '../session-lifecycle/migration/session-fetcher.j
 import { SessionMoves } from '../session-lifecycle/migration/session-moves.js';
 import type { OpenedLog } from '../session-lifecycle/session-logs.js';
 import { SessionRegistry } from '../session-lifecycle/session-registry.js';
-import { SessionSurroundings, type SessionSurroundingsDeps } from '../session-lifecycle/session-surroundings.js';
+import { SessionSurroundings, type SessionSurroundingsDeps } from '../session-lifecycle/session-services.js';
 import type { GroupsOfCluster } from '../shared-subscriptions/group-coordinator.js';
 
 /** The number of sessions whose cursors are read per batch at startup. */

@@ -22,9 +22,9 @@ import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { INLINE_PAYLOAD_BYTES_MAX, type PublishFrame } from '../protocol/publish-frame.js';
 import { MANY } from '../routing/filter-subscribers.js';
 import type { Receiver } from '../routing/subscription-index.js';
+import { placesOf } from '../session/queued-offsets.js';
 import type { Session } from '../session/session.js';
 import type { SessionIndex, SessionMatch } from '../session/session-index.js';
-import { placesOf } from '../session/subscriber-places.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 import type { LocalListeners } from './local-listeners.js';
 

@@ -22,13 +22,13 @@ import type { MessageShards } from '../log/message-shards.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { OwedRetained } from '../retained/pending-retained.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
+import { placesOfSession } from '../session/queued-offsets.js';
 import type { SessionToWrite } from '../session/record-writer.js';
 import type { Session } from '../session/session.js';
 import type { SessionIndex } from '../session/session-index.js';
 import type { SessionLog } from '../session/session-log.js';
 import type { SessionStore } from '../session/session-store.js';
-import { placesOfSession } from '../session/subscriber-places.js';
-import type { SessionsInHandshake } from './sessions-in-handshake.js';
+import type { SessionsInHandshake } from './qos2-sessions.js';
 
 /** The broker components that sessions depend on. */
 export interface SessionFactoryDeps {

@@ -36,12 +36,12 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import { checkTopicName } from '../protocol/topic-filter.js';
 import type { PublishPath } from '../publish/publish-path.js';
 import type { RepeatedPublish } from '../publish/repeated-publish.js';
-import { contentOf } from '../session/incoming-packets.js';
+import { contentOf } from '../session/inbound-qos2.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { Subscriptions } from '../subscribe/subscriptions.js';
-import type { SessionSurroundings } from './session-surroundings.js';
-import type { SessionsInHandshake } from './sessions-in-handshake.js';
-import type { UnreleasedPackets } from './unreleased-packets.js';
+import type { SessionsInHandshake } from './qos2-sessions.js';
+import type { SessionSurroundings } from './session-services.js';
+import type { UnreleasedPackets } from './unreleased-qos2.js';
 
 export interface SessionLinkDeps {
   readonly clock: Clock;

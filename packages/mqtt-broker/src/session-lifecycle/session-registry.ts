@@ -9,7 +9,7 @@
 // session may still find a live record, and then finds all its queued messages too.
 //
 // A new session ends with its connection if no CONNACK was sent, because Session Present is only valid for a client
-// that knows about the session. [MQTT-3.2.2-4] session-owner.ts handles the same case after a crash.
+// that knows about the session. [MQTT-3.2.2-4] resume-or-discard.ts handles the same case after a crash.
 //
 // After close() no timer runs or is set, because a peer may own the sessions by then.
 
@@ -26,23 +26,23 @@ import { GONE_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
 import { wireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import { AwayNotes, noteFor } from '../session/away-notes.js';
-import { ClientTurns } from '../session/client-turns.js';
+import { ClientTurns } from '../session/client-lock.js';
+import { AwayNotes, noteFor } from '../session/deferred-offline-writes.js';
 import { ExpiryTimers, leftOf, sayIfClockIsBehind, setAbsent } from '../session/expiry-timers.js';
-import { isUnclear } from '../session/gathered-writes.js';
 import { isFenced, isPassing, type SessionToWrite } from '../session/record-writer.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import { holderFor, type SessionRecord } from '../session/session-record.js';
+import { isUnclear } from '../session/write-batcher.js';
 import { addressOf } from '../transport/transport.js';
 import type { WillPublisher } from '../will/will-publisher.js';
 import { checkIsNewest, checkIsWaiting, checkRoom } from './connect-checks.js';
 import { giveAway, sayNotGiven } from './migration/session-handover.js';
+import { fateOf } from './resume-or-discard.js';
 import { forgetRecord, isOver, isSame, lifetimeOf, type NewOwner, saveIfKept } from './session-checks.js';
 import { SessionBirths } from './session-epochs.js';
 import { SessionFactory } from './session-factory.js';
 import { type LinkOwner, SessionLink, type SessionLinkDeps } from './session-link.js';
-import { fateOf } from './session-owner.js';
-import type { SessionSurroundings, SessionSurroundingsDeps } from './session-surroundings.js';
+import type { SessionSurroundings, SessionSurroundingsDeps } from './session-services.js';
 import { Takeovers } from './takeovers.js';
 
 /**

@@ -6,7 +6,7 @@
 // then rejected, and the record is read again.
 //
 // A new session replaces a leftover record of an ended session, which may be deleting that record concurrently
-// (ended-records.ts).
+// (record-cleanup.ts).
 //
 // A failed write for an offline client is retried until it succeeds. Otherwise the record could stay stale for days,
 // and a restart would treat the client as connected and publish a will that it has discarded [MQTT-3.14.4-3]. A newer
@@ -17,9 +17,9 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { MqttError } from '../protocol/errors.js';
-import { isUnsent } from './gathered-writes.js';
 import { BEFORE, type SessionRecord } from './session-record.js';
 import { NO_REVISION, type SessionStore, type StoredSession, type SubscriptionChanges } from './session-store.js';
+import { isUnsent } from './write-batcher.js';
 
 /** Retry delay for an offline client. The session store limits how many sessions write concurrently. */
 const RETRY_MS = 5000;

@@ -14,7 +14,7 @@ import { OffsetSets } from '../log/offset-sets.js';
 import { StoredMessage } from '../log/stored-message.js';
 import type { LossReport } from '../losses/loss-report.js';
 import { readRecords } from '../losses/read-records.js';
-import { contentOf } from './incoming-packets.js';
+import { contentOf } from './inbound-qos2.js';
 import { isBeyond } from './load-sessions.js';
 import {
   decodeSessionLogEntry,
@@ -29,7 +29,7 @@ export interface RecoveredSession {
   readonly done: StoredAt[];
   /** Inbound messages that are waiting for PUBREL, by packet id. */
   readonly inbound: Map<number, StoredAt>;
-  /** Checksums of the `inbound` messages by packet id (incoming-packets.ts). Older releases wrote none. */
+  /** Checksums of the `inbound` messages by packet id (inbound-qos2.ts). Older releases wrote none. */
   readonly contents: Map<number, number>;
 }
 

@@ -13,8 +13,8 @@
 
 import { MqttError } from '../protocol/errors.js';
 import type { Properties, QoS, Will } from '../protocol/packets.js';
+import { list, object, text, wholeNumber } from './json-field-validators.js';
 import { decodeSubscriptionFields, type SubscriptionRecord } from './subscription-record.js';
-import { list, object, text, wholeNumber } from './written-fields.js';
 
 export interface WillRecord {
   readonly will: Will;

@@ -31,7 +31,6 @@ import { shortText } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { encodeSessionLoss, lossesPrefix, lossKey } from '../losses/loss.js';
 import { MqttError } from '../protocol/errors.js';
-import { bytesOf, GatheredWrites, OPERATION_BYTES_MAX, OPERATIONS_MAX, type SessionWrite } from './gathered-writes.js';
 import { sessionsPrefix } from './session-keys.js';
 import {
   decodeSessionRecord,
@@ -47,6 +46,7 @@ import {
   type SubscriptionRecord,
   type WrittenSubscription,
 } from './subscription-record.js';
+import { bytesOf, GatheredWrites, OPERATION_BYTES_MAX, OPERATIONS_MAX, type SessionWrite } from './write-batcher.js';
 
 /** Keys per range read. */
 const LOAD_PAGE = 1000;
@@ -287,8 +287,8 @@ export class SessionStore {
     }
     const session = readSession(clientId, kv, [...subscriptions.keys()]);
     if (typeof session === 'object') {
+      // of the current or a newer session
       for (const one of subscriptions.keys())
-        // of the current or a newer session
         if ('why' in one || one.born >= session.record.born) subscriptions.delete(one);
     } else await this.#setAside(clientId, kv, session);
     await this.#removeUnchanged([...subscriptions.values()]);

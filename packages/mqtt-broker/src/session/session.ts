@@ -19,7 +19,7 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import { type SubscriptionTarget, topicMatches } from '../protocol/topic-filter.js';
 import type { FilterSubscribers } from '../routing/filter-subscribers.js';
 import { NO_SEAT, type Subscription } from '../routing/subscription.js';
-import { IncomingPackets } from './incoming-packets.js';
+import { IncomingPackets } from './inbound-qos2.js';
 import type { RecordWriter } from './record-writer.js';
 import type { SessionHolder, SessionRecord, WillRecord } from './session-record.js';
 import type { SubscriptionChanges } from './session-store.js';

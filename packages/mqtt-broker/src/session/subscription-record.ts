@@ -12,7 +12,7 @@
 
 import type { QoS, RetainHandling } from '../protocol/packets.js';
 import type { EarlierGrant } from '../routing/subscription.js';
-import { list, object, text, wholeNumber } from './written-fields.js';
+import { list, object, text, wholeNumber } from './json-field-validators.js';
 
 export interface SubscriptionRecord {
   /** Unique within the session. May be reused after the subscription has ended. */

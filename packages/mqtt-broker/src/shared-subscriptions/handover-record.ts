@@ -9,7 +9,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { list, object, wholeNumber } from '../session/written-fields.js';
+import { list, object, wholeNumber } from '../session/json-field-validators.js';
 import { HandedAhead, type HandedAheadOffsets, NOTHING_AHEAD } from './delivered-offsets.js';
 import type { ShareBacklog } from './share-backlog.js';
 import type { GroupName } from './share-groups.js';

@@ -35,10 +35,10 @@ import type { SubscriptionRecord } from '../session/subscription-record.js';
 import type { GroupsOfCluster } from '../shared-subscriptions/group-coordinator.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import { besideOwn, type IdentifiedRequest } from './auto-subscribe-request.js';
-import { earlierOf } from './earlier-grants.js';
 import { heldLike, isExclusive } from './exclusive-prefix.js';
+import { earlierOf } from './qos-downgrade.js';
 import type { RetainedOnSubscribe } from './retained-on-subscribe.js';
-import { answerOld, answerUnsubscribe, inTime } from './suback-codes.js';
+import { answerOld, answerUnsubscribe, inTime } from './subscribe-acks.js';
 
 export interface SubscriptionsDeps {
   readonly options: ResolvedEngineOptions;

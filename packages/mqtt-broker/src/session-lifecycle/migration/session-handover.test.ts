@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { IncomingPackets } from '../../session/incoming-packets.js';
+import { IncomingPackets } from '../../session/inbound-qos2.js';
 import { pack } from './session-handover.js';
 
 it('gives no session away while it is not known which messages of its client are stored', async () => {

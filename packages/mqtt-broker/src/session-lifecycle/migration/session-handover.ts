@@ -10,7 +10,7 @@ import type { EngineMessages } from '../../pipeline/message-pipeline.js';
 import { MqttError } from '../../protocol/errors.js';
 import { isFenced } from '../../session/record-writer.js';
 import type { Session } from '../../session/session.js';
-import { stateOf } from '../unreleased-packets.js';
+import { stateOf } from '../unreleased-qos2.js';
 import { waitUntil } from './catch-up.js';
 
 /**

@@ -26,7 +26,7 @@ import type { Subscriptions } from '../../subscribe/subscriptions.js';
 import type { MetaSilence } from '../meta-timeout.js';
 import type { FoundPlaces, KeptSession, SessionFactory } from '../session-factory.js';
 import type { SessionRegistry } from '../session-registry.js';
-import { stateOf } from '../unreleased-packets.js';
+import { stateOf } from '../unreleased-qos2.js';
 import { type CatchUp, SETTLED_MS_MAX } from './catch-up.js';
 import { LEFT_BEHIND_MS_MAX } from './pending-writes.js';
 

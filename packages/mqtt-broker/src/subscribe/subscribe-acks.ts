@@ -1,3 +1,5 @@
+// Sends MQTT 3.1 SUBACKs and all UNSUBACKs, and limits how long a SUBACK may wait.
+
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { encodeSuback, encodeUnsuback } from '../protocol/encode.js';

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
-import { IncomingPackets } from '../session/incoming-packets.js';
+import { IncomingPackets } from '../session/inbound-qos2.js';
 import type { Session } from '../session/session.js';
-import { SessionsInHandshake } from './sessions-in-handshake.js';
+import { SessionsInHandshake } from './qos2-sessions.js';
 
 let asked: string[] = [];
 

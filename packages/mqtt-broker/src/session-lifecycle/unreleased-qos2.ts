@@ -11,7 +11,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
 import type { StoredAt } from '../log/message-position.js';
-import type { IncomingPacket } from '../session/incoming-packets.js';
+import type { IncomingPacket } from '../session/inbound-qos2.js';
 import type { Session } from '../session/session.js';
 import type { SessionLog } from '../session/session-log.js';
 import type { SessionState } from '../session/session-log-entry.js';

@@ -1,3 +1,5 @@
+// Associates each topic filter with the offsets of the messages queued for its persistent sessions.
+
 import { assert } from '@robustmq/stdx/assert';
 import { FilterPlaces } from '../delivery/filter-offsets.js';
 import type { FilterSubscribers } from '../routing/filter-subscribers.js';

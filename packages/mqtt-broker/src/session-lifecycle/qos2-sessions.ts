@@ -1,6 +1,6 @@
 import type { Session } from '../session/session.js';
 import type { SessionState } from '../session/session-log-entry.js';
-import { stateOf } from './unreleased-packets.js';
+import { stateOf } from './unreleased-qos2.js';
 
 /**
  * Tracks the persistent sessions that may have QoS 2 packets in flight. A session log snapshot visits them

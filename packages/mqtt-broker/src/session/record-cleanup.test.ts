@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { EndedRecords } from './ended-records.js';
+import { EndedRecords } from './record-cleanup.js';
 import type { RecordWriter } from './record-writer.js';
 
 it('EndedRecords holds so many that cannot be removed and no more, and says so', async () => {

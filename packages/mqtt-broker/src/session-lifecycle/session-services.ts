@@ -19,7 +19,7 @@ import type { LimitReport } from '../limits/limit-report.js';
 import type { MessageShards } from '../log/message-shards.js';
 import type { OwnershipCheck } from '../metadata/ownership-check.js';
 import type { EngineMessages } from '../pipeline/message-pipeline.js';
-import { EndedRecords } from '../session/ended-records.js';
+import { EndedRecords } from '../session/record-cleanup.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { SessionLog } from '../session/session-log.js';
 import type { SessionStore } from '../session/session-store.js';
@@ -34,9 +34,9 @@ import { WillPublisher } from '../will/will-publisher.js';
 import { WaitingSearch } from './backlog-scan.js';
 import { CatchUp } from './migration/catch-up.js';
 import { LeftBehind } from './migration/pending-writes.js';
+import { SessionsInHandshake } from './qos2-sessions.js';
 import type { SessionLogs } from './session-logs.js';
-import { SessionsInHandshake } from './sessions-in-handshake.js';
-import { UnreleasedPackets } from './unreleased-packets.js';
+import { UnreleasedPackets } from './unreleased-qos2.js';
 
 export interface SessionSurroundingsDeps {
   /** See StartBrokerDeps. */
