@@ -7,7 +7,7 @@ export { installPlugins } from './aedes/plugins.js';
 export type { Broker, Broker as RunningBroker } from './broker.js';
 export { type CheckBrokerDeps, checkBroker } from './check-broker.js';
 export { BrokerPort, type BrokerPortOptions } from './cluster/broker-port.js';
-export type { BrokerNetwork, ClusterPlace } from './cluster/other-brokers.js';
+export type { BrokerNetwork, ClusterPlace } from './cluster/cluster-view.js';
 export type {
   AedesHooks,
   BrokerHooks,

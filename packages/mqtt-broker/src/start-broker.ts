@@ -10,7 +10,7 @@ import { PolicyRights } from './access/current-rights.js';
 import { Broker } from './broker.js';
 import type { BrokerDeps } from './broker-deps.js';
 import { clusterOfOne } from './cluster/cluster-of-one.js';
-import { type ClusterPlace, OtherBrokers } from './cluster/other-brokers.js';
+import { type ClusterPlace, OtherBrokers } from './cluster/cluster-view.js';
 import { WaitingMemory } from './delivery/outbound-memory.js';
 import type { ObservedEngine } from './engine/engine.js';
 import { createEngine } from './engine/engine.js';

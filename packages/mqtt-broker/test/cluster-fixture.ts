@@ -5,7 +5,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import type { CurrentRights } from '../src/access/current-rights.js';
-import { OtherBrokers } from '../src/cluster/other-brokers.js';
+import { OtherBrokers } from '../src/cluster/cluster-view.js';
 import { createEngine } from '../src/engine/engine.js';
 import type { SessionEngine } from '../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';

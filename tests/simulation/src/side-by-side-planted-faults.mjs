@@ -24,7 +24,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'floor-not-lowered',
     what: 'the log is trimmed of what a session needs that has just come',
     from: 12,
-    file: `${CLUSTER}/log-floors.ts`,
+    file: `${CLUSTER}/low-watermarks.ts`,
     changes: [
       ['while (places.some((offset, shard) => offset < (this.#published[shard] ?? 0)))', 'while (places.length < 0)'],
       [
@@ -92,7 +92,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'puback-before-confirmed',
     what: 'PUBACK comes before the brokers of connected subscribers have the message',
     seconds: 1,
-    file: `${CLUSTER}/send-elsewhere.ts`,
+    file: `${CLUSTER}/forward-to-peers.ts`,
     changes: [
       [
         'for (const peer of receivers) peer.sendMessage(frame, settled);',
@@ -142,7 +142,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'what is sent again after a broken connection is applied again',
     from: 11,
     seconds: 1,
-    file: `${CLUSTER}/peer-broker.ts`,
+    file: `${CLUSTER}/peer-connection.ts`,
     changes: [
       ['this.#confirm(inForce);\n    this.#toldInForce', 'void inForce;\n    this.#toldInForce'],
       [
@@ -157,7 +157,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'what a broker sends that is off the list is still applied',
     from: 158,
     seconds: 1,
-    file: `${CLUSTER}/peer-brokers.ts`,
+    file: `${CLUSTER}/peer-connections.ts`,
     changes: [['peer.dismiss();\n      this.#deps.onGone(peer);', 'this.#deps.onGone(peer);']],
   },
   {
@@ -188,7 +188,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'both-give-up',
     what: 'of two CONNECTs with one client id none goes on',
     seconds: 1,
-    file: `${CLUSTER}/session-questions.ts`,
+    file: `${CLUSTER}/session-takeover.ts`,
     changes: [
       [
         'if (own !== undefined && (own > ticket || (own === ticket && epoch > from.epoch))) {',
@@ -216,7 +216,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
       [
         'else if (type === FrameType.removed) this.#joined.removed();',
         'else if (type === FrameType.removed) void 0;',
-        `${CLUSTER}/other-brokers.ts`,
+        `${CLUSTER}/cluster-view.ts`,
       ],
     ],
   },

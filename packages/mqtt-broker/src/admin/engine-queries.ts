@@ -24,7 +24,7 @@ import { StoredMessage } from '../log/stored-message.js';
 import type { Message } from '../protocol/message.js';
 import type { QoS } from '../protocol/packets.js';
 import type { Dispatcher } from '../publish/dispatcher.js';
-import { type AskedMessage, type Fate, type ReceiversReport, reportReceivers } from '../publish/receivers.js';
+import { type AskedMessage, type Fate, type ReceiversReport, reportReceivers } from '../publish/receiver-report.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import { type ComparedRights, compareRights, type RightChanges } from './acl-impact.js';
 import { BridgeInsight, type BridgeInsightDeps } from './bridge-session-queries.js';

@@ -2,7 +2,7 @@
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import { BrokerPort } from '../cluster/broker-port.js';
-import type { ClusterPlace } from '../cluster/other-brokers.js';
+import type { ClusterPlace } from '../cluster/cluster-view.js';
 import { MqttError } from '../protocol/errors.js';
 
 export interface AedesCluster {

@@ -1,7 +1,7 @@
 // Defines the wire format between brokers. A frame is a u32 length, a u8 type and the content. The length includes the
 // type and the content. Numbers are big-endian.
 //
-//   1  hello       JSON                                    handshake (broker-greeting.ts)
+//   1  hello       JSON                                    handshake (broker-handshake.ts)
 //   2  beat        u32 number, u64 highest ticket,         heartbeat request
 //                  u32 persistent session count, u64 wall time in ms,
 //                  u8 1 if the sender is impaired, u8 1 if it supports frames 9 and 10
@@ -9,17 +9,17 @@
 //   4  in force    u64 count of numbered frames applied    cumulative acknowledgement
 //   5  message     stored-message.ts                       QoS 0 message
 //   6  lent        QoS 0 message for one group member      group-frames.ts
-//   7  readings    JSON                                    told-readings.ts
+//   7  readings    JSON                                    peer-sys-stats.ts
 //   8  removed     last frame; the receiver was removed from the broker list
-//   9  wait        client id                               far-publishers.ts
-//   10 go on       client id                               far-publishers.ts
-//   11 piece, 12 taken, 13 behind, 14 unused               payloads-ahead.ts
+//   9  wait        client id                               remote-backpressure.ts
+//   10 go on       client id                               remote-backpressure.ts
+//   11 piece, 12 taken, 13 behind, 14 unused               payload-chunking.ts
 //   16 stored      u32 shard, u64 offset, then like 5      QoS 1 or 2 message stored at that position
 //   17 filter      u8 change, u8 kind, text                filter-table.ts
-//   18 question, 19 reply, 20 outcome: JSON                session-questions.ts
+//   18 question, 19 reply, 20 outcome: JSON                session-takeover.ts
 //   21 member, 22 counted, 23 lent, 24 returned            group-frames.ts
 //   26 once        u16 length, producer id, then like 5    message that another broker may already have sent
-//   27, 29         u32 number                              retained-questions.ts
+//   27, 29         u32 number                              retained-write-barrier.ts
 //   28 unstored    like 5                                  QoS 1 or 2 message that is not in the log
 //   30 stored once u32 shard, u64 offset, then like 26
 //

@@ -17,7 +17,7 @@ import type { HeldSubscription, Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
 import type { ToldFilters } from './filter-announcer.js';
 import type { FilterKind } from './filter-table.js';
-import { SILENCE_MS } from './peer-brokers.js';
+import { SILENCE_MS } from './peer-connections.js';
 
 /** The delivery path: from the log, or directly from the publisher's broker. */
 export type Way = 'log' | 'direct';

@@ -10,7 +10,7 @@
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import { BEFORE } from '../session/session-record.js';
 import type { ListedBroker } from './broker-list.js';
-import { type ClusterPlace, type Membership, OtherBrokers, type OtherBrokersDeps } from './other-brokers.js';
+import { type ClusterPlace, type Membership, OtherBrokers, type OtherBrokersDeps } from './cluster-view.js';
 
 export interface ClusterOfOneDeps extends Pick<OtherBrokersDeps, 'clock' | 'logger' | 'reached'> {
   /** See StartBrokerDeps. */

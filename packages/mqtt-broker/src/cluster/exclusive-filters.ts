@@ -23,7 +23,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { ClientTurns } from '../session/client-lock.js';
 import { object, text, wholeNumber } from '../session/json-field-validators.js';
-import type { OtherBrokers } from './other-brokers.js';
+import type { OtherBrokers } from './cluster-view.js';
 
 /** The session that requests a filter. */
 export interface FilterOwner {

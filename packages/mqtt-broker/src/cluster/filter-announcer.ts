@@ -11,8 +11,8 @@ import { MqttError } from '../protocol/errors.js';
 import { TopicTrie } from '../routing/topic-trie.js';
 import { FrameType } from './broker-frames.js';
 import { FILTER_KINDS, type FilterKind } from './filter-table.js';
-import type { PeerBroker } from './peer-broker.js';
-import { SILENCE_MS } from './peer-brokers.js';
+import type { PeerBroker } from './peer-connection.js';
+import { SILENCE_MS } from './peer-connections.js';
 
 /** `known` marks the end of the initial filter snapshot sent to a new peer. */
 export type FilterNews =

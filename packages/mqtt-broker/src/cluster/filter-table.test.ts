@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { type Clock, ManualClock } from '@robustmq/stdx/clock';
 import { decodeNews, encodeNews, ToldFilters } from './filter-announcer.js';
 import { FilterTable } from './filter-table.js';
-import type { PeerBroker } from './peer-broker.js';
+import type { PeerBroker } from './peer-connection.js';
 
 const peer = (name: string) => ({ name }) as unknown as PeerBroker; // only compared by identity
 

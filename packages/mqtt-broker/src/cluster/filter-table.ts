@@ -5,7 +5,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
 import { TopicTrie } from '../routing/topic-trie.js';
-import type { PeerBroker } from './peer-broker.js';
+import type { PeerBroker } from './peer-connection.js';
 
 /**
  * How messages reach the subscribers of a filter:

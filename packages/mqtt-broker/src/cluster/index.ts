@@ -2,4 +2,4 @@
 
 export { sessionsPrefix } from '../session/session-keys.js';
 export { BROKER_KEYS, decodeBroker, type ListedBroker } from './broker-list.js';
-export { isUnknownName } from './peer-broker.js';
+export { isUnknownName } from './peer-connection.js';

@@ -1,5 +1,5 @@
-import type { LogFloors } from './log-floors.js';
-import type { OtherBrokers } from './other-brokers.js';
+import type { OtherBrokers } from './cluster-view.js';
+import type { LogFloors } from './low-watermarks.js';
 
 /** The cluster that a broker has joined. A standalone broker joins a cluster of one. */
 export interface JoinedCluster {

@@ -5,12 +5,12 @@ import { encodeStoredMessage } from '../log/stored-message.js';
 import { MqttError } from '../protocol/errors.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { type BrokerFrame, encodeFrame, FrameType } from './broker-frames.js';
-import { decodeOnce, encodeOnce } from './once-messages.js';
+import { decodeOnce, encodeOnce } from './message-deduplication.js';
 
 export interface SentElsewhere {
   /** The log position of a stored QoS 1 or 2 message, which some subscribers read from the log. */
   readonly at: StoredAt | undefined;
-  /** Identifies a message that another broker may already have sent (once-messages.ts). */
+  /** Identifies a message that another broker may already have sent (message-deduplication.ts). */
   readonly producerId?: string | undefined;
 }
 

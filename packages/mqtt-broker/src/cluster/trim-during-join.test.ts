@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { ListedBroker } from './broker-list.js';
-import { LogFloors } from './log-floors.js';
+import { LogFloors } from './low-watermarks.js';
 
 const listed = (...states: readonly (readonly [number, ListedBroker['state']])[]) =>
   states.map(([epoch, state]) => ({ epoch, state }) as ListedBroker); // no other field is read

@@ -9,7 +9,7 @@ import { credentialsOf } from '../access/authenticator.js';
 import { type Ban, bannedBecause } from '../access/ban.js';
 import { isBridge } from '../access/bridge-names.js';
 import { USER_REMOVED } from '../access/removed-users.js';
-import type { ConnectTicket } from '../cluster/session-questions.js';
+import type { ConnectTicket } from '../cluster/session-takeover.js';
 import type { Traces } from '../diagnostics/traces.js';
 import { GONE_BEFORE_CONNACK, type LinkToSession } from '../engine-api/engine-contract.js';
 import type { TurnAway } from '../limits/connect-limiter.js';

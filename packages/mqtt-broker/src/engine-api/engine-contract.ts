@@ -13,8 +13,8 @@
 //     because their acks must stay in order. [MQTT-4.6.0-2]
 //   - The engine writes all responses and deliveries to the port's outbox, in order.
 
-import type { ConnectTicket } from '../cluster/session-questions.js';
-import type { ToldReadings } from '../cluster/told-readings.js';
+import type { ToldReadings } from '../cluster/peer-sys-stats.js';
+import type { ConnectTicket } from '../cluster/session-takeover.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { ListenedTo, LocalMessage, MessageListener } from '../delivery/local-message.js';
 import type { BacklogKinds } from '../limits/backlog.js';
@@ -26,7 +26,7 @@ import type {
   UnsubscribePacket,
 } from '../protocol/packets.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
-import type { AckNumbers } from '../publish/ack-waits.js';
+import type { AckNumbers } from '../publish/ack-latency.js';
 import type { ConsumeOptions, StreamMessage } from '../streams/stream-consumers.js';
 
 export interface AttachRequest {

@@ -8,7 +8,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import type { ListedBroker } from '../cluster/broker-list.js';
 import type { JoinedCluster } from '../cluster/joined-cluster.js';
-import type { ToldReadings } from '../cluster/told-readings.js';
+import type { ToldReadings } from '../cluster/peer-sys-stats.js';
 import type { DelayedDuty } from '../delayed/delayed-publisher.js';
 import type { ClusterNumbers, ServingTogether } from '../engine-api/engine-contract.js';
 import type { EngineMessages } from '../pipeline/message-pipeline.js';

@@ -28,7 +28,7 @@ import type { OwnershipCheck } from '../metadata/ownership-check.js';
 import { Dispatcher } from '../publish/dispatcher.js';
 import { LocalListeners } from '../publish/local-listeners.js';
 import { PublishPath } from '../publish/publish-path.js';
-import { RepeatedPublish } from '../publish/repeated-publish.js';
+import { RepeatedPublish } from '../publish/qos2-retransmission.js';
 import { OwedRetained } from '../retained/pending-retained.js';
 import { RetainedReader } from '../retained/retained-reader.js';
 import type { RetainedStore } from '../retained/retained-store.js';

@@ -7,7 +7,7 @@
 //   - If storing fails, an MQTT 5 client gets an error reason code and an MQTT 3 client is disconnected without an
 //     acknowledgement. The client then retries. Its later messages are also rejected until it can have seen the
 //     failure, because they would otherwise be stored before the retried message.
-//   - A QoS 2 packet is published only once until PUBREL, however often it is retransmitted (repeated-publish.ts).
+//   - A QoS 2 packet is published only once until PUBREL, however often it is retransmitted (qos2-retransmission.ts).
 //     [MQTT-4.3.3-10]
 //   - Messages from one publisher to one topic are delivered in arrival order, so a message that needs no storage waits
 //     for an earlier message that does. The protocol requires no order across QoS levels [MQTT-4.6.0-6], but clients
@@ -21,11 +21,11 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type Producer, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
+import type { FromElsewhere } from '../cluster/cluster-view.js';
 import type { BrokersWanting } from '../cluster/filter-table.js';
-import { idOfPlace, OnceMessages } from '../cluster/once-messages.js';
-import type { FromElsewhere } from '../cluster/other-brokers.js';
-import type { PayloadAhead } from '../cluster/payloads-ahead.js';
-import { sendElsewhere, sendPayloadAhead } from '../cluster/send-elsewhere.js';
+import { sendElsewhere, sendPayloadAhead } from '../cluster/forward-to-peers.js';
+import { idOfPlace, OnceMessages } from '../cluster/message-deduplication.js';
+import type { PayloadAhead } from '../cluster/payload-chunking.js';
 import type { FrameOutcome } from '../cluster/unconfirmed-frames.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { LocalMessage } from '../delivery/local-message.js';
@@ -51,12 +51,12 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { LinkToClient } from '../session/session.js';
 import type { SessionMatch } from '../session/session-index.js';
-import { AckWaits } from './ack-waits.js';
-import { birthCertificateOf } from './birth-certificate.js';
+import { AckWaits } from './ack-latency.js';
+import { Settlement } from './ack-settlement.js';
 import type { Audience, Dispatcher } from './dispatcher.js';
 import { PendingPublish } from './pending-publish.js';
-import { receiversInWords, reportReceivers } from './receivers.js';
-import { Settlement } from './settlement.js';
+import { receiversInWords, reportReceivers } from './receiver-report.js';
+import { birthCertificateOf } from './sparkplug-birth-certificate.js';
 
 export interface PublishPathDeps {
   readonly clock: Clock;

@@ -32,9 +32,9 @@ import { type ExpiredRemoval, ExpiredRemovals } from './expired-removals.js';
 import { ExpiredSweep } from './expiry-sweep.js';
 import { RemovalTimes, removalRecord, timeOfRemoval } from './removal-times.js';
 import { ComingRetained } from './retained-in-transit.js';
-import { type FirstTopicsQuery, firstTopics } from './retained-order.js';
 import { sizeOf } from './retained-size.js';
 import { type RetainedMatch, RetainedTrie } from './retained-trie.js';
+import { type FirstTopicsQuery, firstTopics } from './sorted-topic-listing.js';
 
 /** Maximum time that a subscriber waits for pending changes. Several hundred times the append latency. */
 const SUBSCRIBERS_WAIT_MS = 1000;

@@ -3,8 +3,8 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { SharedPortions } from '@robustmq/stdx/portioned-loop';
 import fc from 'fast-check';
 import { topicMatches } from '../protocol/topic-filter.js';
-import { firstTopics } from './retained-order.js';
 import { type PageLimits, type RetainedMatch, RetainedTrie } from './retained-trie.js';
+import { firstTopics } from './sorted-topic-listing.js';
 
 const names = fc
   .array(fc.constantFrom('a', 'b', '', '$x', '__proto__', 'constructor'), { minLength: 1, maxLength: 5 })

@@ -1,6 +1,6 @@
 // Checks that can reject the CONNECT of an authenticated client.
 
-import { overtaken } from '../cluster/session-questions.js';
+import { overtaken } from '../cluster/session-takeover.js';
 import { type AttachRequest, GONE_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
 import type { LimitReport } from '../limits/limit-report.js';
 import { MqttError } from '../protocol/errors.js';

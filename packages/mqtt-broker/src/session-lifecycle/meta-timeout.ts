@@ -8,7 +8,7 @@
 import { MetaError } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import type { OtherBrokers } from '../cluster/other-brokers.js';
+import type { OtherBrokers } from '../cluster/cluster-view.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { SessionStore } from '../session/session-store.js';

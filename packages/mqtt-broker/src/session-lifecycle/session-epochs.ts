@@ -1,5 +1,5 @@
 import type { Clock } from '@robustmq/stdx/clock';
-import type { OtherBrokers } from '../cluster/other-brokers.js';
+import type { OtherBrokers } from '../cluster/cluster-view.js';
 
 /**
  * Allocates the initial epochs of new sessions. Epochs increase across the sessions of a client id, although nothing is

@@ -10,7 +10,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { CurrentRights } from '../access/current-rights.js';
 import { withoutPrefix } from '../access/permission.js';
-import type { PayloadAhead } from '../cluster/payloads-ahead.js';
+import type { PayloadAhead } from '../cluster/payload-chunking.js';
 import type { DelayedPublisher } from '../delayed/delayed-publisher.js';
 import { AckQueue } from '../delivery/ack-queue.js';
 import type { SessionPort } from '../delivery/client-port.js';
@@ -35,7 +35,7 @@ import {
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { checkTopicName } from '../protocol/topic-filter.js';
 import type { PublishPath } from '../publish/publish-path.js';
-import type { RepeatedPublish } from '../publish/repeated-publish.js';
+import type { RepeatedPublish } from '../publish/qos2-retransmission.js';
 import { contentOf } from '../session/inbound-qos2.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { Subscriptions } from '../subscribe/subscriptions.js';

@@ -2,7 +2,7 @@
 // the messages of all share groups to their members on all brokers.
 //
 //   - QoS 1 and 2 messages for groups are stored, so the next coordinator resumes from the groups' cursors. The
-//     publisher's broker forwards QoS 0 messages to the coordinator (other-brokers.ts).
+//     publisher's broker forwards QoS 0 messages to the coordinator (cluster-view.ts).
 //   - Each broker reports its members to the coordinator, and reports them all again when the coordinator changes.
 //   - SUBACK is delayed until the coordinator has persisted the group's cursor. The group therefore receives every
 //     message that is acknowledged after SUBACK.
@@ -21,6 +21,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
 import { StorageError } from '@robustmq/storage-adapter';
 import { type BrokerFrame, FrameType } from '../cluster/broker-frames.js';
+import type { OtherBrokers } from '../cluster/cluster-view.js';
 import {
   decodeMembership,
   decodeNews,
@@ -30,9 +31,8 @@ import {
   type GroupMembership,
   type GroupNews,
 } from '../cluster/group-frames.js';
-import type { LogFloors } from '../cluster/log-floors.js';
-import type { OtherBrokers } from '../cluster/other-brokers.js';
-import { HEARD_MS, type PeerBroker } from '../cluster/peer-broker.js';
+import type { LogFloors } from '../cluster/low-watermarks.js';
+import { HEARD_MS, type PeerBroker } from '../cluster/peer-connection.js';
 import type { AwayPlaces } from '../delivery/offline-index.js';
 import type { SharedSubscription } from '../routing/shared-group.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';

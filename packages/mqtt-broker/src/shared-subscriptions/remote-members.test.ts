@@ -10,7 +10,7 @@ import {
   encodeOutcome,
   type GroupNews,
 } from '../cluster/group-frames.js';
-import type { PeerBroker } from '../cluster/peer-broker.js';
+import type { PeerBroker } from '../cluster/peer-connection.js';
 import type { Assignment } from '../delivery/session-delivery.js';
 import { StoredMessage } from '../log/stored-message.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';

@@ -9,7 +9,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { encodeFrame, FrameType } from '../cluster/broker-frames.js';
 import { encodeLent, type GroupMembership, type LoanOutcome } from '../cluster/group-frames.js';
-import type { PeerBroker } from '../cluster/peer-broker.js';
+import type { PeerBroker } from '../cluster/peer-connection.js';
 import type { GroupMember } from '../delivery/group-member.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
 import type { Assignment } from '../delivery/session-delivery.js';

@@ -1,6 +1,6 @@
 // Aggregates the `$SYS` statistics of all brokers in a cluster.
 
-import type { Readings } from '../cluster/told-readings.js';
+import type { Readings } from '../cluster/peer-sys-stats.js';
 
 /**
  * Statistics of shared storage. Every broker counts the same data, so the minimum is used. A broker that has not seen

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import type { Readings } from '../cluster/told-readings.js';
+import type { Readings } from '../cluster/peer-sys-stats.js';
 import { newConnectionCounters } from '../connection/connection-deps.js';
 import { WriteTurn } from '../delivery/flush-scheduler.js';
 import type { EngineStats } from '../engine-api/engine-contract.js';

@@ -11,9 +11,9 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import type { LogFloors } from '../../cluster/log-floors.js';
-import type { MovedSession } from '../../cluster/moved-session.js';
-import { ANSWER_MS_MAX, type AskedSession } from '../../cluster/session-questions.js';
+import type { LogFloors } from '../../cluster/low-watermarks.js';
+import { ANSWER_MS_MAX, type AskedSession } from '../../cluster/session-takeover.js';
+import type { MovedSession } from '../../cluster/session-transfer-format.js';
 import type { EngineMessages } from '../../pipeline/message-pipeline.js';
 import { owed } from '../../retained/pending-retained.js';
 import type { CursorCommitter } from '../../session/cursor-committer.js';

@@ -3,7 +3,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { backlogKinds } from '../limits/backlog.js';
 import type { BrokerState, ListedBroker, Unheard } from './broker-list.js';
-import { PeerBrokers } from './peer-brokers.js';
+import { PeerBrokers } from './peer-connections.js';
 
 const nothing = () => {};
 const listed = (epoch: number, state: BrokerState): ListedBroker => {

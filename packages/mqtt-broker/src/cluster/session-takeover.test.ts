@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { type BrokerFrame, FrameType } from './broker-frames.js';
-import { SessionQuestions } from './session-questions.js';
+import { SessionQuestions } from './session-takeover.js';
 
 /** Creates a fake peer that records the parsed frames it receives. */
 const peer = (epoch: number) => {

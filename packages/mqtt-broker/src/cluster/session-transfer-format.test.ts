@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { type MovedSession, packSession, unpackSession } from './moved-session.js';
+import { type MovedSession, packSession, unpackSession } from './session-transfer-format.js';
 
 const moved: MovedSession = {
   record: {

@@ -5,7 +5,7 @@ import { LARGE_BYTES } from '../protocol/frame-reader.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { BrokersWanting } from './filter-table.js';
 import { encodeMessageFrame, type SentElsewhere } from './message-frames.js';
-import type { PayloadAhead } from './payloads-ahead.js';
+import type { PayloadAhead } from './payload-chunking.js';
 import type { FrameOutcome } from './unconfirmed-frames.js';
 
 /**

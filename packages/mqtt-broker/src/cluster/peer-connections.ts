@@ -7,9 +7,9 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Moment } from '@robustmq/stdx/moment';
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { answerGreeting, GREETING_MS_MAX, type GreetedPeer } from './broker-greeting.js';
+import { answerGreeting, GREETING_MS_MAX, type GreetedPeer } from './broker-handshake.js';
 import type { ListedBroker, Unheard } from './broker-list.js';
-import { MUTE_MS_MAX, PeerBroker, type PeerBrokerDeps } from './peer-broker.js';
+import { MUTE_MS_MAX, PeerBroker, type PeerBrokerDeps } from './peer-connection.js';
 
 /** If two brokers cannot reach each other for this long, one of them is evicted. */
 export const SILENCE_MS = 15_000;

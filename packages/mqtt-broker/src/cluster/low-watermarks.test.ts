@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { KillableMeta } from '../testing/killable-stores.js';
-import { LogFloors } from './log-floors.js';
+import { LogFloors } from './low-watermarks.js';
 
 it('a floor that was raised without an answer is lowered for a session that comes', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });

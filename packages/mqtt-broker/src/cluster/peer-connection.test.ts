@@ -9,8 +9,8 @@ import { backlogKinds, type HeldPublisher } from '../limits/backlog.js';
 import { transportPair } from '../testing/transport-pair.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { encodeFrame, FrameType } from './broker-frames.js';
-import { answerGreeting, type GreetingDeps, greet } from './broker-greeting.js';
-import { PeerBroker, type PeerBrokerDeps } from './peer-broker.js';
+import { answerGreeting, type GreetingDeps, greet } from './broker-handshake.js';
+import { PeerBroker, type PeerBrokerDeps } from './peer-connection.js';
 import { UnconfirmedFrames } from './unconfirmed-frames.js';
 
 const clock = new ManualClock();

@@ -2,7 +2,7 @@
 // miss a message that a peer dispatched before it received the filter, and that is not yet in the retained store.
 
 import { FrameType } from './broker-frames.js';
-import type { PeerBroker } from './peer-broker.js';
+import type { PeerBroker } from './peer-connection.js';
 
 export class RetainedQuestions {
   /** Pending requests, by peer and request number. */

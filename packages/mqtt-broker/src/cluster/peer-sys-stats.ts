@@ -3,7 +3,7 @@
 
 import { object } from '../session/json-field-validators.js';
 import { encodeFrame, FrameType } from './broker-frames.js';
-import type { PeerBroker } from './peer-broker.js';
+import type { PeerBroker } from './peer-connection.js';
 
 /** Values by topic, relative to the broker's `$SYS` topic. */
 export type Readings = Readonly<Record<string, string | number>>;

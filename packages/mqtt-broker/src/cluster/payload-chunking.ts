@@ -1,4 +1,4 @@
-// Transfers large payloads to a peer in chunks, before their messages are published (send-elsewhere.ts):
+// Transfers large payloads to a peer in chunks, before their messages are published (forward-to-peers.ts):
 //
 //   sender      piece      u32 payload number, bytes              one chunk
 //   receiver    taken                                             acknowledges one chunk

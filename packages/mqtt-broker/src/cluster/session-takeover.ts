@@ -16,7 +16,7 @@
 //     broker replies to the others immediately, and they stop waiting, so no deadlock is possible.
 //   - A query may arrive after its CONNECT was abandoned. It never takes the session from a later connection.
 //   - A CONNECT blocks no other connection until its client is authenticated.
-//   - A ticket is at least the wall time and exceeds every known ticket; heartbeats carry the highest (peer-broker.ts).
+//   - A ticket is at least the wall time and above all known tickets; heartbeats carry the highest known ticket.
 //     With clock skew, a client that switches brokers within one heartbeat interval may get a lower ticket. If its
 //     CONNECT did arrive later, the query is repeated with a ticket above the reported one.
 //   - A session that was handed over reverts to its previous owner unless the receiver confirms the takeover.
@@ -27,8 +27,8 @@ import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
 import { type BrokerFrame, FrameType } from './broker-frames.js';
-import { type MovedSession, packSession, unpackSession } from './moved-session.js';
-import type { PeerBroker } from './peer-broker.js';
+import type { PeerBroker } from './peer-connection.js';
+import { type MovedSession, packSession, unpackSession } from './session-transfer-format.js';
 
 /**
  * Timeout for a peer's reply. An old connection closes within milliseconds, and its appends complete within a second.

@@ -22,10 +22,10 @@ import { Backlog, type BacklogKinds, type HeldPublisher, NO_LIMITS } from '../li
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { type BrokerFrame, encodeFrame, FrameType, isNumbered } from './broker-frames.js';
-import { type BrokerIdentity, type Greeted, type GreetedPeer, greet } from './broker-greeting.js';
-import { FarPublishers } from './far-publishers.js';
+import { type BrokerIdentity, type Greeted, type GreetedPeer, greet } from './broker-handshake.js';
 import type { FramedTransport, FrameReceiver } from './framed-transport.js';
-import { ArrivingPayloads, type PayloadAhead, PayloadsAhead } from './payloads-ahead.js';
+import { ArrivingPayloads, type PayloadAhead, PayloadsAhead } from './payload-chunking.js';
+import { FarPublishers } from './remote-backpressure.js';
 import { type Awaited, type FrameOutcome, UnconfirmedFrames } from './unconfirmed-frames.js';
 
 export const BEAT_MS = 500;

@@ -12,7 +12,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { CommonLog } from '../session/cursor-committer.js';
 import { list, wholeNumber } from '../session/json-field-validators.js';
-import type { OtherBrokers } from './other-brokers.js';
+import type { OtherBrokers } from './cluster-view.js';
 
 export interface LogFloorsDeps {
   readonly meta: MetaClient;

@@ -10,11 +10,11 @@
 //     id for a retransmission. Instead, the client is disconnected and resends the packet.
 
 import { assert } from '@robustmq/stdx/assert';
-import { idOfPlace, type OnceMessages } from '../cluster/once-messages.js';
+import { idOfPlace, type OnceMessages } from '../cluster/message-deduplication.js';
 import { reasonOfFailure } from '../log/failure-reason.js';
 import { mayBeDone } from '../log/lost-append.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
-import type { AckWaits } from './ack-waits.js';
+import type { AckWaits } from './ack-latency.js';
 import type { PendingPublish } from './pending-publish.js';
 
 export class Settlement {

@@ -13,17 +13,17 @@ import type { LimitReport } from '../limits/limit-report.js';
 import { OwnershipCheck } from '../metadata/ownership-check.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { type BrokerFrame, FrameType, isNumbered } from './broker-frames.js';
-import { isThere } from './broker-greeting.js';
+import { isThere } from './broker-handshake.js';
 import type { BrokerLife, ListedBroker } from './broker-list.js';
 import { BrokerMembership, LEASE_MS, SERVES_ON_MS } from './broker-membership.js';
 import { decodeNews, ToldFilters } from './filter-announcer.js';
 import { type BrokersWanting, type FilterKind, FilterTable } from './filter-table.js';
 import { decodeMessageFrame, isMessageFrame, type SentElsewhere } from './message-frames.js';
-import { type BrokerDialer, HEARD_MS, type PeerBroker } from './peer-broker.js';
-import { PeerBrokers } from './peer-brokers.js';
-import { RetainedQuestions } from './retained-questions.js';
-import { type GiveSession, SessionQuestions, type SessionQuestionsDeps } from './session-questions.js';
-import { ToldReadings } from './told-readings.js';
+import { type BrokerDialer, HEARD_MS, type PeerBroker } from './peer-connection.js';
+import { PeerBrokers } from './peer-connections.js';
+import { ToldReadings } from './peer-sys-stats.js';
+import { RetainedQuestions } from './retained-write-barrier.js';
+import { type GiveSession, SessionQuestions, type SessionQuestionsDeps } from './session-takeover.js';
 
 /** The identity and cluster settings of this broker. */
 export interface ClusterPlace {

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { BrokerFrameReader, encodeFrame, FRAME_BYTES_MAX, FrameType } from './broker-frames.js';
-import { ArrivingPayloads, PayloadsAhead } from './payloads-ahead.js';
+import { ArrivingPayloads, PayloadsAhead } from './payload-chunking.js';
 
 const MIB = 1024 * 1024;
 

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import type { PeerBroker } from './peer-broker.js';
-import { RetainedQuestions } from './retained-questions.js';
+import type { PeerBroker } from './peer-connection.js';
+import { RetainedQuestions } from './retained-write-barrier.js';
 
 const peerThat = (isHeard: boolean) => {
   const heard: Buffer[] = [];
