@@ -50,9 +50,9 @@ describe('the frame format', () => {
         const group = toWrite(given, first);
         const bytes = Buffer.concat(encoder.encode(group, { generation, position }));
         let at = 0;
-        group.forEach(({ kind, sequence, parts, length }, groupPlace) => {
+        group.forEach(({ kind, sequence, parts, length }, groupIndex) => {
           const header = readFrameHeader(bytes, at, generation);
-          expect(header).toEqual({ kind, sequence, length, groupPlace });
+          expect(header).toEqual({ kind, sequence, length, groupIndex });
           expect(frameIsIntact(bytes, at, { length, location: { generation, position: position + at } })).toBe(true);
           const payload = bytes.subarray(at + FRAME_HEADER_BYTES, at + FRAME_HEADER_BYTES + length);
           expect(payload.equals(Buffer.concat(parts))).toBe(true);
