@@ -4,7 +4,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { checkAuth } from './access/check-auth.js';
+import { checkAuth } from './access/validate-auth-options.js';
 import { DEFAULT_STORAGE } from './log/storage-rules.js';
 import { isKindOfStore } from './log/stream-policy.js';
 import { type BrokerOptions, type ListenerOptions, resolveBrokerOptions } from './options.js';

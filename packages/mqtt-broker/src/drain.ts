@@ -3,7 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import { isBridge } from './access/bridge-names.js';
+import { isBridge } from './access/bridge-client-id.js';
 import type { Connection } from './connection/connection.js';
 import { ReasonCode } from './protocol/reason-codes.js';
 

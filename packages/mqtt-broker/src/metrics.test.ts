@@ -9,7 +9,7 @@ import { Bans } from './access/bans.js';
 import { HttpAuthorizer } from './access/http-authorizer.js';
 import { registerClusterMetrics } from './cluster-metrics.js';
 import { newConnectionCounters } from './connection/connection-deps.js';
-import { ReadTurn } from './connection/read-turn.js';
+import { ReadTurn } from './connection/read-scheduler.js';
 import { WriteTurn } from './delivery/flush-scheduler.js';
 import { PacketMemory } from './delivery/inbound-memory.js';
 import { resolveFlapping } from './limits/flap-detector.js';

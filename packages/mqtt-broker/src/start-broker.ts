@@ -6,7 +6,7 @@ import type { Prng } from '@robustmq/stdx/prng';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { type Access, openAccess } from './access/access.js';
 import { Bans } from './access/bans.js';
-import { PolicyRights } from './access/current-rights.js';
+import { PolicyRights } from './access/permission-recheck.js';
 import { Broker } from './broker.js';
 import type { BrokerDeps } from './broker-deps.js';
 import { clusterOfOne } from './cluster/cluster-of-one.js';

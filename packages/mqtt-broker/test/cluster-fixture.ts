@@ -4,7 +4,7 @@ import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
-import type { CurrentRights } from '../src/access/current-rights.js';
+import type { CurrentRights } from '../src/access/permission-recheck.js';
 import { OtherBrokers } from '../src/cluster/cluster-view.js';
 import { createEngine } from '../src/engine/engine.js';
 import type { SessionEngine } from '../src/engine-api/engine-contract.js';

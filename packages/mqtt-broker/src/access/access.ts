@@ -9,6 +9,7 @@ import { MqttError } from '../protocol/errors.js';
 import { inOrderOfNames, type RuleSets, watchRules } from './access-store.js';
 import { Acl } from './acl.js';
 import { type AclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.js';
+import { TIMEOUT_MS_MAX } from './auth-http-client.js';
 import { AUTH_METHODS, type AuthMethod, type AuthOptions } from './auth-options.js';
 import type { Authenticator } from './authenticator.js';
 import { type Authorizer, both } from './authorizer.js';
@@ -16,14 +17,13 @@ import { CertificateUsers } from './certificate-users.js';
 import type { EnhancedAuthenticator } from './enhanced-authenticator.js';
 import { HttpAuthenticator, type HttpAuthOptions } from './http-authenticator.js';
 import { HttpAuthorizer } from './http-authorizer.js';
-import { TIMEOUT_MS_MAX } from './http-questions.js';
 import { JwtAuthenticator } from './jwt-authenticator.js';
-import { KeptUsers } from './kept-users.js';
 import { PasswordFile } from './password-file.js';
 import { configuredUsers, PasswordUsers, type UserSource } from './password-users.js';
 import { RemovedUsers } from './removed-users.js';
 import { ruleWarnings } from './rule-warnings.js';
 import { ScramAuthenticator } from './scram-authenticator.js';
+import { KeptUsers } from './stored-users.js';
 
 export interface AccessDeps {
   /** See StartBrokerDeps. */

@@ -14,10 +14,10 @@ import { assert } from '@robustmq/stdx/assert';
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import { covers, overlaps } from '../protocol/topic-filter.js';
 import { type AclRule, type PlainNames, plainNamesOf } from './acl-rule.js';
+import { OrderedRules } from './acl-rule-index.js';
 import type { AclOptions } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
 import { whyNoLevel } from './client-placeholder.js';
-import { OrderedRules } from './ordered-rules.js';
 import { isOwnState, isReserved } from './reserved-topics.js';
 
 /** Maximum cached verdicts per client. Most publishers use few topics; the others cause cache misses. */

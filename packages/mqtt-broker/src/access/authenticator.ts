@@ -3,8 +3,8 @@
 import type { ConnectPacket, ProtocolVersion } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { PeerAddress } from '../transport/transport.js';
-import { claimedInLog } from './claimed-name.js';
-import { isThenable } from './foreign-code.js';
+import { claimedInLog } from './redact-username.js';
+import { isThenable } from './safe-callbacks.js';
 
 /** The credentials from a CONNECT packet, and the client's address. */
 export interface Credentials {

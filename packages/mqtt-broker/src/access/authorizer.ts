@@ -2,8 +2,8 @@
 
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { PeerAddress } from '../transport/transport.js';
-import { isThenable } from './foreign-code.js';
 import { isOwnState, isRefusedMessage, isReserved } from './reserved-topics.js';
+import { isThenable } from './safe-callbacks.js';
 
 /** The client information that is passed to an authorizer. */
 export interface ClientIdentity {

@@ -3,7 +3,7 @@
 
 import type { Acl } from './acl.js';
 import { type ClientIdentity, reservedTopicsAuthorizer } from './authorizer.js';
-import { claimedInLog } from './claimed-name.js';
+import { claimedInLog } from './redact-username.js';
 import { isReserved } from './reserved-topics.js';
 
 export interface DeniedRequest {

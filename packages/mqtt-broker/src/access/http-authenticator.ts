@@ -18,8 +18,8 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
+import { DeniedByStatus, fieldOf, HttpQuestions } from './auth-http-client.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
-import { DeniedByStatus, fieldOf, HttpQuestions } from './http-questions.js';
 
 export interface HttpAuthOptions {
   readonly url: string;

@@ -8,7 +8,8 @@
 //
 //   - A malformed response or an unexpected status is a denial, and is not cached.
 //   - If the service is unavailable or the queue is full, the promise rejects and the request is undecided, so the
-//     client must resend its message (permission.ts). An unavailable service is first retried after RETRY_PAUSES_MS.
+//     client must resend its message (fail-closed-authorizer.ts). An unavailable service is first retried after
+//     RETRY_PAUSES_MS.
 //   - Verdicts are cached per connection for `cacheMs`, so that a publisher stays on the fast path.
 //   - At most `atOnceMax` requests are in flight and WAITING_MAX are queued. Identical requests of a client are merged.
 
@@ -21,8 +22,8 @@ import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { pause } from '@robustmq/stdx/pause';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
+import { fieldOf, HttpQuestions, isNoAnswer } from './auth-http-client.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
-import { fieldOf, HttpQuestions, isNoAnswer } from './http-questions.js';
 
 export interface HttpAuthorizerOptions {
   readonly url: string;

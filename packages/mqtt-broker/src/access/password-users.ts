@@ -4,8 +4,8 @@ import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
 import { HASHES_AT_ONCE, HashQueue } from './hash-queue.js';
+import { ProvenPasswords } from './password-cache.js';
 import { fitsQuickHash, NOBODY, type PasswordHash, parsePasswordHash, verifyPassword } from './password-hash.js';
-import { ProvenPasswords } from './proven-passwords.js';
 import { fitsScramVerifier, NOBODYS_VERIFIER, type ScramVerifier } from './scram-verifier.js';
 
 /** Maximum password checks that one broker queues for hashing. */
@@ -36,7 +36,7 @@ export interface UserSource {
  *
  *   - Refusing an unknown user takes as long as refusing a wrong password, so that timing does not reveal user names.
  *   - Checks run in the hash queue. If WAITING_MAX checks are queued, the client is refused with "server busy".
- *   - A previously verified password (proven-passwords.ts) or one that matches a cheap Mosquitto hash bypasses the
+ *   - A previously verified password (password-cache.ts) or one that matches a cheap Mosquitto hash bypasses the
  *     queue, so that a fleet connects quickly. A wrong password always costs a full hash. If the queue is full, these
  *     fast paths are disabled for that user, so that an attacker cannot guess faster than the queue allows.
  *   - A stored SCRAM verifier is tried first, which admits a fleet ten times faster after a restart. This is no weaker,

@@ -3,8 +3,8 @@
 import { shadowedEntry } from '../protocol/config-entry-parser.js';
 import { covers } from '../protocol/topic-filter.js';
 import type { AclRule, PlainNames } from './acl-rule.js';
+import { OrderedRules } from './acl-rule-index.js';
 import { isPlainLevel } from './client-placeholder.js';
-import { OrderedRules } from './ordered-rules.js';
 
 const WARNINGS_MAX = 100;
 /** No topic contains U+0000, so only a wildcard or a placeholder matches these. */

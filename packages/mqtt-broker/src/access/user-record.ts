@@ -4,7 +4,7 @@
 //
 // `role` is the dashboard role. A user without a role can connect only over MQTT. `scram` is "none" if only the slower
 // hash may be stored. It is absent if the password predates SCRAM support, and the next password login then adds it
-// (kept-users.ts).
+// (stored-users.ts).
 
 import { randomBytes } from 'node:crypto';
 import { newPasswords } from './hash-queue.js';

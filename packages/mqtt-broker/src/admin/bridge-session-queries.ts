@@ -4,7 +4,7 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { SharedPortions } from '@robustmq/stdx/portioned-loop';
 import { StorageError } from '@robustmq/storage-adapter';
-import { isBridge } from '../access/bridge-names.js';
+import { isBridge } from '../access/bridge-client-id.js';
 import { earliest } from '../delivery/oldest-queued-message.js';
 import { StoredMessage } from '../log/stored-message.js';
 import type { StreamShards } from '../log/stream-shards.js';

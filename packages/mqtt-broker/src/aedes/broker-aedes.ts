@@ -11,7 +11,7 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type AedesOptions, type AedesPublishPacket, Aedes as LibraryAedes } from 'aedes';
 import type { Authorizer, ClientIdentity } from '../access/authorizer.js';
-import { settledInTime, tell } from '../access/foreign-code.js';
+import { settledInTime, tell } from '../access/safe-callbacks.js';
 import type { ClientHooksDeps } from '../connection/client-hooks.js';
 import type { Extension } from '../connection/extension.js';
 import type { DeliveredMessage, ListenedTo, LocalMessage, MessageListener } from '../delivery/local-message.js';

@@ -2,7 +2,7 @@
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { AedesOptions } from 'aedes';
-import { isThenable } from '../access/foreign-code.js';
+import { isThenable } from '../access/safe-callbacks.js';
 import type { AedesHooks } from '../connection/broker-hooks.js';
 
 /** A program may replace a handler at any time. */

@@ -3,11 +3,11 @@
 
 import type { Subscription } from 'aedes';
 import type { Authorizer, ClientIdentity, Verdict } from '../access/authorizer.js';
-import { isBridge } from '../access/bridge-names.js';
-import { isThenable, tell } from '../access/foreign-code.js';
+import { isBridge } from '../access/bridge-client-id.js';
+import { isThenable, tell } from '../access/safe-callbacks.js';
 import type { BrokerHooks, DeliveryAnswer, PublishAnswer, SubscribeAnswer } from '../connection/broker-hooks.js';
 import type { Authorize, Checked } from '../connection/extension.js';
-import { changedDelivery, changedPacket } from '../connection/hook-answers.js';
+import { changedDelivery, changedPacket } from '../connection/hook-results.js';
 import type { DeliveredMessage } from '../delivery/local-message.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { Client, ClientOwner } from './client.js';

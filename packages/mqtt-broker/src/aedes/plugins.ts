@@ -2,7 +2,7 @@
 // plug-in would silently disable the checks of the first. Here the handlers of all plug-ins run, in order.
 
 import type { AedesPublishPacket, Subscription } from 'aedes';
-import { tell } from '../access/foreign-code.js';
+import { tell } from '../access/safe-callbacks.js';
 import { asError, DEFAULT_HANDLERS, type Handlers, unverified } from './handlers.js';
 
 type Callback<Result> = (error: Error | null, result: Result) => void;

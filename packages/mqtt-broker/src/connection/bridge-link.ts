@@ -2,13 +2,13 @@
 // session, except that it skips authentication and is exempt from the limits and rules for external clients.
 
 import { bridgeAuthorizer } from '../access/authorizer.js';
-import { Permission } from '../access/permission.js';
+import { Permission } from '../access/fail-closed-authorizer.js';
 import type { DeliveryContext } from '../delivery/client-port.js';
 import type { DeliveredAs, DeliveredMessage } from '../delivery/local-message.js';
 import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
 import { ClientHooks, type ClientHooksDeps, type Recipient } from './client-hooks.js';
-import { ClientTopics } from './client-topics.js';
 import type { ConnectionDeps } from './connection-deps.js';
+import { ClientTopics } from './topic-resolver.js';
 
 /** User property with the publish time, in Unix milliseconds. */
 const PUBLISHED_AT = 'published-at';

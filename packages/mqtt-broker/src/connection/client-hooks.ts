@@ -1,8 +1,8 @@
 // Invokes the embedding application's hooks so that a faulty hook never grants access.
 //
-//   - An invalid result (hook-answers.ts) is a denial.
+//   - An invalid result (hook-results.ts) is a denial.
 //   - An exception, a rejection or a timeout refuses a CONNECT. It leaves a message or subscription undecided, as for
-//     an authorizer (permission.ts), because a bug must not cause a message to be acknowledged and dropped.
+//     an authorizer (fail-closed-authorizer.ts), because a bug must not cause a message to be acknowledged and dropped.
 //   - These failures are logged, with rate limiting.
 //   - A synchronous result is returned synchronously, so the fast path creates no promise.
 
@@ -11,13 +11,13 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { ClientIdentity, Decision, Verdict } from '../access/authorizer.js';
-import { isThenable, settledInTime, tell } from '../access/foreign-code.js';
+import { isThenable, settledInTime, tell } from '../access/safe-callbacks.js';
 import type { DeliveryContext, SessionPort } from '../delivery/client-port.js';
 import type { DeliveredAs, DeliveredMessage } from '../delivery/local-message.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { BrokerHooks, ConnectionEnd, ConnectRequest } from './broker-hooks.js';
-import { changedDelivery, changedPacket, changedRequest } from './hook-answers.js';
+import { changedDelivery, changedPacket, changedRequest } from './hook-results.js';
 import { isRedirect, type Redirect } from './redirect.js';
 
 export interface ClientHooksDeps {

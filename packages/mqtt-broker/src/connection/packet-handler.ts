@@ -40,7 +40,7 @@ import {
   reportRefused,
 } from './packet-permission.js';
 import { qosNotSupported } from './qos-not-supported.js';
-import { FREE_PACKETS, type TurnReader } from './read-turn.js';
+import { FREE_PACKETS, type TurnReader } from './read-scheduler.js';
 import { TopicAliases } from './topic-aliases.js';
 
 /** Reasons to pause reading, as bit flags. Several can be set at once. */

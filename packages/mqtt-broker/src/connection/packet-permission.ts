@@ -3,9 +3,9 @@
 // Synchronous results are returned synchronously, so the fast path creates no promise.
 
 import type { Decision } from '../access/authorizer.js';
-import type { PolicyRights } from '../access/current-rights.js';
 import type { DeniedRequest } from '../access/denial-cause.js';
-import { withoutPrefix } from '../access/permission.js';
+import { withoutPrefix } from '../access/fail-closed-authorizer.js';
+import type { PolicyRights } from '../access/permission-recheck.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';

@@ -6,7 +6,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { ShardStorage } from '@robustmq/storage-adapter';
-import type { CurrentRights } from '../access/current-rights.js';
+import type { CurrentRights } from '../access/permission-recheck.js';
 import { endClient } from '../admin/disconnect-client.js';
 import { EngineInsight } from '../admin/engine-queries.js';
 import { clusterOfOne } from '../cluster/cluster-of-one.js';

@@ -11,7 +11,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { WaitAllowances } from './wait-allowances.js';
+import { WaitAllowances } from './backpressure-budget.js';
 
 /** Longer than a burst, but shorter than any keep-alive timeout. */
 const SLOW_MS_MAX = 1000;

@@ -3,7 +3,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { EventLog } from '../diagnostics/event-log.js';
-import { CountedLines } from './counted-lines.js';
+import { CountedLines } from './counting-log.js';
 
 /** Maps each limit that a client can reach to the setting that raises it. docs/reference/limits.md lists them all. */
 export const LIMIT_SETTINGS = {

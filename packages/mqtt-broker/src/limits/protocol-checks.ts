@@ -6,7 +6,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { CountedLines } from './counted-lines.js';
+import { CountedLines } from './counting-log.js';
 import type { CHECK_OPTIONS, OptionsOf } from './option-tables.js';
 
 /** A description of each violation. docs/reference/limits.md describes the effects of both modes. */

@@ -5,7 +5,7 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import type { ShardStorage } from '@robustmq/storage-adapter';
-import type { CurrentRights } from '../access/current-rights.js';
+import type { CurrentRights } from '../access/permission-recheck.js';
 import { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { JoinedCluster } from '../cluster/joined-cluster.js';
 import { DelayedPublisher } from '../delayed/delayed-publisher.js';

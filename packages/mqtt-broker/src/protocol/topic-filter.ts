@@ -33,7 +33,7 @@ export interface InvalidTopic {
 const SHARE = '$share/';
 const EXCLUSIVE = '$exclusive/';
 const REPLAY = '$replay/';
-/** Shorthand for `$share/$queue/` (connection/client-topics.ts). */
+/** Shorthand for `$share/$queue/` (connection/topic-resolver.ts). */
 const QUEUE = '$queue/';
 
 export function parseTopicFilter(text: string, limits: TopicLimits): SubscriptionTarget | InvalidTopic {

@@ -5,7 +5,7 @@
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { LimitedLog } from '@robustmq/stdx/limited-log';
-import { tell } from '../access/foreign-code.js';
+import { tell } from '../access/safe-callbacks.js';
 import type { MessageListener } from '../delivery/local-message.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { TopicTrie } from '../routing/topic-trie.js';

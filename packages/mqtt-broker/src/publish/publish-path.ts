@@ -33,7 +33,7 @@ import { isInTime } from '../delivery/message-expiry.js';
 import type { QueueBudget } from '../delivery/queue-budget.js';
 import type { LiveTopics } from '../diagnostics/live-topics.js';
 import type { Backlog } from '../limits/backlog.js';
-import { CountedLines } from '../limits/counted-lines.js';
+import { CountedLines } from '../limits/counting-log.js';
 import type { HandedOut } from '../log/dispatched-offsets.js';
 import { FENCE_RECORD } from '../log/fence-record.js';
 import { LogFollower } from '../log/log-follower.js';

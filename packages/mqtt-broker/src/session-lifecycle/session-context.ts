@@ -6,8 +6,8 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientIdentity } from '../access/authorizer.js';
-import { isBridge } from '../access/bridge-names.js';
-import type { CurrentRights } from '../access/current-rights.js';
+import { isBridge } from '../access/bridge-client-id.js';
+import type { CurrentRights } from '../access/permission-recheck.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { DurableDelivery, DurableDeliveryDeps } from '../delivery/durable-delivery.js';
 import type { DurableInflightDeps } from '../delivery/durable-inflight.js';

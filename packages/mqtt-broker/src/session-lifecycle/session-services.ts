@@ -8,7 +8,7 @@ import { ChurnMap } from '@robustmq/stdx/churn-map';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { PortionedLoop } from '@robustmq/stdx/portioned-loop';
-import type { CurrentRights } from '../access/current-rights.js';
+import type { CurrentRights } from '../access/permission-recheck.js';
 import { ExclusiveFilters } from '../cluster/exclusive-filters.js';
 import type { KnowledgeOfMove } from '../cluster/filter-announcer.js';
 import type { JoinedCluster } from '../cluster/joined-cluster.js';

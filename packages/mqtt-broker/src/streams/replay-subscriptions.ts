@@ -18,7 +18,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
-import { isBridge } from '../access/bridge-names.js';
+import { isBridge } from '../access/bridge-client-id.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
 import { isInTime } from '../delivery/message-expiry.js';

@@ -10,7 +10,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { inPortions, PortionedLoop } from '@robustmq/stdx/portioned-loop';
-import type { CurrentRights } from '../access/current-rights.js';
+import type { CurrentRights } from '../access/permission-recheck.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { ReasonCode } from '../protocol/reason-codes.js';

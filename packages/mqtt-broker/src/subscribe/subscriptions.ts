@@ -10,7 +10,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { shortText } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
-import { isBridge } from '../access/bridge-names.js';
+import { isBridge } from '../access/bridge-client-id.js';
 import type { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { ExclusiveFilters } from '../cluster/exclusive-filters.js';
 import type { KnowledgeOfMove, ToldFilters } from '../cluster/filter-announcer.js';

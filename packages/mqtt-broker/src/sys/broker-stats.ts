@@ -1,5 +1,5 @@
 import type { ConnectionCounters } from '../connection/connection-deps.js';
-import type { ReadTurn } from '../connection/read-turn.js';
+import type { ReadTurn } from '../connection/read-scheduler.js';
 import type { WriteTurn } from '../delivery/flush-scheduler.js';
 import type { PacketMemory } from '../delivery/inbound-memory.js';
 import type { EngineStats } from '../engine-api/engine-contract.js';

@@ -21,7 +21,7 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { ownCopy } from '@robustmq/stdx/packed-bytes';
 import type { Producer } from '@robustmq/storage-adapter';
-import type { CurrentRights } from '../access/current-rights.js';
+import type { CurrentRights } from '../access/permission-recheck.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { isLate, READING_MS } from '../limits/late-timers.js';
 import type { Message } from '../protocol/message.js';

@@ -19,8 +19,8 @@ import {
   reservedTopicsAuthorizer,
   type Verdict,
 } from './authorizer.js';
-import { isBridge } from './bridge-names.js';
-import { isThenable } from './foreign-code.js';
+import { isBridge } from './bridge-client-id.js';
+import { isThenable } from './safe-callbacks.js';
 
 /** Placeholder address and protocol version for a publisher that may be offline when its message becomes due. */
 const ABSENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;

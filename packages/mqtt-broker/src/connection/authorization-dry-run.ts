@@ -1,7 +1,7 @@
 // Dry-runs the authorization of a PUBLISH or SUBSCRIBE, so that operators can see why it would be rejected.
 
 import type { ClientIdentity, Decision } from '../access/authorizer.js';
-import { withoutPrefix } from '../access/permission.js';
+import { withoutPrefix } from '../access/fail-closed-authorizer.js';
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import type { ConnectionDeps } from './connection-deps.js';
 

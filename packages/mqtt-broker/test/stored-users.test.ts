@@ -5,9 +5,9 @@ import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { KeptUsers } from '../src/access/kept-users.js';
 import { formatPasswordHash } from '../src/access/password-hash.js';
 import { PasswordUsers } from '../src/access/password-users.js';
+import { KeptUsers } from '../src/access/stored-users.js';
 
 const KEY = 'mqtt/default/users/ann';
 

@@ -6,7 +6,7 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { Authorizer, ClientIdentity, Decision } from './authorizer.js';
-import { isThenable, settledInTime } from './foreign-code.js';
+import { isThenable, settledInTime } from './safe-callbacks.js';
 
 export interface PermissionDeps {
   readonly authorizer: Authorizer;

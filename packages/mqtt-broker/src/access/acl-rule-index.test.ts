@@ -4,7 +4,7 @@ import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { overlaps } from '../protocol/topic-filter.js';
 import { type AclRule, parseAclRule } from './acl-rule.js';
-import { OrderedRules } from './ordered-rules.js';
+import { OrderedRules } from './acl-rule-index.js';
 
 const level = fc.constantFrom('a', 'b', '+', '$x', '');
 const filterOf = (one: fc.Arbitrary<string>) =>

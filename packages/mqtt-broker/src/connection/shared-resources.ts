@@ -3,9 +3,9 @@ import { WriteTurn } from '../delivery/flush-scheduler.js';
 import { PacketMemory } from '../delivery/inbound-memory.js';
 import type { WaitingMemory } from '../delivery/outbound-memory.js';
 import { DeadlineWheel } from '../limits/deadline-wheel.js';
-import { PortionedQueue } from '../limits/portioned-queue.js';
+import { PortionedQueue } from '../limits/time-sliced-queue.js';
 import type { ConnectionDeps } from './connection-deps.js';
-import { ReadTurn } from './read-turn.js';
+import { ReadTurn } from './read-scheduler.js';
 
 /** Creates the timer wheel, I/O schedulers and packet memory that all connections share. */
 export function sharedByConnections(

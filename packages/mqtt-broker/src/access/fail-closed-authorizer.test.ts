@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { both, type ClientIdentity } from './authorizer.js';
-import { Permission } from './permission.js';
+import { Permission } from './fail-closed-authorizer.js';
 
 const CLIENT: ClientIdentity = {
   clientId: 'c',

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { FREE_PACKETS, PACKETS_MAX, ReadTurn, type TurnReader } from './read-turn.js';
+import { FREE_PACKETS, PACKETS_MAX, ReadTurn, type TurnReader } from './read-scheduler.js';
 
 const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
 

@@ -8,7 +8,7 @@ import { MqttError } from '../protocol/errors.js';
 import type { AuthPacket, Properties } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { type ConnectionDeps, countUp } from './connection-deps.js';
-import { EnhancedLogin, type LoginOwner, type Proved } from './enhanced-login.js';
+import { EnhancedLogin, type LoginOwner, type Proved } from './enhanced-auth-exchange.js';
 import type { ProvedIdentity } from './extension.js';
 
 /** The connection methods that ClientProof needs. */

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { terms } from '../src/connection/connack-terms.js';
+import { terms } from '../src/connection/connack-negotiation.js';
 import { resolveBrokerOptions } from '../src/options.js';
 import type { ConnectPacket } from '../src/protocol/packets.js';
 

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { Clock } from '@robustmq/stdx/clock';
-import { PortionedQueue } from './portioned-queue.js';
+import { PortionedQueue } from './time-sliced-queue.js';
 
 it('does some at once and the rest in later turns, in the order they came', () => {
   const turns: (() => void)[] = [];

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
+import { ProvenPasswords } from './password-cache.js';
 import { NOBODY } from './password-hash.js';
-import { ProvenPasswords } from './proven-passwords.js';
 
 const password = Buffer.from('secret');
 
