@@ -159,7 +159,8 @@ module.exports = {
     {
       name: 'mqtt-broker-own-stores',
       severity: 'error',
-      comment: 'only a broker that is given no metadata, or has no peers, opens its own; all other files use the client',
+      comment:
+        'only a broker that is given no metadata, or has no peers, opens its own; all other files use the client',
       from: { path: inside('mqtt-broker'), pathNot: [production.pathNot, '/(own-stores|cluster-of-one)\\.ts$'] },
       to: { path: OWN_META.map((one) => `^packages/${one}`) },
     },
