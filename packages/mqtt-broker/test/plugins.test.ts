@@ -196,3 +196,69 @@ it.each([
   expect(client.pending.map(({ type }) => type).sort()).toEqual(['puback', 'puback', 'publish', 'publish']);
   expect(seen).toEqual(['1', '2']);
 });
+
+describe('while a client connects', () => {
+  const ann = { ...PERSISTENT, username: 'ann', password: 'any' };
+  const isOwn = (client: unknown, topic: string) => topic.startsWith(`${Object(client).username}/`);
+  const ownTopics = assigning({
+    authenticate: (_client, _username, _password, done) => done(null, true),
+    authorizePublish: (client, { topic }, done) => done(isOwn(client, topic) ? null : new Error('foreign topic')),
+    authorizeSubscribe: (client, asked, done) => done(null, isOwn(client, asked.topic) ? asked : null),
+  });
+
+  it.each(['ann/#', '$share/workers/ann/#'])('a per-user rule keeps the queue of %s', async (filter) => {
+    await using broker = await start([ownTopics]);
+    const reader = await broker.connect(ann);
+    expect((await reader.subscribe([filter, '$share/ann/bob/#'], { qos: 1 })).reasonCodes).toEqual([1, 0x87]);
+    reader.disconnect();
+    await broker.broker.publish({ topicName: 'ann/door', payload: Buffer.from('open'), qos: 1 });
+    expect(String((await (await broker.connect(ann)).receive('publish')).payload)).toBe('open');
+  });
+
+  it('a per-user rule applies to the will', async () => {
+    await using broker = await start([ownTopics]);
+    const codeOfWill = async (topicName: string) => {
+      const will = {
+        topicName,
+        payload: Buffer.from('offline'),
+        qos: 0,
+        retain: false,
+        properties: undefined,
+      } as const;
+      return (await broker.open().connect({ ...ann, will })).reasonCode;
+    };
+    expect([await codeOfWill('bob/state'), await codeOfWill('ann/state')]).toEqual([0x87, 0]);
+  });
+
+  it('preConnect cannot assign the client id of a bridge', async () => {
+    const renames = assigning({
+      preConnect: (_client, packet, done) => done(null, Boolean(Object.assign(packet, { clientId: '$bridge/cloud' }))),
+    });
+    await using broker = await start([renames]);
+    expect((await broker.open().connect({ clientId: 'cloud' })).reasonCode).toBe(ReasonCode.clientIdentifierNotValid);
+  });
+
+  it('hooks.aedes checks automatic subscriptions', async () => {
+    await using broker = await TestBroker.start({
+      meta: createMemoryMeta(),
+      autoSubscribe: ['open/#', 'secret/#'],
+      hooks: {
+        aedes: { authorizeSubscribe: (_client, asked, done) => done(null, asked.topic === 'open/#' ? asked : null) },
+      },
+    });
+    const client = await broker.connect();
+    for (const topicName of ['secret/key', 'open/door'])
+      await broker.broker.publish({ topicName, payload: Buffer.from('value') });
+    expect((await client.receive('publish')).topicName).toBe('open/door');
+  });
+});
+
+it('client.conn closes with the connection', async () => {
+  await using broker = await start([]);
+  const client = await broker.connect({ clientId: 'sensor' });
+  const closed = new Promise((resolve) =>
+    broker.broker.aedes.clients['sensor']?.conn.once('close', () => resolve(true)),
+  );
+  client.disconnect();
+  expect(await closed).toBe(true);
+});

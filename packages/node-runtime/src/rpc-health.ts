@@ -35,7 +35,7 @@ export interface Newcomer {
 
 const DIRECTORY = 'data-directory/';
 
-/** The service name that asks whether a process other than `askedBy` uses a data directory with this id. */
+/** The service name that asks whether a process other than `callerId` uses a data directory with this id. */
 export const directoryProbeName = (directoryId: string, callerId: string): string =>
   `${DIRECTORY}${directoryId}/${callerId}`;
 

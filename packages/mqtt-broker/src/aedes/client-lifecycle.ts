@@ -48,6 +48,8 @@ export class ClientLifecycle implements TrackedClient {
     const result = await (owner.isStandalone
       ? this.#handlerFirst(connect, proved)
       : this.#handlerLast(connect, proved));
+    // The handlers need the name before the client has joined: for its will and its resumed subscriptions.
+    if (result.kind === 'accepted' && result.username !== undefined) client.username ??= result.username;
     return { result, modified };
   }
 

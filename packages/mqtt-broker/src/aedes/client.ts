@@ -84,7 +84,7 @@ export class Client extends EventEmitter implements ClientObserver {
   readonly connDetails: unknown;
   /** Null until CONNECT is accepted by the preConnect handler. */
   id = null as unknown as string; // as the types of aedes have it
-  /** The authenticated user name, from the event `client` on. */
+  /** The user name, once it is authenticated. */
   declare username?: string | undefined;
   clean = true;
   version = null as unknown as number; // the same
@@ -108,6 +108,8 @@ export class Client extends EventEmitter implements ClientObserver {
   installForwardHandler: () => void = () => {};
   /** Applies the access rules of a host broker to subscribe(). */
   maySubscribe: (request: SubscriptionRequest) => Decision | Promise<Decision> = () => 'allow';
+  /** Whether `conn` stands in for a socket that the broker owns. */
+  hasPlaceholder = false;
   #link: LinkToSession | undefined;
   #waiting: Waiting[] = [];
   /** QoS 1 packets in flight, for the event `ack`. */
@@ -259,6 +261,7 @@ export class Client extends EventEmitter implements ClientObserver {
     this.connected = false;
     this.#link = undefined;
     this.#sent.clear();
+    if (this.hasPlaceholder) this.conn.destroy();
     const gone = new Error('connection closed');
     const waiting = [...this.#waiting.map(({ done }) => done), ...this.#subscribing.values()];
     this.#waiting = [];

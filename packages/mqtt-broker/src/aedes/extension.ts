@@ -29,6 +29,7 @@ export function extensionFor(
       owner,
       placeholderSocket(peer, () => client.close()),
     );
+    client.hasPlaceholder = true;
     return Object.assign(client, { connDetails: { ipAddress, port, ipFamily: ipAddress.includes(':') ? 6 : 4 } });
   };
   const inOrder = <Request extends object>(

@@ -13,6 +13,9 @@ export type Handlers = {
 /** Clients that the default authenticate handler has accepted. It checks nothing, also when a wrapper calls it. */
 export const unverified = new WeakSet<object>();
 
+/** Subscriptions that are passed to authorizeSubscribe because their session resumes. */
+export const resumed = new WeakSet<object>();
+
 export const DEFAULT_HANDLERS: Handlers = {
   preConnect: (_client, _packet, done) => done(null, true),
   authenticate: (client, _username, _password, done) => {
@@ -37,7 +40,7 @@ export function handlersOfHooks({ preConnect, authenticate, authorizePublish, au
       authorizePublish(client?.connecting ? null : client, { ...packet }, done);
   if (authorizeSubscribe)
     handlers.authorizeSubscribe = (client, asked, done) =>
-      client.connecting
+      resumed.has(asked)
         ? done(null, asked)
         : authorizeSubscribe(client, { ...asked }, (error, granted) =>
             done(error, granted?.topic === asked.topic && granted.qos === asked.qos ? asked : null),

@@ -4,6 +4,7 @@
 import type { Subscription } from 'aedes';
 import type { Authorizer, ClientIdentity, Verdict } from '../access/authorizer.js';
 import { isBridge } from '../access/bridge-client-id.js';
+import { withoutPrefix } from '../access/fail-closed-authorizer.js';
 import { isThenable, tell } from '../access/safe-callbacks.js';
 import type { BrokerHooks, DeliveryAnswer, PublishAnswer, SubscribeAnswer } from '../connection/broker-hooks.js';
 import type { Authorize, Checked } from '../connection/extension.js';
@@ -11,7 +12,7 @@ import { changedDelivery, changedPacket } from '../connection/hook-results.js';
 import type { DeliveredMessage } from '../delivery/local-message.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { Client, ClientOwner } from './client.js';
-import { asError, callHandler, DEFAULT_HANDLERS } from './handlers.js';
+import { asError, callHandler, DEFAULT_HANDLERS, resumed } from './handlers.js';
 import { asPublish, asSubscription, changeOf, ofSubscription } from './packets.js';
 import type { PendingWills } from './pending-wills.js';
 
@@ -76,21 +77,25 @@ function checkPublish(client: Client, packet: PublishPacket): PublishAnswer | Pr
 
 const INVALID_CHANGE = 'must leave a valid topic name, a string or Buffer as payload, and a boolean as retain';
 
+/** Like access rules, the handler of a host broker sees the filter without a prefix such as `$share/NAME/`. */
 function checkSubscribe(client: Client, request: SubscriptionRequest): SubscribeAnswer | Promise<SubscribeAnswer> {
-  return callSubscribe<SubscribeAnswer>(client, request, (error, granted) => {
+  const filter = client.broker.isStandalone ? request.topicFilter : withoutPrefix(request.topicFilter);
+  const prefix = request.topicFilter.slice(0, request.topicFilter.length - filter.length);
+  const asked = asSubscription({ ...request, topicFilter: filter }, client.version);
+  return callSubscribe<SubscribeAnswer>(client, asked, (error, granted) => {
     if (error) return refuse(client, error);
     if (!isSubscription(granted)) return 'deny';
     const { topicFilter, qos } = ofSubscription(granted);
-    return topicFilter === request.topicFilter && qos === request.qos ? 'allow' : { topicFilter, qos };
+    if (topicFilter === filter && qos === request.qos) return 'allow';
+    return { topicFilter: typeof topicFilter === 'string' ? prefix + topicFilter : topicFilter, qos };
   });
 }
 
 function callSubscribe<Answer>(
   client: Client,
-  request: SubscriptionRequest,
+  asked: Subscription,
   read: (error: Error | null, granted?: Subscription | null) => Answer,
 ): Answer | Promise<Answer> {
-  const asked = asSubscription(request, client.version);
   return callHandler((done) => client.broker.authorizeSubscribe(client, asked, done), read);
 }
 
@@ -134,9 +139,9 @@ export function authorizerFor(owner: ClientOwner, find: FindClient, wills: Pendi
     maySubscribe: (identity, topicFilter, request) => {
       const client = find(identity);
       if (client?.connecting !== true || isExempt(owner, client.id)) return 'allow';
-      return callSubscribe(client, { ...request, topicFilter }, (error, granted) =>
-        error || !isSubscription(granted) ? 'deny' : 'allow',
-      );
+      const asked = asSubscription({ ...request, topicFilter }, client.version);
+      resumed.add(asked);
+      return callSubscribe(client, asked, (error, granted) => (error || !isSubscription(granted) ? 'deny' : 'allow'));
     },
   };
 }

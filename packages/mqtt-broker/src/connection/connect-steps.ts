@@ -30,6 +30,8 @@ import { mayLeaveWill } from './packet-permission.js';
 import { qosNotSupported } from './qos-not-supported.js';
 import { type Redirect, reasonOfRedirect } from './redirect.js';
 
+const RESERVED_CLIENT_ID = 'client ids that begin with $bridge/ belong to the bridges of this broker';
+
 /** The connection methods that ConnectSteps needs. */
 export interface ConnectingOwner extends ExtendedConnection {
   clientId: string;
@@ -136,8 +138,7 @@ export class ConnectSteps {
       return false;
     }
     if (isBridge(this.#connect.clientId) && this.#deps.serves === 'clients') {
-      const why = 'client ids that begin with $bridge/ belong to the bridges of this broker';
-      this.#owner.onRefused(ReasonCode.clientIdentifierNotValid, why);
+      this.#owner.onRefused(ReasonCode.clientIdentifierNotValid, RESERVED_CLIENT_ID);
       return false;
     }
     const ban = this.#owner.banFor(this.#connect.username);
@@ -183,6 +184,8 @@ export class ConnectSteps {
   /** Continues with the CONNECT as modified by a plug-in. */
   #goOnWith(changed: ConnectPacket): void {
     const { clientId } = changed;
+    if (isBridge(clientId) && this.#deps.serves === 'clients')
+      throw notAuthorized(RESERVED_CLIENT_ID, ReasonCode.clientIdentifierNotValid);
     const { assignedClientIdentifier } = this.#terms.properties;
     const asked = assignedClientIdentifier === undefined ? changed : { ...changed, clientId: '' };
     this.#connect = changed;
