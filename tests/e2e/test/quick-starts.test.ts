@@ -87,7 +87,7 @@ it('storage-adapter', async () => {
 }, 60_000);
 
 it('stdx', async () => {
-  expect(await run(await programOf('stdx'))).toBe('a second, at once\n');
+  expect(await run(await programOf('stdx'))).toBe('one second later, without waiting\n');
 }, 60_000);
 
 it('wal, and without the checkpoint the second run prints the frames of the first', async () => {

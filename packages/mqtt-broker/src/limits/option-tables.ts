@@ -149,7 +149,7 @@ export const CONNECTION_OPTIONS = {
   /**
    * What happens to a client above its rate. slow: it is not read for a while. disconnect: 0x96.
    *
-   * Default slow: which loses no messages and throttles the client through TCP.
+   * Default slow: it loses no messages and throttles the client through TCP.
    */
   rateExceeded: {
     setting: 'mqtt.limits.rate_exceeded',
