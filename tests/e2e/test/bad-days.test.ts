@@ -48,11 +48,8 @@ async function saidByOne(cluster: ServingTogether, nodes: readonly number[], wha
 
     const filler = join(cluster.pathOf(3), 'filler');
     fill(filler);
-    await said(
-      cluster,
-      [3],
-      /journal is read-only: .* has \d+ MiB left, and \d+ MiB are kept in reserve. Free \d+ MiB there/,
-    );
+    // Either the periodic check or a flush notices the full disk first, and only the first reason is logged.
+    await said(cluster, [3], /journal is read-only: (.* has \d+ MiB left, and \d+ MiB are kept in reserve|segment)/);
     await said(
       cluster,
       [1, 2],
