@@ -52,6 +52,7 @@ export async function writeArtefact(folder, { platform } = {}) {
     'benches/RESULTS.md',
     'LICENSE',
     'README.md',
+    'CHANGELOG.md',
     'ARCHITECTURE.md',
     'CONTRIBUTING.md',
   ])
