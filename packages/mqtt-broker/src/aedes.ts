@@ -13,7 +13,7 @@ import { ignoredOptions, limitsOf, splitOptions } from './aedes/options.js';
 import type { Broker } from './broker.js';
 import { createBroker } from './create-broker.js';
 import type { CreateBrokerOptions } from './create-broker-options.js';
-import { loggerOf, standardLog } from './program-log.js';
+import { defaultLogger, loggerOf } from './program-log.js';
 
 export type {
   AedesPublishPacket,
@@ -47,7 +47,7 @@ export class Aedes extends BrokerAedes<Broker> {
   #isRunning = false;
 
   constructor(options: AedesOptions = {}) {
-    const logger = options.logger === undefined ? standardLog() : loggerOf(options.logger);
+    const logger = options.logger === undefined ? defaultLogger() : loggerOf(options.logger);
     super(splitOptions(options).library, { clock: systemClock, logger, role: 'standalone' });
     this.#options = options;
     this.#logger = logger;

@@ -19,7 +19,7 @@ import { ClientHooks, type ClientHooksDeps } from './connection/client-hooks.js'
 import { ClientLog } from './connection/client-log.js';
 import { type ConnectionDeps, newConnectionCounters } from './connection/connection-deps.js';
 import { sharedByConnections } from './connection/shared-resources.js';
-import type { WaitingMemory } from './delivery/outbound-memory.js';
+import type { OutboundMemory } from './delivery/outbound-memory.js';
 import type { ObservedEngine } from './engine/engine.js';
 import type { ProgramMessages } from './in-process-pubsub.js';
 import { LimitReport } from './limits/limit-report.js';
@@ -44,7 +44,7 @@ export interface BrokerDeps<Opened = never> {
   /** Detects whether another process may have replaced this broker. Default: the broker is never replaced. */
   readonly ownership?: OwnershipCheck;
   /** The memory budget for messages that clients have not read. Default: only the per-client limit applies. */
-  readonly waiting?: WaitingMemory;
+  readonly waiting?: OutboundMemory;
   /** Records which limits were reached; shared with the engine. Default: a new report. */
   readonly reached?: LimitReport;
   /** Generates an id for a client that sends none. Default: 16 random bytes. */

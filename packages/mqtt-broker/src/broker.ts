@@ -22,7 +22,7 @@ import type { ConnectionDeps } from './connection/connection-deps.js';
 import { excludeOnChange } from './connection/disconnect-revoked-clients.js';
 import { isRedirect, type Redirect } from './connection/redirect.js';
 import type { ListenedTo, MessageListener } from './delivery/local-message.js';
-import { type DrainOptions, emptyBroker, type OthersTake, type SendAwayOptions, sendSomeAway } from './drain.js';
+import { type DrainOptions, drainBroker, type OthersTake, rebalanceClients, type SendAwayOptions } from './drain.js';
 import type { ObservedEngine } from './engine/engine.js';
 import type { EngineStats } from './engine-api/engine-contract.js';
 import { type ProgramMessage, ProgramMessages } from './in-process-pubsub.js';
@@ -80,12 +80,12 @@ export class Broker implements AsyncDisposable {
   /** `drained`: the broker accepts no clients until serve() is called. */
   #state: 'open' | 'drained' | 'closing' | 'closed' = 'open';
   /** Aborted to cancel the drain in progress. */
-  #leaving: AbortController | undefined;
-  #emptied: Promise<void> = Promise.resolve();
+  #drainAbort: AbortController | undefined;
+  #drained: Promise<void> = Promise.resolve();
   #connectLimiter: ConnectLimiter;
   #rejected = 0;
   /** Refused connections that have not sent CONNECT yet. They are included in `#connections`. */
-  #turnedAway = 0;
+  #refusing = 0;
   #onEmpty: (() => void) | undefined;
   #closing: Promise<void> | undefined;
   /** Functions that remove the abort listeners added by closeOn(). */
@@ -221,8 +221,8 @@ export class Broker implements AsyncDisposable {
   }
 
   get connectionCount(): number {
-    assert(this.#turnedAway <= this.#connections.size, 'who is turned away is connected until it has heard so');
-    return this.#connections.size - this.#turnedAway;
+    assert(this.#refusing <= this.#connections.size, 'who is turned away is connected until it has heard so');
+    return this.#connections.size - this.#refusing;
   }
 
   /** The number of connections with input deferred to a later event-loop iteration. */
@@ -298,7 +298,7 @@ export class Broker implements AsyncDisposable {
       load,
     });
     if (turnedAway !== undefined) {
-      this.#turnAway(transport, turnedAway);
+      this.#refuse(transport, turnedAway);
       return;
     }
     if (load !== undefined) load.open++;
@@ -338,16 +338,16 @@ export class Broker implements AsyncDisposable {
    * accepts clients. A second call continues with the remaining clients, using the new options.
    */
   drain(options: DrainOptions): Promise<void> {
-    if (this.#state === 'open') this.#emptied = this.#drain(options);
+    if (this.#state === 'open') this.#drained = this.#drain(options);
     else if (this.#state === 'drained' && this.#connections.size > 0)
-      this.#emptied = this.#drain({ ...options, delayMs: 0 }); // the listeners are already closed
-    return this.#emptied;
+      this.#drained = this.#drain({ ...options, delayMs: 0 }); // the listeners are already closed
+    return this.#drained;
   }
 
   async #drain(options: DrainOptions): Promise<void> {
-    this.#leaving?.abort();
+    this.#drainAbort?.abort();
     const leaving = new AbortController();
-    this.#leaving = leaving;
+    this.#drainAbort = leaving;
     this.#engine.takeClients('no');
     const parts = {
       clock: this.#connectionDeps.clock,
@@ -359,12 +359,12 @@ export class Broker implements AsyncDisposable {
         for (const listener of this.#listeners) if (listener.kind !== 'quic') void listener.close();
       },
     };
-    await emptyBroker(parts, options, leaving.signal);
+    await drainBroker(parts, options, leaving.signal);
   }
 
   /** Accepts clients again after drain(), on the same addresses. Errors: ADDRESS_IN_USE. */
   async serve(): Promise<void> {
-    this.#leaving?.abort();
+    this.#drainAbort?.abort();
     if (this.#state === 'drained') await this.#listenAgain();
     if (this.#state === 'open') this.#engine.takeClients('yes');
   }
@@ -383,7 +383,7 @@ export class Broker implements AsyncDisposable {
       throw error;
     }
     for (const [i, listener] of opened) this.#listeners[i] = listener;
-    this.#leaving?.abort(); // drain() may have been called meanwhile
+    this.#drainAbort?.abort(); // drain() may have been called meanwhile
     if (this.#state === 'drained') this.#state = 'open';
     else for (const listener of opened.values()) void listener.close(); // closed in the meantime
   }
@@ -392,7 +392,7 @@ export class Broker implements AsyncDisposable {
   async sendAway(count: number, options: SendAwayOptions): Promise<void> {
     const othersTake = () => (this.#state === 'open' ? this.#othersTake() : 'no');
     const { clock } = this.#connectionDeps;
-    await sendSomeAway({ clock, connections: this.#connections, othersTake }, { ...options, count });
+    await rebalanceClients({ clock, connections: this.#connections, othersTake }, { ...options, count });
   }
 
   /** Whether at least one reachable peer accepts clients. */
@@ -520,7 +520,7 @@ export class Broker implements AsyncDisposable {
 
   async #closeAcceptors(): Promise<void> {
     this.#state = 'closing';
-    this.#leaving?.abort();
+    this.#drainAbort?.abort();
     for (const forget of this.#forgetSignals) forget();
     for (const detach of this.#attached) detach();
     this.#sys.close();
@@ -534,7 +534,7 @@ export class Broker implements AsyncDisposable {
     await Promise.all(listeners);
     this.#aedes?.onBrokerClosed();
     assert(this.#connections.size === 0, 'a broker that has closed serves nobody');
-    assert(this.#turnedAway === 0, 'who was turned away has gone with the others');
+    assert(this.#refusing === 0, 'who was turned away has gone with the others');
     this.#connectionDeps.wheel.close();
     this.#connectionDeps.turn.waiting.close();
     this.#connectionDeps.packets.close();
@@ -577,16 +577,16 @@ export class Broker implements AsyncDisposable {
   }
 
   /** Refuses a connection. The client receives the reason unless too many refusals are already in progress. */
-  #turnAway(transport: ClientTransport, turnedAway: TurnAway): void {
+  #refuse(transport: ClientTransport, turnedAway: TurnAway): void {
     this.#countRejected(turnedAway.limit, transport.peer.address);
-    if (this.#turnedAway >= REFUSED_AT_ONCE) {
+    if (this.#refusing >= REFUSED_AT_ONCE) {
       transport.destroy();
       return;
     }
-    this.#turnedAway++;
+    this.#refusing++;
     const onClosed = (connection: Connection): void => {
-      this.#turnedAway--;
-      assert(this.#turnedAway >= 0, 'who is turned away leaves once');
+      this.#refusing--;
+      assert(this.#refusing >= 0, 'who is turned away leaves once');
       this.#forget(connection);
     };
     this.#start(new Connection(transport, this.#connectionDeps, { onClosed, turnedAway }));

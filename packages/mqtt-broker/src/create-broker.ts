@@ -4,7 +4,7 @@ import type { CreateBrokerOptions } from './create-broker-options.js';
 import { checkOptions } from './option-validation.js';
 import { resolveBrokerOptions } from './options.js';
 import { openStores } from './own-stores.js';
-import { loggerOf, standardLog } from './program-log.js';
+import { defaultLogger, loggerOf } from './program-log.js';
 import { MqttError } from './protocol/errors.js';
 import { startBroker } from './start-broker.js';
 import { type ResolvedListener, resolveListener } from './transport/listener-options.js';
@@ -27,7 +27,7 @@ export async function createBroker(given: CreateBrokerOptions = {}): Promise<Bro
   const options = without(present, (name) => foreign.includes(name));
   const { signal, port, host, directory, storage, meta, logger: givenLogger, ...others } = options;
   signal?.throwIfAborted();
-  const logger = givenLogger === undefined ? standardLog() : loggerOf(givenLogger);
+  const logger = givenLogger === undefined ? defaultLogger() : loggerOf(givenLogger);
   for (const warning of warnings) logger.warn(warning);
   if (directory !== undefined && (typeof directory !== 'string' || directory === ''))
     throw new MqttError(

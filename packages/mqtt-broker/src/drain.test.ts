@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { Connection } from './connection/connection.js';
-import { emptyBroker, type OthersTake, sendSomeAway } from './drain.js';
+import { drainBroker, type OthersTake, rebalanceClients } from './drain.js';
 import { ReasonCode } from './protocol/reason-codes.js';
 
 const DRAIN = { delayMs: 5_000, overMs: 10_000 };
@@ -37,12 +37,12 @@ function come(count: number, clientId = 'sensor'): void {
   }
 }
 
-function empty(options: Partial<Parameters<typeof emptyBroker>[1]> = {}): Promise<void> {
+function empty(options: Partial<Parameters<typeof drainBroker>[1]> = {}): Promise<void> {
   const closeListeners = () => {
     listenersClosedMs = clock.now() - beganMs;
   };
   const broker = { clock, connections, othersTake: () => othersTake, closeListeners };
-  return emptyBroker(broker, { ...DRAIN, ...options }, signal.signal);
+  return drainBroker(broker, { ...DRAIN, ...options }, signal.signal);
 }
 
 async function pass(ms: number): Promise<void> {
@@ -128,7 +128,7 @@ describe('A broker that is emptied', () => {
 it('A broker that has more clients than others sends so many of them away, evenly', async () => {
   come(1, '$bridge/cloud'); // skipped: it would reconnect
   come(999);
-  const sent = sendSomeAway({ clock, connections, othersTake: () => othersTake }, { count: 500, overMs: 10_000 });
+  const sent = rebalanceClients({ clock, connections, othersTake: () => othersTake }, { count: 500, overMs: 10_000 });
   await pass(2_450);
   expect(left.length).toBe(250);
   await pass(2_550);
@@ -144,7 +144,7 @@ it('A broker that has more clients than others sends so many of them away, evenl
 it('Clients that are told several servers are told another one first in their turn', async () => {
   come(4);
   const broker = { clock, connections, othersTake: () => othersTake };
-  const sent = sendSomeAway(broker, { count: 4, overMs: 0, serverReference: 'b:1883 c:1883 d:1883' });
+  const sent = rebalanceClients(broker, { count: 4, overMs: 0, serverReference: 'b:1883 c:1883 d:1883' });
   await pass(50);
   await sent;
   expect(left.map(({ told }) => (told as { serverReference: string }).serverReference)).toEqual([

@@ -28,7 +28,7 @@ export interface DrainOptions extends SendAwayOptions {
 /** Whether a peer accepts clients. `unheard`: such peers exist, but none is currently reachable. */
 export type OthersTake = 'yes' | 'unheard' | 'no';
 
-interface EmptiedBroker {
+interface DrainedBroker {
   readonly clock: Clock;
   readonly connections: Iterable<Connection> & { readonly size: number };
   readonly othersTake: () => OthersTake;
@@ -41,7 +41,7 @@ const STEP_MS = 50;
  * How many consecutive steps (2.5 seconds) to wait for unreachable peers. The limit counts steps rather than time,
  * because peers briefly appear unreachable after this process stalls, however long the stall was.
  */
-const UNHEARD_STEPS_MAX = 50;
+const UNREACHABLE_STEPS_MAX = 50;
 assert(PER_SECOND_MIN * STEP_MS >= 1000, 'in each step at least one client goes');
 
 /** The next step: disconnect clients, pause, or stop. */
@@ -54,13 +54,13 @@ function stepsWhile(othersTake: () => OthersTake): () => Step {
     const others = othersTake();
     unheard = others === 'unheard' ? unheard + 1 : 0;
     if (others === 'yes') return 'go';
-    return others === 'unheard' && unheard <= UNHEARD_STEPS_MAX ? 'wait' : 'end';
+    return others === 'unheard' && unheard <= UNREACHABLE_STEPS_MAX ? 'wait' : 'end';
   };
 }
 
 /** Drains the broker. Resolves when no client is left, no peer accepts clients, or the signal aborts. */
-export async function emptyBroker(
-  broker: EmptiedBroker,
+export async function drainBroker(
+  broker: DrainedBroker,
   { delayMs, ...options }: DrainOptions,
   signal: AbortSignal,
 ): Promise<void> {
@@ -71,7 +71,7 @@ export async function emptyBroker(
   while (clock.now() < untilMs && next() !== 'end') await pause(clock, STEP_MS, signal);
   if (signal.aborted) return;
   closeListeners();
-  const reference = inTurn(options.serverReference);
+  const reference = rotating(options.serverReference);
   const leave = (connection: Connection) => send(connection, reference(), ReasonCode.serverShuttingDown);
   await evenly([...connections], { clock, overMs: options.overMs, next }, leave);
   while (next() !== 'end') await pause(clock, STEP_MS, signal); // wait for the connections to close
@@ -81,21 +81,21 @@ export async function emptyBroker(
  * Disconnects up to `count` clients, as long as a peer accepts clients. Resolves when they have been notified. Bridges
  * are skipped because they connect only to their own node's broker.
  */
-export async function sendSomeAway(
-  { clock, connections, othersTake }: Omit<EmptiedBroker, 'closeListeners'>,
+export async function rebalanceClients(
+  { clock, connections, othersTake }: Omit<DrainedBroker, 'closeListeners'>,
   { count, overMs, serverReference }: SendAwayOptions & { readonly count: number },
 ): Promise<void> {
   const chosen = [...connections]
     .filter(({ phase, clientId }) => phase === 'attached' && !isBridge(clientId))
     .slice(0, count);
-  const reference = inTurn(serverReference);
+  const reference = rotating(serverReference);
   const leave = (connection: Connection) =>
     send(connection, reference(), ReasonCode.useAnotherServer, 'other nodes have fewer clients');
   await evenly(chosen, { clock, overMs, next: stepsWhile(othersTake) }, leave);
 }
 
 /** Rotates the server list on each call, because clients connect to the first server listed. */
-function inTurn(serverReference: string | undefined): () => string | undefined {
+function rotating(serverReference: string | undefined): () => string | undefined {
   const servers = serverReference?.split(' ').filter(Boolean) ?? [];
   if (servers.length < 2) return () => serverReference;
   let turn = 0;

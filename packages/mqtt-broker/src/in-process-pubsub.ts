@@ -63,15 +63,15 @@ export class ProgramMessages implements Pick<SessionEngine, 'subscribe'> {
 
   publish(message: ProgramMessage): Promise<void> {
     const isOpen = this.#state === 'open';
-    if (!isOpen) this.#sayClosed('publish()');
+    if (!isOpen) this.#warnClosed('publish()');
     let checked: LocalMessage;
     try {
       checked = checkedMessage(message, this.#limits);
     } catch (error) {
       this.#refusals.count('publish()', { error: errorMessage(error) });
-      return endingNothing(Promise.reject(error));
+      return markHandled(Promise.reject(error));
     }
-    return isOpen ? this.#engine.publish(checked) : endingNothing(this.#publishLate(checked));
+    return isOpen ? this.#engine.publish(checked) : markHandled(this.#publishLate(checked));
   }
 
   /**
@@ -92,7 +92,7 @@ export class ProgramMessages implements Pick<SessionEngine, 'subscribe'> {
   }
 
   subscribe(topicFilter: string, listener: MessageListener, from?: ListenedTo): () => void {
-    if (this.#state !== 'open') this.#sayClosed('subscribe()');
+    if (this.#state !== 'open') this.#warnClosed('subscribe()');
     if (typeof listener !== 'function')
       throw new MqttError('INVALID_OPTION', 'subscribe() takes a topic filter and a function that gets the messages');
     if (typeof topicFilter !== 'string')
@@ -109,7 +109,7 @@ export class ProgramMessages implements Pick<SessionEngine, 'subscribe'> {
   }
 
   /** Logs only once that the broker is closed, because a timer may keep calling until the process exits. */
-  #sayClosed(call: string): void {
+  #warnClosed(call: string): void {
     if (this.#state === 'closed and said') return;
     this.#state = 'closed and said';
     this.#logger.warn(
@@ -123,7 +123,7 @@ export class ProgramMessages implements Pick<SessionEngine, 'subscribe'> {
  * invalid topic name from a database, should not crash the application. Callers that await the promise still receive
  * the error.
  */
-function endingNothing(published: Promise<void>): Promise<void> {
+function markHandled(published: Promise<void>): Promise<void> {
   published.catch(() => {});
   return published;
 }

@@ -10,8 +10,8 @@ import { HttpAuthorizer } from './access/http-authorizer.js';
 import { registerClusterMetrics } from './cluster-metrics.js';
 import { newConnectionCounters } from './connection/connection-deps.js';
 import { ReadTurn } from './connection/read-scheduler.js';
-import { WriteTurn } from './delivery/flush-scheduler.js';
-import { PacketMemory } from './delivery/inbound-memory.js';
+import { FlushScheduler } from './delivery/flush-scheduler.js';
+import { InboundMemory } from './delivery/inbound-memory.js';
 import { resolveFlapping } from './limits/flap-detector.js';
 import { LimitReport } from './limits/limit-report.js';
 import { ProtocolChecks } from './limits/protocol-checks.js';
@@ -34,9 +34,9 @@ describe('The metrics of the broker', () => {
     new HttpAuthorizer({ url: 'http://127.0.0.1/' }, { clock, refusals, metrics: registry });
     registerBrokerMetrics(registry, {
       counters: newConnectionCounters(),
-      turn: new WriteTurn(clock),
+      turn: new FlushScheduler(clock),
       reads: new ReadTurn(clock),
-      packets: new PacketMemory(clock, 0),
+      packets: new InboundMemory(clock, 0),
       limits: new LimitReport(clock, nullLogger),
       checks: new ProtocolChecks({}, { clock, logger: nullLogger }),
       connections: () => 0,

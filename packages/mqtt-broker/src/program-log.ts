@@ -13,7 +13,7 @@ export function loggerOf(given: BrokerLogger): Logger {
 }
 
 /** Returns the default logger, which writes warnings and errors to stderr. */
-export function standardLog(): Logger {
+export function defaultLogger(): Logger {
   const line =
     (level: string): Console['warn'] =>
     (message: string, ...fields: unknown[]) => {

@@ -10,12 +10,12 @@ import { PolicyRights } from './access/permission-recheck.js';
 import { Broker } from './broker.js';
 import type { BrokerDeps } from './broker-deps.js';
 import { clusterOfOne } from './cluster/cluster-of-one.js';
-import { type ClusterPlace, OtherBrokers } from './cluster/cluster-view.js';
-import { WaitingMemory } from './delivery/outbound-memory.js';
+import { type ClusterPlace, ClusterView } from './cluster/cluster-view.js';
+import { OutboundMemory } from './delivery/outbound-memory.js';
 import type { ObservedEngine } from './engine/engine.js';
 import { createEngine } from './engine/engine.js';
 import { LimitReport } from './limits/limit-report.js';
-import { holdStorages } from './log/storage-lock.js';
+import { lockStorages } from './log/storage-lock.js';
 import { clusterIdIn } from './metadata/cluster-id.js';
 import { type BrokerOptions, type ResolvedBrokerOptions, resolveBrokerOptions } from './options.js';
 import { plausibleClocks } from './session-lifecycle/fallback-clock.js';
@@ -80,7 +80,7 @@ export async function startBroker(options: BrokerOptions, deps: StartBrokerDeps)
   const resolved = resolveBrokerOptions(options);
   for (const warning of resolved.warnings) deps.logger?.warn(warning);
   const { tenant } = resolved.engine;
-  const held = holdStorages([deps.storage, ...Object.values(deps.storages ?? {})], {
+  const held = lockStorages([deps.storage, ...Object.values(deps.storages ?? {})], {
     tenant,
     succeeds: deps.soleUntilMs !== undefined || deps.cluster !== undefined,
   });
@@ -109,10 +109,10 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
   // A single-node cluster uses the caller's clock even if that clock is not set, because `soleUntilWallMs` refers to
   // it.
   const others = deps.cluster
-    ? new OtherBrokers(deps.cluster, { meta, sessions, storages, clock, logger, reached })
+    ? new ClusterView(deps.cluster, { meta, sessions, storages, clock, logger, reached })
     : clusterOfOne({ ...given, logger, reached });
   const ownership = others.ownershipCheck();
-  const waiting = new WaitingMemory(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
+  const waiting = new OutboundMemory(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
   const watching = { meta, tenant, clock, logger, metrics, onProgress: deps.onProgress };
   const { permissionTimeoutMs, limits } = options;
   const [access, bans] = await bothOpen(

@@ -2,7 +2,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { SessionPort } from '../src/delivery/client-port.js';
-import { WriteTurn } from '../src/delivery/flush-scheduler.js';
+import { FlushScheduler } from '../src/delivery/flush-scheduler.js';
 import { Outbox } from '../src/delivery/outbox.js';
 import type { DetachReason, LinkToSession, PublishTerms, SessionEngine } from '../src/engine-api/engine-contract.js';
 import { ClientFrameDecoder } from '../src/protocol/client-frame-decoder.js';
@@ -95,7 +95,7 @@ export class ScriptedClient {
         destroy: () => {},
       },
       {
-        turn: new WriteTurn(clock),
+        turn: new FlushScheduler(clock),
         limits: { highWaterBytes: 1 << 30, bytesMax: 1 << 30, burstBytes: 0, burstMs: 0 },
         owner: {
           clientId: 'scripted',

@@ -9,7 +9,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
-import { entriesBelow } from '../metadata/read-prefix.js';
+import { readPrefix } from '../metadata/read-prefix.js';
 import { type Changes, WatchedPrefix } from '../metadata/watched-prefix.js';
 import { MqttError } from '../protocol/errors.js';
 import { type AclRule, DENY_ALL, parseAclRule, parseStoredRule } from './acl-rule.js';
@@ -117,7 +117,7 @@ export class AccessStore {
   }
 
   async users(): Promise<readonly User[]> {
-    const { entries } = await entriesBelow(this.#meta, usersPrefix(this.#tenant));
+    const { entries } = await readPrefix(this.#meta, usersPrefix(this.#tenant));
     return Array.from(entries, ([name, record]) => {
       const { scram, role } = decodeUser(record);
       return { name, scram: typeof scram === 'object' ? 'kept' : scram, ...(role && { role }) };
@@ -163,7 +163,7 @@ export class AccessStore {
 
   /** Returns all rule sets as unparsed text, sorted by name. */
   async rules(): Promise<readonly { readonly name: string; readonly rules: readonly string[] }[]> {
-    const { entries } = await entriesBelow(this.#meta, aclPrefix(this.#tenant));
+    const { entries } = await readPrefix(this.#meta, aclPrefix(this.#tenant));
     return Array.from(entries, ([name, value]) => ({ name, rules: rulesIn(value) ?? [] }));
   }
 

@@ -1,6 +1,6 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
-import { entriesBelow } from '../metadata/read-prefix.js';
+import { readPrefix } from '../metadata/read-prefix.js';
 import { MqttError } from '../protocol/errors.js';
 import { type Ban, banKey, bansPrefix, checkBan, decodeBan, encodeBan } from './ban.js';
 
@@ -52,7 +52,7 @@ export class BanStore {
    * still enforce them.
    */
   async listKept(): Promise<readonly Ban[]> {
-    const { entries } = await entriesBelow(this.#meta, this.#prefix);
+    const { entries } = await readPrefix(this.#meta, this.#prefix);
     return Array.from(entries, ([key, value]) => decodeBan(key, value)).filter((ban) => ban !== undefined);
   }
 }

@@ -5,7 +5,7 @@ import { inPortions } from '@robustmq/stdx/portioned-loop';
 import { earliest } from '../delivery/oldest-queued-message.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { intervalRate } from '../diagnostics/message-rate.js';
-import { Foremost } from '../diagnostics/top-k.js';
+import { TopK } from '../diagnostics/top-k.js';
 import type { ProtocolVersion, QoS, Will } from '../protocol/packets.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
@@ -80,7 +80,7 @@ export class ClientReports {
     const { clock, sessions } = this.#deps;
     const { matching, state, top, after, limit } = query;
     const about = this.#aboutAll();
-    const first = new Foremost<Found>(limit, top === undefined ? byId : (a, b) => b.amount - a.amount || byId(a, b));
+    const first = new TopK<Found>(limit, top === undefined ? byId : (a, b) => b.amount - a.amount || byId(a, b));
     let total = 0;
     await inPortions(clock, sessions(), (session) => {
       if (!matches(session, matching) || (state !== undefined && stateOf(session, about) !== state)) return;

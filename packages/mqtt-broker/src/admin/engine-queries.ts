@@ -206,7 +206,7 @@ export class EngineInsight {
       if (first.total > limit) more.set(branch, first.total - limit);
     }
     return {
-      ...{ round, more, oneOf: counting.oneOf },
+      ...{ round, more, oneOf: counting.sampleRatio },
       // The tree contains only the first RETAINED_MAX retained messages.
       uncounted: Math.max(counting.uncounted.value, retained.size - RETAINED_MAX),
       uncountedSample: counting.uncounted.sample.hashes,

@@ -22,7 +22,7 @@ import { FramedTransport } from './framed-transport.js';
 /** Version of the inter-broker protocol. Both sides must use the same version. */
 const PROTOCOL = 2;
 /** Handshake timeout, long enough for a slow network and a busy broker. After a timeout the connection is retried. */
-export const GREETING_MS_MAX = 5_000;
+export const HANDSHAKE_MS_MAX = 5_000;
 const NONCE_BYTES = 16;
 
 export interface BrokerIdentity {
@@ -31,7 +31,7 @@ export interface BrokerIdentity {
   readonly epoch: number;
 }
 
-export interface GreetingDeps {
+export interface HandshakeDeps {
   readonly clock: Clock;
   readonly self: BrokerIdentity;
   /** If empty, any broker that can reach the port is accepted. */
@@ -44,7 +44,7 @@ export interface GreetedPeer {
   readonly epoch: number;
 }
 
-export interface Greeted {
+export interface HandshakeResult {
   readonly peer: GreetedPeer;
   readonly frames: FramedTransport;
   /** Number of this broker's numbered frames that the peer has applied. */
@@ -73,12 +73,12 @@ interface Greeting {
 }
 
 /** Performs the handshake as the initiator. Errors: CONNECTION_CLOSED, NOT_AUTHORIZED. */
-export async function greet(
+export async function initiateHandshake(
   transport: ClientTransport,
   peer: GreetedPeer & { readonly inForce: number },
-  deps: GreetingDeps,
-): Promise<Greeted> {
-  const conversation = new Conversation(transport, deps);
+  deps: HandshakeDeps,
+): Promise<HandshakeResult> {
+  const conversation = new Handshake(transport, deps);
   return await conversation.hold(async () => {
     const { found, nonces, epochs } = await meet(conversation, peer, deps);
     conversation.trust();
@@ -89,8 +89,12 @@ export async function greet(
 }
 
 /** Returns whether the given broker instance responds on the connection. Does not complete the handshake. */
-export async function isThere(transport: ClientTransport, peer: GreetedPeer, deps: GreetingDeps): Promise<boolean> {
-  const conversation = new Conversation(transport, deps);
+export async function probeInstance(
+  transport: ClientTransport,
+  peer: GreetedPeer,
+  deps: HandshakeDeps,
+): Promise<boolean> {
+  const conversation = new Handshake(transport, deps);
   try {
     const { frames } = await conversation.hold(async () => {
       const { found } = await meet(conversation, peer, deps);
@@ -104,7 +108,7 @@ export async function isThere(transport: ClientTransport, peer: GreetedPeer, dep
 }
 
 /** Sends the initiator's first message and verifies the acceptor's proof. */
-async function meet(conversation: Conversation, peer: GreetedPeer, { self, secret }: GreetingDeps) {
+async function meet(conversation: Handshake, peer: GreetedPeer, { self, secret }: HandshakeDeps) {
   const nonce = newNonce();
   conversation.say({ ...self, to: peer.epoch, toNode: peer.node, protocol: PROTOCOL, nonce });
   const answer = await conversation.hear();
@@ -121,12 +125,12 @@ async function meet(conversation: Conversation, peer: GreetedPeer, { self, secre
  * Performs the handshake as the acceptor. `inForceOf` returns how many numbered frames of a peer were applied here, or
  * undefined if the peer is not on the broker list.
  */
-export async function answerGreeting(
+export async function acceptHandshake(
   transport: ClientTransport,
   inForceOf: (peer: GreetedPeer) => number | undefined,
-  deps: GreetingDeps,
-): Promise<Greeted> {
-  const conversation = new Conversation(transport, deps);
+  deps: HandshakeDeps,
+): Promise<HandshakeResult> {
+  const conversation = new Handshake(transport, deps);
   return await conversation.hold(async () => {
     const hello = await conversation.hear();
     const peer = checkPeer(hello, deps.self);
@@ -149,16 +153,16 @@ export async function answerGreeting(
   });
 }
 
-/** Exchanges handshake frames sequentially, within GREETING_MS_MAX. */
-class Conversation {
-  readonly #deps: GreetingDeps;
+/** Exchanges handshake frames sequentially, within HANDSHAKE_MS_MAX. */
+class Handshake {
+  readonly #deps: HandshakeDeps;
   readonly #frames: FramedTransport;
   readonly #heard: Greeting[] = [];
   #early: BrokerFrame[] | undefined;
   #ended: MqttError | undefined;
   #next: (() => void) | undefined;
 
-  constructor(transport: ClientTransport, deps: GreetingDeps) {
+  constructor(transport: ClientTransport, deps: HandshakeDeps) {
     this.#deps = deps;
     this.#frames = new FramedTransport(transport, deps.clock, {
       onFrame: (frame) => this.#onFrame(frame),
@@ -166,8 +170,8 @@ class Conversation {
     });
   }
 
-  async hold(talk: () => Promise<Omit<Greeted, 'frames' | 'early'>>): Promise<Greeted> {
-    const timer = this.#deps.clock.setTimer(GREETING_MS_MAX, () =>
+  async hold(talk: () => Promise<Omit<HandshakeResult, 'frames' | 'early'>>): Promise<HandshakeResult> {
+    const timer = this.#deps.clock.setTimer(HANDSHAKE_MS_MAX, () =>
       this.#end(new MqttError('CONNECTION_CLOSED', 'the other broker took too long to say who it is')),
     );
     try {
@@ -228,7 +232,7 @@ class Conversation {
 }
 
 /** Parses the peer's last handshake message. */
-function agreed({ inForce, payloads }: Greeting): Pick<Greeted, 'inForce' | 'payloads'> {
+function agreed({ inForce, payloads }: Greeting): Pick<HandshakeResult, 'inForce' | 'payloads'> {
   return { inForce: countOf(inForce), payloads: payloads === 'ahead' ? 'ahead' : 'with their messages' };
 }
 

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { decodeBroker, encodeBroker, type ListedBroker, type Unheard, whoLeaves } from './broker-list.js';
+import { brokersToEvict, decodeBroker, encodeBroker, type ListedBroker, type Unheard } from './broker-list.js';
 
 const broker = (epoch: number, unheard: Readonly<Record<number, Unheard>> = {}): ListedBroker => ({
   node: epoch,
@@ -8,7 +8,7 @@ const broker = (epoch: number, unheard: Readonly<Record<number, Unheard>> = {}):
   state: 'serving',
   unheard: new Map(Object.entries(unheard).map(([other, how]) => [Number(other), how])),
 });
-const leaving = (...brokers: ListedBroker[]) => whoLeaves(brokers).map(({ epoch }) => epoch);
+const leaving = (...brokers: ListedBroker[]) => brokersToEvict(brokers).map(({ epoch }) => epoch);
 
 it('nobody leaves while all hear each other, or while one alone says that it does not hear another', () => {
   expect(leaving(broker(1), broker(2), broker(3))).toEqual([]);

@@ -39,7 +39,7 @@ export interface ListedBroker {
   readonly unheard: ReadonlyMap<number, Unheard>;
 }
 
-export interface BrokerLife {
+export interface BrokerInstance {
   readonly epoch: number;
   readonly node: number;
   /** The latest time at which clients can still have been connected to the broker, in milliseconds since 1970. */
@@ -52,11 +52,11 @@ export interface BrokerLife {
  * Returns the brokers to evict. A broker whose port refuses all peers has stopped. If two brokers cannot reach each
  * other, the broker with more unreachable peers is evicted. On a tie, the younger broker is evicted.
  */
-export function whoLeaves(brokers: readonly ListedBroker[]): readonly ListedBroker[] {
+export function brokersToEvict(brokers: readonly ListedBroker[]): readonly ListedBroker[] {
   const leaving: ListedBroker[] = [];
   const left = [...brokers].sort((one, other) => other.epoch - one.epoch); // youngest first
   for (;;) {
-    const next = left.find((one) => isRefusedByAll(one, left)) ?? leastHeard(left);
+    const next = left.find((one) => isRefusedByAll(one, left)) ?? leastReachable(left);
     if (next === undefined) return leaving;
     leaving.push(next);
     left.splice(left.indexOf(next), 1);
@@ -82,7 +82,7 @@ export function isRefused({ unheard }: ListedBroker, { epoch }: Pick<ListedBroke
   return found === 'refused' || found === 'gone';
 }
 
-function leastHeard(all: readonly ListedBroker[]): ListedBroker | undefined {
+function leastReachable(all: readonly ListedBroker[]): ListedBroker | undefined {
   let found: { readonly broker: ListedBroker; readonly silent: number } | undefined;
   for (const broker of all) {
     const silent = all.filter((other) => isSilent(broker, other) || isSilent(other, broker)).length;
@@ -127,12 +127,12 @@ function unheardOf(written: unknown): Unheard {
   return written as Unheard; // checked above
 }
 
-export function encodeLife({ node, lostAtMs, state }: BrokerLife): Buffer {
+export function encodeInstance({ node, lostAtMs, state }: BrokerInstance): Buffer {
   return Buffer.from(JSON.stringify({ node, lostAt: lostAtMs, fenced: state === 'fenced' || undefined }));
 }
 
 /** Errors: TypeError and SyntaxError. */
-export function decodeLife(epoch: number, bytes: Buffer): BrokerLife {
+export function decodeInstance(epoch: number, bytes: Buffer): BrokerInstance {
   const fields = object(JSON.parse(bytes.toString('utf8')), 'epoch');
   return {
     epoch,

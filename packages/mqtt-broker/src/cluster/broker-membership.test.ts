@@ -5,7 +5,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { KillableMeta } from '../testing/killable-stores.js';
-import { BROKER_KEYS, decodeLife, encodeLife } from './broker-list.js';
+import { BROKER_KEYS, decodeInstance, encodeInstance } from './broker-list.js';
 import { BrokerMembership } from './broker-membership.js';
 
 let clock: ManualClock;
@@ -78,7 +78,7 @@ describe('a broker that has ended', () => {
     await first.leave();
     const life = {
       key: BROKER_KEYS.epochs + epoch,
-      value: encodeLife({ node: 2, epoch, lostAtMs: 7, state: 'running' }),
+      value: encodeInstance({ node: 2, epoch, lostAtMs: 7, state: 'running' }),
     };
     const fence = { key: `${BROKER_KEYS.fences}2`, value: Buffer.from(String(epoch + 1)) };
     await meta.transact({
@@ -87,7 +87,7 @@ describe('a broker that has ended', () => {
     });
     await settled();
     const kept = await meta.get(life.key);
-    expect(kept && decodeLife(epoch, kept.value)).toMatchObject({ state: 'fenced', lostAtMs: 7 });
+    expect(kept && decodeInstance(epoch, kept.value)).toMatchObject({ state: 'fenced', lostAtMs: 7 });
     open();
     await other.leave();
   });
@@ -102,7 +102,7 @@ describe('a broker that has ended', () => {
     );
     heard = [];
     const { epoch } = ended;
-    const life = encodeLife({ node: 2, epoch, lostAtMs: undefined, state: 'fenced' });
+    const life = encodeInstance({ node: 2, epoch, lostAtMs: undefined, state: 'fenced' });
     await meta.put(BROKER_KEYS.epochs + epoch, life);
     await settled();
     expect(heard).toEqual(['lost']);

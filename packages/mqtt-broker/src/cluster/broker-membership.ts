@@ -28,22 +28,22 @@ import { type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { WatchedPrefix } from '../metadata/watched-prefix.js';
 import {
   BROKER_KEYS,
-  type BrokerLife,
+  type BrokerInstance,
   type BrokerState,
+  brokersToEvict,
   decodeBroker,
-  decodeLife,
+  decodeInstance,
   encodeBroker,
-  encodeLife,
+  encodeInstance,
   isRefused,
   type ListedBroker,
   type Unheard,
-  whoLeaves,
 } from './broker-list.js';
 
 /** Lease TTL. The broker of a failed machine is removed from the list after this time. */
 export const LEASE_MS = 10_000;
 const RENEW_MS = 2_500;
-const AGAIN_MS = 500;
+const RETRY_MS = 500;
 /**
  * How long a partitioned broker may keep serving its clients after its eviction. It stops after 15 s without contact
  * with any peer.
@@ -53,7 +53,7 @@ export const SERVES_ON_MS = 15_000;
  * Delay before an eviction. Brokers report an unreachable peer at slightly different times, and the decision must be
  * based on all reports.
  */
-const SAID_BY_ALL_MS = 2_000;
+const EVICTION_DELAY_MS = 2_000;
 /**
  * Timeout for deregistering at shutdown. Deregistering is impossible without a metadata quorum, and must not block the
  * shutdown.
@@ -75,18 +75,18 @@ export interface MembershipDeps {
   readonly onLost: (error: unknown) => void;
 }
 
-export interface OwnPlace {
+export interface OwnAddress {
   readonly node: number;
   readonly address: string;
 }
 
 export class BrokerMembership {
   readonly #deps: MembershipDeps;
-  readonly #place: OwnPlace;
+  readonly #place: OwnAddress;
   readonly epoch: number;
   readonly #fence: Fence;
   readonly #brokers = new Map<number, ListedBroker>();
-  readonly #lives = new Map<number, BrokerLife>();
+  readonly #instances = new Map<number, BrokerInstance>();
   /** The highest known epoch, including the epochs of deleted instances. */
   #newest: number;
   readonly #watches: WatchedPrefix[] = [];
@@ -106,7 +106,7 @@ export class BrokerMembership {
   #closed: 'no' | 'yes' = 'no';
   readonly #leaving = new AbortController();
 
-  private constructor(place: OwnPlace, deps: MembershipDeps, drawn: DrawnEpoch) {
+  private constructor(place: OwnAddress, deps: MembershipDeps, drawn: AllocatedEpoch) {
     this.#place = place;
     this.#deps = deps;
     this.epoch = drawn.epoch;
@@ -132,11 +132,11 @@ export class BrokerMembership {
    * `expected` no longer holds. Errors: MetaError, StorageError.
    */
   static async join(
-    place: OwnPlace,
+    place: OwnAddress,
     deps: MembershipDeps,
     expected: readonly Compare[] = [],
   ): Promise<BrokerMembership | undefined> {
-    const drawn = await drawEpoch(place, deps, expected);
+    const drawn = await allocateEpoch(place, deps, expected);
     if (drawn === undefined) return undefined;
     const membership = new BrokerMembership(place, deps, drawn);
     try {
@@ -172,23 +172,23 @@ export class BrokerMembership {
 
   /** Returns whether the instance has ended. This may be known before its list entry is deleted. */
   #isOver(epoch: number): boolean {
-    const life = this.#lives.get(epoch);
+    const life = this.#instances.get(epoch);
     return life === undefined ? epoch < this.#newest : life.state === 'fenced';
   }
 
   /** Epochs of all instances whose state may still be needed. */
   get lives(): readonly number[] {
-    return [...this.#lives.keys()];
+    return [...this.#instances.keys()];
   }
 
   /** Peer instances that have ended and are fenced. */
-  get ended(): readonly BrokerLife[] {
-    return [...this.#lives.values()].filter(({ epoch, state }) => state === 'fenced' && epoch !== this.epoch);
+  get ended(): readonly BrokerInstance[] {
+    return [...this.#instances.values()].filter(({ epoch, state }) => state === 'fenced' && epoch !== this.epoch);
   }
 
   /** Whether a broker that is leaving or has left the list is not yet fenced. */
   get isSettling(): boolean {
-    return [...this.#lives.values()].some(({ epoch, state }) => state === 'running' && !this.isListed(epoch));
+    return [...this.#instances.values()].some(({ epoch, state }) => state === 'running' && !this.isListed(epoch));
   }
 
   /** Returns a client whose writes are rejected once this broker is evicted. */
@@ -248,14 +248,14 @@ export class BrokerMembership {
     this.#unheard = unheard;
     if (this.#text() !== this.#written) void this.#write().catch(() => {}); // retried at the next check
     if (isOver(this.heldUntil, this.#deps.clock)) this.askMeta(); // the timer may be late after a suspend
-    this.#look();
+    this.#checkEvictions();
   }
 
   /** Deletes the epoch key of a stopped broker whose state is no longer needed. */
   async forget(epoch: number): Promise<void> {
     assert(epoch !== this.epoch, 'what a life has left is needed while it runs');
     await this.#fenced.delete({ key: BROKER_KEYS.epochs + epoch });
-    this.#lives.delete(epoch);
+    this.#instances.delete(epoch);
   }
 
   /** Removes this broker from the list during a graceful shutdown. */
@@ -286,10 +286,10 @@ export class BrokerMembership {
       }),
       this.#watch(BROKER_KEYS.epochs, (key, value) => {
         if (value === undefined) {
-          this.#lives.delete(key);
+          this.#instances.delete(key);
           return;
         }
-        this.#lives.set(key, decodeLife(key, value));
+        this.#instances.set(key, decodeInstance(key, value));
         this.#newest = Math.max(this.#newest, key);
       }),
     ]);
@@ -316,63 +316,63 @@ export class BrokerMembership {
       return;
     }
     this.#deps.onChange();
-    this.#look();
+    this.#checkEvictions();
   }
 
   /** Evicts the brokers selected for eviction, and fences brokers whose lease has expired. */
-  #look(): void {
+  #checkEvictions(): void {
     if (this.#watches.length < 2) return; // the watches are not loaded yet
-    const leaving = this.#whoLeavesNow();
-    for (const life of this.#lives.values()) {
+    const leaving = this.#dueEvictions();
+    for (const life of this.#instances.values()) {
       const mayHaveEnded = life.epoch !== this.epoch && life.state === 'running';
       if (mayHaveEnded && (leaving.includes(life.epoch) || !this.isListed(life.epoch))) void this.#end(life);
     }
   }
 
-  #whoLeavesNow(): readonly number[] {
+  #dueEvictions(): readonly number[] {
     const { all } = this;
     const nowMs = this.#deps.clock.now();
-    const leaving = whoLeaves(all).map(({ epoch }) => epoch);
+    const leaving = brokersToEvict(all).map(({ epoch }) => epoch);
     for (const epoch of this.#silentSinceMs.keys()) if (!leaving.includes(epoch)) this.#silentSinceMs.delete(epoch);
     return leaving.filter((epoch) => {
       if (all.some((one) => isRefused(one, { epoch }))) return true; // its process has exited
       const sinceMs = this.#silentSinceMs.get(epoch) ?? nowMs;
       this.#silentSinceMs.set(epoch, sinceMs);
-      return nowMs - sinceMs >= SAID_BY_ALL_MS;
+      return nowMs - sinceMs >= EVICTION_DELAY_MS;
     });
   }
 
-  async #end(life: BrokerLife): Promise<void> {
+  async #end(life: BrokerInstance): Promise<void> {
     if (this.#ending.has(life.epoch)) return;
     this.#ending.add(life.epoch);
     const { clock, logger } = this.#deps;
     try {
-      await this.#takeOff(life);
+      await this.#evict(life);
     } catch (error) {
       logger.warn(
         { node: life.node, error: errorMessage(error) },
         'a broker that has ended could not be taken off the list: trying again',
       );
-      clock.setTimer(AGAIN_MS, () => {
+      clock.setTimer(RETRY_MS, () => {
         this.#ending.delete(life.epoch);
-        if (this.#closed === 'no') this.#look();
+        if (this.#closed === 'no') this.#checkEvictions();
       });
       return;
     }
     this.#ending.delete(life.epoch);
   }
 
-  async #takeOff({ epoch, node }: BrokerLife): Promise<void> {
+  async #evict({ epoch, node }: BrokerInstance): Promise<void> {
     assert(epoch !== this.epoch, 'a broker does not take itself off the list');
     const { meta, sessions, storages, clock, logger } = this.#deps;
     const next = { key: fenceOf(node), epoch: epoch + 1 };
     const keys = { listed: BROKER_KEYS.brokers + node, life: BROKER_KEYS.epochs + epoch };
     const [listed, fence, life] = await Promise.all([meta.get(keys.listed), meta.get(next.key), meta.get(keys.life)]);
     if (life === undefined) return; // a peer has completed the eviction
-    const { state, lostAtMs } = decodeLife(epoch, life.value); // a peer may have raised the fence
+    const { state, lostAtMs } = decodeInstance(epoch, life.value); // a peer may have raised the fence
     if (state === 'fenced') return;
     const stands = listed && decodeBroker(node, listed.value)?.epoch === epoch;
-    if (stands && !whoLeaves(this.all).some((one) => one.epoch === epoch)) return; // it just joined
+    if (stands && !brokersToEvict(this.all).some((one) => one.epoch === epoch)) return; // it just joined
     const hasRestarted = Number(fence?.value.toString() ?? 0) > epoch;
     const mayServeOn = !hasRestarted && !this.all.some((one) => isRefused(one, { epoch }));
     const known = { node, epoch, lostAtMs: lostAtMs ?? clock.wallTime() + (mayServeOn ? SERVES_ON_MS : 0) };
@@ -381,7 +381,7 @@ export class BrokerMembership {
       then: [
         ...(hasRestarted ? [] : [{ put: { key: next.key, value: Buffer.from(String(next.epoch)) } }]),
         ...(stands ? [{ delete: { key: keys.listed } }] : []),
-        { put: { key: keys.life, value: encodeLife({ ...known, state: 'running' }) } },
+        { put: { key: keys.life, value: encodeInstance({ ...known, state: 'running' }) } },
       ],
     });
     if (!succeeded) return; // a peer won the race; its change triggers the next check
@@ -391,7 +391,7 @@ export class BrokerMembership {
     const { succeeded: isFirst } = await this.#fenced.transact({
       // Do not recreate the key if a peer has deleted it as no longer needed.
       when: [{ key: keys.life, target: 'createRevision', is: 'greater', than: 0 }],
-      then: [{ put: { key: keys.life, value: encodeLife({ ...known, state: 'fenced' }) } }],
+      then: [{ put: { key: keys.life, value: encodeInstance({ ...known, state: 'fenced' }) } }],
     });
     if (isFirst) logger.info({ node, epoch }, 'a broker has ended, or is cut off: its sessions are taken over');
   }
@@ -437,17 +437,17 @@ export class BrokerMembership {
   }
 }
 
-interface DrawnEpoch {
+interface AllocatedEpoch {
   readonly epoch: number;
   readonly lease: LeaseId;
   readonly heldUntil: Moment;
 }
 
-async function drawEpoch(
-  { node, address }: OwnPlace,
+async function allocateEpoch(
+  { node, address }: OwnAddress,
   { meta, clock }: MembershipDeps,
   expected: readonly Compare[],
-): Promise<DrawnEpoch | undefined> {
+): Promise<AllocatedEpoch | undefined> {
   const sent = momentOf(clock);
   const granting = meta.grantLease(LEASE_MS);
   const keys = [BROKER_KEYS.newest, fenceOf(node)] as const;
@@ -464,7 +464,7 @@ async function drawEpoch(
         {
           put: {
             key: BROKER_KEYS.epochs + epoch,
-            value: encodeLife({ node, epoch, lostAtMs: undefined, state: 'running' }),
+            value: encodeInstance({ node, epoch, lostAtMs: undefined, state: 'running' }),
           },
         },
         { put: { key: BROKER_KEYS.brokers + node, value: encodeBroker(own), lease } },

@@ -10,12 +10,12 @@
 //   unsubscribed        the log applies up to the log end known then, for other matching QoS 0 subscriptions
 
 import type { Clock } from '@robustmq/stdx/clock';
-import type { HandedOut } from '../log/dispatched-offsets.js';
+import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import type { StoredAt } from '../log/message-position.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { HeldSubscription, Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
-import type { ToldFilters } from './filter-announcer.js';
+import type { FilterAnnouncer } from './filter-announcer.js';
 import type { FilterKind } from './filter-table.js';
 import { SILENCE_MS } from './peer-connections.js';
 
@@ -44,8 +44,8 @@ const SENT_MS_MAX = 5_000;
 
 export interface ChangedSubscriptionsDeps {
   readonly clock: Clock;
-  readonly told: Pick<ToldFilters, 'hold' | 'release'>;
-  readonly handedOut: Pick<HandedOut, 'ends' | 'knownEnds'>;
+  readonly told: Pick<FilterAnnouncer, 'hold' | 'release'>;
+  readonly handedOut: Pick<DispatchedOffsets, 'ends' | 'knownEnds'>;
 }
 
 /** Tracks recently changed subscriptions on a clustered broker. */

@@ -10,9 +10,9 @@
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import { BEFORE } from '../session/session-record.js';
 import type { ListedBroker } from './broker-list.js';
-import { type ClusterPlace, type Membership, OtherBrokers, type OtherBrokersDeps } from './cluster-view.js';
+import { type ClusterPlace, ClusterView, type ClusterViewDeps, type Membership } from './cluster-view.js';
 
-export interface ClusterOfOneDeps extends Pick<OtherBrokersDeps, 'clock' | 'logger' | 'reached'> {
+export interface ClusterOfOneDeps extends Pick<ClusterViewDeps, 'clock' | 'logger' | 'reached'> {
   /** See StartBrokerDeps. */
   readonly soleUntilMs?: () => number;
   readonly soleUntilWallMs?: () => number;
@@ -30,7 +30,7 @@ const PLACE: ClusterPlace = {
   onLost: nothing,
 };
 
-export function clusterOfOne(deps: ClusterOfOneDeps): OtherBrokers {
+export function clusterOfOne(deps: ClusterOfOneDeps): ClusterView {
   const { clock, logger, reached, soleUntilMs = never, soleUntilWallMs = never } = deps;
   const meta = createMemoryMeta({ clock });
   const fixedList: Membership = {
@@ -43,5 +43,5 @@ export function clusterOfOne(deps: ClusterOfOneDeps): OtherBrokers {
     isListed: (epoch) => epoch === BEFORE,
     behindFence: (client) => client,
   };
-  return new OtherBrokers(PLACE, { meta, sessions: meta, storages: [], clock, logger, reached, fixedList });
+  return new ClusterView(PLACE, { meta, sessions: meta, storages: [], clock, logger, reached, fixedList });
 }

@@ -13,17 +13,17 @@ import type { LimitReport } from '../limits/limit-report.js';
 import { OwnershipCheck } from '../metadata/ownership-check.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { type BrokerFrame, FrameType, isNumbered } from './broker-frames.js';
-import { isThere } from './broker-handshake.js';
-import type { BrokerLife, ListedBroker } from './broker-list.js';
+import { probeInstance } from './broker-handshake.js';
+import type { BrokerInstance, ListedBroker } from './broker-list.js';
 import { BrokerMembership, LEASE_MS, SERVES_ON_MS } from './broker-membership.js';
-import { decodeNews, ToldFilters } from './filter-announcer.js';
+import { decodeNews, FilterAnnouncer } from './filter-announcer.js';
 import { type BrokersWanting, type FilterKind, FilterTable } from './filter-table.js';
 import { decodeMessageFrame, isMessageFrame, type SentElsewhere } from './message-frames.js';
-import { type BrokerDialer, HEARD_MS, type PeerBroker } from './peer-connection.js';
-import { PeerBrokers } from './peer-connections.js';
-import { ToldReadings } from './peer-sys-stats.js';
-import { RetainedQuestions } from './retained-write-barrier.js';
-import { type GiveSession, SessionQuestions, type SessionQuestionsDeps } from './session-takeover.js';
+import { type BrokerDialer, type PeerConnection, REACHABLE_MS } from './peer-connection.js';
+import { PeerConnections } from './peer-connections.js';
+import { PeerSysStats } from './peer-sys-stats.js';
+import { RetainedWriteBarrier } from './retained-write-barrier.js';
+import { type GiveSession, SessionTakeover, type SessionTakeoverDeps } from './session-takeover.js';
 
 /** The identity and cluster settings of this broker. */
 export interface ClusterPlace {
@@ -48,7 +48,7 @@ export interface BrokerNetwork extends BrokerDialer {
   onTransport(accept: (transport: ClientTransport) => void): void;
 }
 
-export interface OtherBrokersDeps {
+export interface ClusterViewDeps {
   readonly meta: MetaClient;
   readonly sessions: MetaClient;
   readonly storages: readonly ShardStorage[];
@@ -63,21 +63,21 @@ export interface OtherBrokersDeps {
 export type Membership = Pick<BrokerMembership, keyof BrokerMembership>;
 
 /** Describes how a message arrived from a peer. */
-export interface FromElsewhere extends SentElsewhere {
-  readonly sender: PeerBroker;
+export interface PeerMessageOrigin extends SentElsewhere {
+  readonly sender: PeerConnection;
   /** `late`: a session that has since migrated here may already have received the message. */
   readonly came: 'in time' | 'late';
 }
 
 /** The engine callbacks that serve peers. */
-export interface EngineForOthers {
+export interface PeerHandlers {
   /** Called with a message published on a peer. The buffer is valid only during this event-loop iteration. */
-  onMessage(message: Buffer, from: FromElsewhere): void;
+  onMessage(message: Buffer, from: PeerMessageOrigin): void;
   /** Called when the remote subscribers of a filter change, which invalidates the cached matches of its topics. */
   onFilterChanged(filter: string): void;
   readonly give: GiveSession;
-  readonly ticketOf: SessionQuestionsDeps['ticketOf'];
-  readonly ends: SessionQuestionsDeps['ends'];
+  readonly ticketOf: SessionTakeoverDeps['ticketOf'];
+  readonly ends: SessionTakeoverDeps['ends'];
   /** Returns the number of local persistent sessions. */
   sessions(): number;
   /** Resolves when the pending writes of retained messages are stored. Returns undefined if none is pending. */
@@ -85,14 +85,14 @@ export interface EngineForOthers {
   /** Returns the connection of a client. */
   publisher(clientId: string): HeldPublisher | undefined;
   /** Called with a share group frame from a peer. Errors: PROTOCOL_ERROR, TypeError, SyntaxError, RangeError. */
-  onGroupFrame(frame: BrokerFrame, from: PeerBroker): void;
+  onGroupFrame(frame: BrokerFrame, from: PeerConnection): void;
   /** Called when the membership changes. */
   onChange(): void;
   /** Called several times per second, because an unreachable peer may have become reachable. */
   onLook(): void;
 }
 
-const NOBODY: readonly PeerBroker[] = [];
+const NOBODY: readonly PeerConnection[] = [];
 
 const GROUP_FRAMES: readonly number[] = [
   FrameType.member,
@@ -115,44 +115,44 @@ const LISTENS_MS = 4_000;
 assert(LEASE_MS + ALONE_MS <= SERVES_ON_MS, 'who is cut off has ended when others publish the wills of its clients');
 assert(LISTENS_MS < ALONE_MS, 'who is cut off has listened for long enough when its time is over');
 
-export class OtherBrokers {
+export class ClusterView {
   readonly #place: ClusterPlace;
-  readonly #deps: OtherBrokersDeps;
+  readonly #deps: ClusterViewDeps;
   readonly #table = new FilterTable();
   /** Peers whose initial filter snapshot is complete. */
-  readonly #known = new Set<PeerBroker>();
+  readonly #known = new Set<PeerConnection>();
   /** Epochs of the broker instances whose filters were received. */
-  readonly #heardLives = new Set<number>();
+  readonly #announcedEpochs = new Set<number>();
   /** `some`: the filters of a running or stopped broker have not been received. */
   #unheardFilters: 'none' | 'some' = 'some';
   /**
    * Brokers that have left the list, each with the time at which its sessions were adopted. Their filters for
    * persistent sessions apply until the adopting brokers have announced them.
    */
-  readonly #past = new Map<PeerBroker, number | undefined>();
+  readonly #departed = new Map<PeerConnection, number | undefined>();
   /** The highest known ticket or session epoch in the cluster. */
   readonly tickets = { highest: 0 };
   readonly backlogs: BacklogKinds;
-  readonly told = new ToldFilters(() => this.#peers?.values() ?? []);
-  readonly readings: ToldReadings;
-  readonly #retainedQuestions = new RetainedQuestions();
+  readonly told = new FilterAnnouncer(() => this.#peers?.values() ?? []);
+  readonly readings: PeerSysStats;
+  readonly #retainedQuestions = new RetainedWriteBarrier();
   /** Rejects when this broker loses its membership. */
   readonly lost: Promise<never>;
   #lose: (error: unknown) => void = () => {};
   /** Number of messages received from peers. */
   messagesReceived = 0;
   #membership: Membership | undefined;
-  #peers: PeerBrokers | undefined;
-  #questions: SessionQuestions | undefined;
-  #engine: EngineForOthers | undefined;
+  #peers: PeerConnections | undefined;
+  #questions: SessionTakeover | undefined;
+  #engine: PeerHandlers | undefined;
   /** The time since which every check has found the lease expired and no peer reachable. */
   #aloneSinceMs = Number.POSITIVE_INFINITY;
 
-  constructor(place: ClusterPlace, deps: OtherBrokersDeps) {
+  constructor(place: ClusterPlace, deps: ClusterViewDeps) {
     this.#place = place;
     this.#deps = deps;
     this.backlogs = backlogKinds(deps.clock);
-    this.readings = new ToldReadings(place.node, () => this.#peers?.values() ?? []);
+    this.readings = new PeerSysStats(place.node, () => this.#peers?.values() ?? []);
     this.lost = new Promise((_, reject) => {
       this.#lose = reject;
     });
@@ -182,18 +182,22 @@ export class OtherBrokers {
     const { clusterName: cluster, node, secret, network } = this.#place;
     const transport = await network.dial(other.address).catch(() => 'refused' as const);
     if (transport === 'refused') return false;
-    return await isThere(transport, other, { clock: this.#deps.clock, secret, self: { cluster, node, epoch: 0 } });
+    return await probeInstance(transport, other, {
+      clock: this.#deps.clock,
+      secret,
+      self: { cluster, node, epoch: 0 },
+    });
   }
 
   /** Starts communicating with the peers. */
-  start(engine: EngineForOthers): void {
+  start(engine: PeerHandlers): void {
     assert(this.#peers === undefined, 'a broker begins to hear the others once');
     const { clock, logger, reached } = this.#deps;
     const { clusterName, node, secret, network, unconfirmedBytesMax, isImpaired = () => false } = this.#place;
     const { epoch } = this.#joined;
     const { tickets } = this;
     this.#engine = engine;
-    this.#questions = new SessionQuestions({
+    this.#questions = new SessionTakeover({
       clock,
       epoch,
       tickets,
@@ -202,7 +206,7 @@ export class OtherBrokers {
       ticketOf: engine.ticketOf,
       ends: engine.ends,
     });
-    this.#peers = new PeerBrokers({
+    this.#peers = new PeerConnections({
       clock,
       logger,
       network,
@@ -253,7 +257,7 @@ export class OtherBrokers {
     return this.#place.node;
   }
 
-  get questions(): SessionQuestions {
+  get questions(): SessionTakeover {
     assert(this.#questions !== undefined, 'start() comes first');
     return this.#questions;
   }
@@ -274,7 +278,7 @@ export class OtherBrokers {
   }
 
   /** Stopped broker instances that may have sessions left to adopt. */
-  get ended(): readonly BrokerLife[] {
+  get ended(): readonly BrokerInstance[] {
     return this.#joined.ended;
   }
 
@@ -294,7 +298,7 @@ export class OtherBrokers {
   }
 
   /** The peers on the list. */
-  get peers(): readonly Pick<PeerBroker, 'node' | 'isHeard' | 'isImpaired' | 'clockSkewMs' | 'unconfirmedBytes'>[] {
+  get peers(): readonly Pick<PeerConnection, 'node' | 'isHeard' | 'isImpaired' | 'clockSkewMs' | 'unconfirmedBytes'>[] {
     return [...(this.#peers?.values() ?? [])];
   }
 
@@ -345,7 +349,7 @@ export class OtherBrokers {
     const { clock } = this.#deps;
     if (!isOver(this.#joined.heldUntil, clock)) return false;
     const peers = [...(this.#peers?.values() ?? [])];
-    return peers.length === 0 || peers.some(({ lastHeard }) => isOver(later(lastHeard, HEARD_MS), clock));
+    return peers.length === 0 || peers.some(({ lastHeard }) => isOver(later(lastHeard, REACHABLE_MS), clock));
   }
 
   /** Whether the metadata has been unresponsive for several seconds. */
@@ -383,7 +387,7 @@ export class OtherBrokers {
   }
 
   /** Returns the peer with this epoch. Returns undefined for this broker's own epoch or an unlisted epoch. */
-  peerOf(epoch: number): PeerBroker | undefined {
+  peerOf(epoch: number): PeerConnection | undefined {
     return this.#peers?.get(epoch);
   }
 
@@ -413,7 +417,7 @@ export class OtherBrokers {
   async forget(epoch: number): Promise<void> {
     await this.#joined.forget(epoch);
     this.#dismissPast();
-    this.#lookForUnheard();
+    this.#checkMissingFilters();
   }
 
   async close(): Promise<void> {
@@ -449,26 +453,26 @@ export class OtherBrokers {
     if (this.#peers === undefined || this.#membership === undefined) return;
     this.#peers.follow(this.#membership.others);
     this.#dismissPast();
-    this.#lookForUnheard();
+    this.#checkMissingFilters();
     this.#engine?.onChange();
   }
 
-  #lookForUnheard(): void {
+  #checkMissingFilters(): void {
     const { lives, epoch } = this.#joined;
-    for (const life of this.#heardLives) if (!lives.includes(life)) this.#heardLives.delete(life);
-    this.#unheardFilters = lives.every((life) => life === epoch || this.#heardLives.has(life)) ? 'none' : 'some';
+    for (const life of this.#announcedEpochs) if (!lives.includes(life)) this.#announcedEpochs.delete(life);
+    this.#unheardFilters = lives.every((life) => life === epoch || this.#announcedEpochs.has(life)) ? 'none' : 'some';
   }
 
-  #onCome(peer: PeerBroker): void {
+  #onCome(peer: PeerConnection): void {
     this.#table.admit(peer);
     this.told.tellAll(peer);
   }
 
-  #onGone(peer: PeerBroker): void {
-    assert(!this.#past.has(peer), 'a broker goes off the list once');
+  #onGone(peer: PeerConnection): void {
+    assert(!this.#departed.has(peer), 'a broker goes off the list once');
     this.#known.delete(peer);
     this.#retainedQuestions.onGone(peer);
-    this.#past.set(peer, undefined);
+    this.#departed.set(peer, undefined);
     this.#table.endLive(peer);
     this.#engine?.onFilterChanged('#');
     this.#questions?.endWaits();
@@ -482,16 +486,16 @@ export class OtherBrokers {
     const left = new Set(this.#joined.lives);
     const nowMs = this.#deps.clock.now();
     const allHeardMs = Math.min(...Array.from(this.#peers?.values() ?? [], ({ lastHeard }) => lastHeard.nowMs));
-    for (const [peer, sinceMs = nowMs] of this.#past) {
+    for (const [peer, sinceMs = nowMs] of this.#departed) {
       if (left.has(peer.epoch)) continue;
-      this.#past.set(peer, sinceMs);
+      this.#departed.set(peer, sinceMs);
       if (!this.isSettled || allHeardMs <= sinceMs) continue;
-      this.#past.delete(peer);
+      this.#departed.delete(peer);
       void this.#table.dismiss(peer, this.#deps.clock).then(() => this.#engine?.onFilterChanged('#'));
     }
   }
 
-  #onFrame(frame: BrokerFrame, from: PeerBroker): void {
+  #onFrame(frame: BrokerFrame, from: PeerConnection): void {
     const { type, content } = frame;
     if (isMessageFrame(frame)) {
       this.messagesReceived++;
@@ -508,19 +512,19 @@ export class OtherBrokers {
   }
 
   /** Pauses or resumes a local publisher that has filled a subscriber queue on the peer. */
-  #onFarQueue({ type, content }: BrokerFrame, from: PeerBroker): void {
+  #onFarQueue({ type, content }: BrokerFrame, from: PeerConnection): void {
     const publisher = this.#engine?.publisher(content.toString());
     if (publisher === undefined) return;
     if (type === FrameType.goOn) from.queues.release(publisher);
     else if (!publisher.owesAcks) from.queues.hold(publisher); // pausing would block its acks
   }
 
-  #onFilter(content: Buffer, from: PeerBroker): void {
+  #onFilter(content: Buffer, from: PeerConnection): void {
     const news = decodeNews(content);
     if (news.change === 'known') {
       this.#known.add(from);
-      this.#heardLives.add(from.epoch);
-      this.#lookForUnheard();
+      this.#announcedEpochs.add(from.epoch);
+      this.#checkMissingFilters();
       this.#engine?.onChange();
       return;
     }

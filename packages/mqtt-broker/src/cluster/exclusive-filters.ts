@@ -21,9 +21,9 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { ClientTurns } from '../session/client-lock.js';
+import { ClientLock } from '../session/client-lock.js';
 import { object, text, wholeNumber } from '../session/json-field-validators.js';
-import type { OtherBrokers } from './cluster-view.js';
+import type { ClusterView } from './cluster-view.js';
 
 /** The session that requests a filter. */
 export interface FilterOwner {
@@ -36,7 +36,7 @@ export interface ExclusiveFiltersDeps {
   readonly tenant: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly others: Pick<OtherBrokers, 'behindFence' | 'epoch' | 'mayAct'>;
+  readonly others: Pick<ClusterView, 'behindFence' | 'epoch' | 'mayAct'>;
   /**
    * Returns whether the client has a persistent session that subscribes to `$exclusive/<filter>`. Errors: MetaError.
    */
@@ -56,7 +56,7 @@ export class ExclusiveFilters {
   readonly #deps: ExclusiveFiltersDeps;
   readonly #meta: MetaClient;
   /** Serializes the changes to each filter. */
-  readonly #turns = new ClientTurns();
+  readonly #turns = new ClientLock();
   /** Filter and client id of each subscription that was requested on this broker and not yet released. */
   readonly #held = new Set<string>();
   /** Keys whose last write has an unknown outcome. */

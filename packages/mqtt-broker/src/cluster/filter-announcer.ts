@@ -11,11 +11,11 @@ import { MqttError } from '../protocol/errors.js';
 import { TopicTrie } from '../routing/topic-trie.js';
 import { FrameType } from './broker-frames.js';
 import { FILTER_KINDS, type FilterKind } from './filter-table.js';
-import type { PeerBroker } from './peer-connection.js';
+import type { PeerConnection } from './peer-connection.js';
 import { SILENCE_MS } from './peer-connections.js';
 
 /** `known` marks the end of the initial filter snapshot sent to a new peer. */
-export type FilterNews =
+export type FilterChange =
   | { readonly change: 'add' | 'remove'; readonly kind: FilterKind; readonly filter: string }
   | { readonly change: 'known' };
 
@@ -36,8 +36,8 @@ const byKind = <T>(): Readonly<Record<FilterKind, Map<string, T>>> => ({
   shared: new Map(),
 });
 
-export class ToldFilters {
-  readonly #peers: () => Iterable<PeerBroker>;
+export class FilterAnnouncer {
+  readonly #peers: () => Iterable<PeerConnection>;
   /** The number of subscriptions to each filter. */
   readonly #held = byKind<number>();
   /** Announcements in flight. Each promise resolves when all peers have the filter. */
@@ -50,7 +50,7 @@ export class ToldFilters {
   /** Number of announcements in flight. */
   telling = 0;
 
-  constructor(peers: () => Iterable<PeerBroker>) {
+  constructor(peers: () => Iterable<PeerConnection>) {
     this.#peers = peers;
   }
 
@@ -137,7 +137,7 @@ export class ToldFilters {
   }
 
   /** Sends all filters to a new peer. */
-  tellAll(peer: PeerBroker): void {
+  tellAll(peer: PeerConnection): void {
     for (const kind of FILTER_KINDS)
       for (const filter of this.#held[kind].keys())
         peer.send(FrameType.filter, encodeNews({ change: 'add', kind, filter }));
@@ -145,18 +145,18 @@ export class ToldFilters {
   }
 }
 
-const CHANGES: readonly (FilterNews['change'] | undefined)[] = [undefined, 'add', 'remove', 'known'];
+const CHANGES: readonly (FilterChange['change'] | undefined)[] = [undefined, 'add', 'remove', 'known'];
 const KINDS: readonly (FilterKind | undefined)[] = [undefined, ...FILTER_KINDS];
 
 /** Encodes a filter change as u8 change, u8 kind, filter text. */
-export function encodeNews(news: FilterNews): Buffer {
+export function encodeNews(news: FilterChange): Buffer {
   const change = CHANGES.indexOf(news.change);
   if (news.change === 'known') return Buffer.from([change, 0]);
   return Buffer.concat([Buffer.from([change, KINDS.indexOf(news.kind)]), Buffer.from(news.filter)]);
 }
 
 /** Errors: PROTOCOL_ERROR. */
-export function decodeNews(content: Buffer): FilterNews {
+export function decodeNews(content: Buffer): FilterChange {
   const change = CHANGES[content[0] ?? 0];
   const kind = KINDS[content[1] ?? 0];
   if (change === 'known') return { change };

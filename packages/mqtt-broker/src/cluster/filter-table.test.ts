@@ -1,10 +1,10 @@
 import { expect, it } from '@jest/globals';
 import { type Clock, ManualClock } from '@robustmq/stdx/clock';
-import { decodeNews, encodeNews, ToldFilters } from './filter-announcer.js';
+import { decodeNews, encodeNews, FilterAnnouncer } from './filter-announcer.js';
 import { FilterTable } from './filter-table.js';
-import type { PeerBroker } from './peer-connection.js';
+import type { PeerConnection } from './peer-connection.js';
 
-const peer = (name: string) => ({ name }) as unknown as PeerBroker; // only compared by identity
+const peer = (name: string) => ({ name }) as unknown as PeerConnection; // only compared by identity
 
 /** Returns a clock that advances 1 ms per read, so that each event-loop iteration does little work. */
 function slowClock(): Clock {
@@ -75,13 +75,13 @@ it('forgets a broker in portions, and keeps what others tell meanwhile', async (
 it('a filter is told with its first subscription and taken back with its last; who subscribes waits until all have it', async () => {
   const sent: string[] = [];
   const settle: (() => void)[] = [];
-  const told = new ToldFilters(() => [
+  const told = new FilterAnnouncer(() => [
     {
       send: (_type: number, content: Buffer, _awaited?: string, onSettled?: () => void) => {
         sent.push(JSON.stringify(decodeNews(content)));
         if (onSettled) settle.push(onSettled);
       },
-    } as unknown as PeerBroker, // a partial stub
+    } as unknown as PeerConnection, // a partial stub
   ]);
   const first = told.hold('a', 'kept');
   const second = told.hold('a', 'kept');

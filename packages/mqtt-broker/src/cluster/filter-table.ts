@@ -5,7 +5,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
 import { TopicTrie } from '../routing/topic-trie.js';
-import type { PeerBroker } from './peer-connection.js';
+import type { PeerConnection } from './peer-connection.js';
 
 /**
  * How messages reach the subscribers of a filter:
@@ -24,9 +24,9 @@ type Wanted = Record<FilterKind, bigint>;
 
 export interface BrokersWanting {
   /** Peers to which the publisher's broker forwards QoS 1 and 2 messages. */
-  readonly live: readonly PeerBroker[];
+  readonly live: readonly PeerConnection[];
   /** Peers to which QoS 0 messages are forwarded. */
-  readonly any: readonly PeerBroker[];
+  readonly any: readonly PeerConnection[];
   /** Whether a session reads the topic from the log. */
   readonly isKept: boolean;
   /** Whether a share group with remote members subscribes to the topic. */
@@ -39,7 +39,7 @@ export class FilterTable {
   readonly #filters = new TopicTrie<Wanted>();
   readonly #found: Wanted[] = [];
   /** The peer assigned to each bit. */
-  readonly #slots: (PeerBroker | undefined)[] = [];
+  readonly #slots: (PeerConnection | undefined)[] = [];
   /** Mask that excludes the brokers that have left the list. */
   #listed = ALL;
 
@@ -48,20 +48,20 @@ export class FilterTable {
     return this.#filters.size;
   }
 
-  admit(peer: PeerBroker): void {
+  admit(peer: PeerConnection): void {
     assert(!this.#slots.includes(peer), 'a broker is admitted once');
     const free = this.#slots.indexOf(undefined);
     this.#slots[free < 0 ? this.#slots.length : free] = peer;
   }
 
-  add(peer: PeerBroker, kind: FilterKind, filter: string): void {
+  add(peer: PeerConnection, kind: FilterKind, filter: string): void {
     const bit = this.#bitOf(peer);
     const wanted = this.#filters.get(filter) ?? { live: 0n, kept: 0n, shared: 0n };
     wanted[kind] |= bit;
     this.#filters.set(filter, wanted);
   }
 
-  remove(peer: PeerBroker, kind: FilterKind, filter: string): void {
+  remove(peer: PeerConnection, kind: FilterKind, filter: string): void {
     const wanted = this.#filters.get(filter);
     if (wanted === undefined) return;
     wanted[kind] &= ~this.#bitOf(peer);
@@ -72,7 +72,7 @@ export class FilterTable {
    * Disables the live filters of a broker that has left the list. Its filters for persistent sessions remain until
    * dismiss().
    */
-  endLive(peer: PeerBroker): void {
+  endLive(peer: PeerConnection): void {
     this.#listed &= ~this.#bitOf(peer);
   }
 
@@ -80,7 +80,7 @@ export class FilterTable {
    * Removes all filters of a peer incrementally; other peers may announce filters meanwhile. The peer's bit is freed
    * only at the end, because a new peer would otherwise inherit the remaining filters.
    */
-  async dismiss(peer: PeerBroker, clock: Clock): Promise<void> {
+  async dismiss(peer: PeerConnection, clock: Clock): Promise<void> {
     const bit = this.#bitOf(peer);
     await inPortions(clock, this.#filters.entries(), ([filter, wanted]) => {
       for (const kind of FILTER_KINDS) wanted[kind] &= ~bit;
@@ -117,14 +117,14 @@ export class FilterTable {
     if (live === 0n && kept === 0n && shared === 0n) this.#filters.delete(filter);
   }
 
-  #bitOf(peer: PeerBroker): bigint {
+  #bitOf(peer: PeerConnection): bigint {
     const slot = this.#slots.indexOf(peer);
     assert(slot >= 0, 'a broker has a place in the table before its filters come');
     return 1n << BigInt(slot);
   }
 
-  #peersOf(bits: bigint): PeerBroker[] {
+  #peersOf(bits: bigint): PeerConnection[] {
     const isWanting = (slot: number) => ((bits >> BigInt(slot)) & 1n) === 1n;
-    return this.#slots.filter((peer, slot): peer is PeerBroker => peer !== undefined && isWanting(slot));
+    return this.#slots.filter((peer, slot): peer is PeerConnection => peer !== undefined && isWanting(slot));
   }
 }

@@ -27,7 +27,7 @@ export function sendPayloadAhead(payload: Buffer, receivers: BrokersWanting['any
  * `onSettled` is called once, possibly synchronously, when all peers have the message. The outcome is `unheard` if some
  * peer was not awaited.
  */
-export function sendElsewhere(
+export function forwardToPeers(
   message: OutgoingMessage,
   { live, any }: BrokersWanting,
   onSettled: (outcome: FrameOutcome) => void,

@@ -1,9 +1,9 @@
-import type { OtherBrokers } from './cluster-view.js';
-import type { LogFloors } from './low-watermarks.js';
+import type { ClusterView } from './cluster-view.js';
+import type { LowWatermarks } from './low-watermarks.js';
 
 /** The cluster that a broker has joined. A standalone broker joins a cluster of one. */
 export interface JoinedCluster {
-  readonly others: OtherBrokers;
+  readonly others: ClusterView;
   /** The low watermarks of all brokers in the message shards. */
-  readonly floors: LogFloors;
+  readonly floors: LowWatermarks;
 }

@@ -2,13 +2,13 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { KillableMeta } from '../testing/killable-stores.js';
-import { LogFloors } from './low-watermarks.js';
+import { LowWatermarks } from './low-watermarks.js';
 
 it('a floor that was raised without an answer is lowered for a session that comes', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const own = new KillableMeta(meta);
   const others = { behindFence: () => own, epoch: 7, listed: [], isSettled: true };
-  const floors = new LogFloors({ meta: own, tenant: 'default', others });
+  const floors = new LowWatermarks({ meta: own, tenant: 'default', others });
   const stands = async () => (await meta.get('mqtt/default/floors/7'))?.value.toString();
   await floors.publish([10, 10]);
   own.answers = 'lost';
@@ -23,7 +23,7 @@ it('a floor that was raised without an answer is lowered for a session that come
 it('a session that is being taken over when a trimming begins keeps its place in the log', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const others = { behindFence: () => meta, epoch: 7, listed: [], isSettled: true };
-  const floors = new LogFloors({ meta, tenant: 'default', others });
+  const floors = new LowWatermarks({ meta, tenant: 'default', others });
   const stands = async () => (await meta.get('mqtt/default/floors/7'))?.value.toString();
   const isLowered = floors.lowerTo([20]);
   floors.beginTrim(); // scans the local sessions
@@ -38,7 +38,7 @@ it('a session that is being taken over when a trimming begins keeps its place in
 it('a trimming that begins while a session waits to be taken over leaves the floor at its place', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const others = { behindFence: () => meta, epoch: 7, listed: [], isSettled: true };
-  const floors = new LogFloors({ meta, tenant: 'default', others });
+  const floors = new LowWatermarks({ meta, tenant: 'default', others });
   await floors.publish([50]);
   const isLowered = floors.lowerTo([20]);
   floors.beginTrim();
@@ -50,7 +50,7 @@ it('a fleet that is taken over lowers the floor with two writes, however many se
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const own = new KillableMeta(meta);
   const others = { behindFence: () => own, epoch: 7, listed: [], isSettled: true };
-  const floors = new LogFloors({ meta: own, tenant: 'default', others });
+  const floors = new LowWatermarks({ meta: own, tenant: 'default', others });
   await floors.publish([5_000]);
   const { transact } = own;
   let writes = 0;

@@ -12,16 +12,16 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { CommonLog } from '../session/cursor-committer.js';
 import { list, wholeNumber } from '../session/json-field-validators.js';
-import type { OtherBrokers } from './cluster-view.js';
+import type { ClusterView } from './cluster-view.js';
 
-export interface LogFloorsDeps {
+export interface LowWatermarksDeps {
   readonly meta: MetaClient;
   readonly tenant: string;
-  readonly others: Pick<OtherBrokers, 'behindFence' | 'epoch' | 'listed' | 'isSettled'>;
+  readonly others: Pick<ClusterView, 'behindFence' | 'epoch' | 'listed' | 'isSettled'>;
 }
 
-export class LogFloors implements CommonLog {
-  readonly #others: LogFloorsDeps['others'];
+export class LowWatermarks implements CommonLog {
+  readonly #others: LowWatermarksDeps['others'];
   readonly #meta: MetaClient;
   readonly #prefix: string;
   /** Upper bound of the watermark stored in this broker's key. */
@@ -35,7 +35,7 @@ export class LogFloors implements CommonLog {
   /** The write in flight that lowers the watermark. */
   #lowering: Promise<void> | undefined;
 
-  constructor({ meta, tenant, others }: LogFloorsDeps) {
+  constructor({ meta, tenant, others }: LowWatermarksDeps) {
     this.#others = others;
     this.#meta = others.behindFence(meta);
     this.#prefix = `mqtt/${tenant}/floors/`;

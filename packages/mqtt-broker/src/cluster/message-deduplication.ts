@@ -12,7 +12,7 @@ import { MqttError } from '../protocol/errors.js';
  */
 const KNOWN = 100_000;
 
-export class OnceMessages {
+export class MessageDeduplicator {
   /** Two generations of recent ids. The older generation is dropped as a whole. */
   #known = new Set<string>();
   #older = new Set<string>();
@@ -31,7 +31,7 @@ export class OnceMessages {
 }
 
 /** Returns the id of a stored message that has no producer id. */
-export function idOfPlace({ shard, offset }: StoredAt): string {
+export function idOfPosition({ shard, offset }: StoredAt): string {
   return `${shard}/${offset}`;
 }
 

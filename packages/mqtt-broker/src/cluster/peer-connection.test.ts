@@ -9,12 +9,12 @@ import { backlogKinds, type HeldPublisher } from '../limits/backlog.js';
 import { transportPair } from '../testing/transport-pair.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { encodeFrame, FrameType } from './broker-frames.js';
-import { answerGreeting, type GreetingDeps, greet } from './broker-handshake.js';
-import { PeerBroker, type PeerBrokerDeps } from './peer-connection.js';
+import { acceptHandshake, type HandshakeDeps, initiateHandshake } from './broker-handshake.js';
+import { PeerConnection, type PeerConnectionDeps } from './peer-connection.js';
 import { UnconfirmedFrames } from './unconfirmed-frames.js';
 
 const clock = new ManualClock();
-const opened: PeerBroker[] = [];
+const opened: PeerConnection[] = [];
 afterEach(() => {
   for (const peer of opened.splice(0)) peer.close();
 });
@@ -28,7 +28,7 @@ const MIB = 1024 * 1024;
 const PIECE_BYTES = 1_000;
 
 /** Creates two peers. The older one is node 1; the younger one connects to it. */
-function pair(ofOlder: Partial<PeerBrokerDeps> = {}, ofYounger: Partial<PeerBrokerDeps> = {}) {
+function pair(ofOlder: Partial<PeerConnectionDeps> = {}, ofYounger: Partial<PeerConnectionDeps> = {}) {
   const received: string[] = [];
   const dropped: number[] = [];
   const transports: ClientTransport[] = [];
@@ -38,7 +38,7 @@ function pair(ofOlder: Partial<PeerBrokerDeps> = {}, ofYounger: Partial<PeerBrok
   let unsentBytes = 0;
   let writes = 0;
   const common = { clock, logger: nullLogger, troubles: new LimitedLog(clock, nullLogger), secret: 'x' };
-  const depsOf = (epoch: number, more: Partial<PeerBrokerDeps>): PeerBrokerDeps => ({
+  const depsOf = (epoch: number, more: Partial<PeerConnectionDeps>): PeerConnectionDeps => ({
     ...common,
     self: { cluster: 'c', node: epoch, epoch },
     tickets: { highest: 0 },
@@ -53,7 +53,7 @@ function pair(ofOlder: Partial<PeerBrokerDeps> = {}, ofYounger: Partial<PeerBrok
     ...more,
   });
   const olderDeps = depsOf(1, { onFrame: ({ content }) => received.push(content.toString()), ...ofOlder });
-  const older = new PeerBroker({ node: 2, epoch: 2, address: 'younger' }, olderDeps);
+  const older = new PeerConnection({ node: 2, epoch: 2, address: 'younger' }, olderDeps);
   const dial = async () => {
     if (network === 'closed') return 'refused';
     const [own, theirs] = transportPair(setImmediate);
@@ -80,13 +80,13 @@ function pair(ofOlder: Partial<PeerBrokerDeps> = {}, ofYounger: Partial<PeerBrok
       };
     }
     transports.push(own, theirs);
-    answerGreeting(theirs, () => older.inForce, olderDeps).then(
+    acceptHandshake(theirs, () => older.inForce, olderDeps).then(
       (greeted) => older.attach(greeted),
       () => {}, // the connection failed
     );
     return own;
   };
-  const younger = new PeerBroker(
+  const younger = new PeerConnection(
     { node: 1, epoch: 1, address: 'older' },
     depsOf(2, { network: { dial }, ...ofYounger }),
   );
@@ -471,18 +471,18 @@ describe('A publisher that sends more than another broker takes', () => {
 });
 
 describe('A greeting', () => {
-  const depsOf = (epoch: number, more: { cluster?: string; secret?: string } = {}): GreetingDeps => ({
+  const depsOf = (epoch: number, more: { cluster?: string; secret?: string } = {}): HandshakeDeps => ({
     clock,
     self: { cluster: more.cluster ?? 'c', node: epoch, epoch },
     secret: more.secret ?? 'x',
   });
-  const meet = async (own: GreetingDeps, theirs: GreetingDeps, expected = 1, node = 1) => {
+  const meet = async (own: HandshakeDeps, theirs: HandshakeDeps, expected = 1, node = 1) => {
     const [here, there] = transportPair(setImmediate);
-    const answered = answerGreeting(there, () => 0, theirs).then(
+    const answered = acceptHandshake(there, () => 0, theirs).then(
       ({ peer }) => `node ${peer.node}`,
       (error: Error) => error.message,
     );
-    const greeted = await greet(here, { node, epoch: expected, inForce: 0 }, own).then(
+    const greeted = await initiateHandshake(here, { node, epoch: expected, inForce: 0 }, own).then(
       ({ peer }) => `node ${peer.node}`,
       (error: Error) => error.message,
     );
@@ -506,19 +506,19 @@ describe('A greeting', () => {
     here.write = (bytes) =>
       write(Buffer.from(bytes.toString('latin1').replace('"protocol":2', '"protocol":0'), 'latin1'));
     const text = 'brokers here speak protocol 2, not 0: run one version on all nodes';
-    const answered = expect(answerGreeting(there, () => 0, depsOf(1))).rejects.toThrow(text);
-    await expect(greet(here, { node: 1, epoch: 1, inForce: 0 }, depsOf(2))).rejects.toThrow(text);
+    const answered = expect(acceptHandshake(there, () => 0, depsOf(1))).rejects.toThrow(text);
+    await expect(initiateHandshake(here, { node: 1, epoch: 1, inForce: 0 }, depsOf(2))).rejects.toThrow(text);
     await answered;
   });
 
   it('of a stranger is short, and ends soon', async () => {
     const [here, there] = transportPair(setImmediate);
-    const answered = answerGreeting(there, () => 0, depsOf(1));
+    const answered = acceptHandshake(there, () => 0, depsOf(1));
     here.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
     here.write(Buffer.from([0, 1, 0, 0, 1]));
     await expect(answered).rejects.toThrow('a frame of 65536 bytes between brokers, at most 1024');
     const [, silent] = transportPair(setImmediate);
-    const waiting = expect(answerGreeting(silent, () => 0, depsOf(1))).rejects.toThrow('took too long');
+    const waiting = expect(acceptHandshake(silent, () => 0, depsOf(1))).rejects.toThrow('took too long');
     clock.advance(5_000);
     await waiting;
   });

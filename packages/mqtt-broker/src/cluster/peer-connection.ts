@@ -2,7 +2,7 @@
 //
 // Invariants:
 //   - The peer applies numbered frames exactly once and in order, across any number of reconnects.
-//   - A peer is reachable ("heard") if it has answered a heartbeat sent within the last HEARD_MS. Publishers and
+//   - A peer is reachable ("heard") if it has answered a heartbeat sent within the last REACHABLE_MS. Publishers and
 //     subscribers do not wait for an unreachable peer, except for frames that the peer must apply.
 //   - A QoS 0 message that was delayed by an outage is dropped. A session that has since migrated here has already
 //     received that message, and later messages, on its previous broker.
@@ -22,19 +22,19 @@ import { Backlog, type BacklogKinds, type HeldPublisher, NO_LIMITS } from '../li
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { type BrokerFrame, encodeFrame, FrameType, isNumbered } from './broker-frames.js';
-import { type BrokerIdentity, type Greeted, type GreetedPeer, greet } from './broker-handshake.js';
+import { type BrokerIdentity, type GreetedPeer, type HandshakeResult, initiateHandshake } from './broker-handshake.js';
 import type { FramedTransport, FrameReceiver } from './framed-transport.js';
 import { ArrivingPayloads, type PayloadAhead, PayloadsAhead } from './payload-chunking.js';
-import { FarPublishers } from './remote-backpressure.js';
+import { RemotePublishers } from './remote-backpressure.js';
 import { type Awaited, type FrameOutcome, UnconfirmedFrames } from './unconfirmed-frames.js';
 
-export const BEAT_MS = 500;
-export const HEARD_MS = 2_000;
+export const HEARTBEAT_MS = 500;
+export const REACHABLE_MS = 2_000;
 /**
  * A connection that receives no bytes for this long is closed, because the peer may have failed silently. Heartbeat
  * responses alone may take longer when they are queued after a large message.
  */
-export const MUTE_MS_MAX = 6_000;
+export const IDLE_MS_MAX = 6_000;
 /** Upper bound for transferring the largest message at 20 Mbit/s. */
 const PASSING_MS_MAX = 120_000;
 const DIAL_AGAIN_MS = 250;
@@ -42,17 +42,17 @@ const DIAL_AGAIN_MS = 250;
  * Minimum QoS 0 buffer per peer, even if `unconfirmedBytesMax` is lower. A few thousand clients can publish this much
  * in one event-loop iteration.
  */
-const FLEETING_BYTES_MIN = 4 * MiB;
+const QOS0_BYTES_MIN = 4 * MiB;
 
 /** Byte offset of the sender's wall time (milliseconds since 1970) in a heartbeat or its response. */
 const WALL_TIME_AT = 16;
 const IMPAIRED_AT = WALL_TIME_AT + 8;
 const HOLDS_AT = IMPAIRED_AT + 1;
 /** Clock skew above which a warning is logged. Skew makes messages and sessions expire early on one broker. */
-const CLOCKS_MS_MAX = 10_000;
+const CLOCK_SKEW_MS_MAX = 10_000;
 
-assert(2 * BEAT_MS < HEARD_MS, 'a broker is heard although a beat is lost');
-assert(HEARD_MS < MUTE_MS_MAX, 'a connection is given up after its broker is not heard any more');
+assert(2 * HEARTBEAT_MS < REACHABLE_MS, 'a broker is heard although a beat is lost');
+assert(REACHABLE_MS < IDLE_MS_MAX, 'a connection is given up after its broker is not heard any more');
 
 export interface BrokerDialer {
   /**
@@ -67,7 +67,7 @@ export function isUnknownName(error: unknown): boolean {
   return error instanceof Error && 'code' in error && (error.code === 'ENOTFOUND' || error.code === 'EAI_AGAIN');
 }
 
-export interface PeerBrokerDeps {
+export interface PeerConnectionDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Rate-limited log for recurring problems that need an operator's attention. */
@@ -86,25 +86,25 @@ export interface PeerBrokerDeps {
   readonly isImpaired: () => boolean;
   /** Called when a message is dropped because the buffer for the peer is full. */
   readonly onDropped: (node: number) => void;
-  readonly onFrame: (frame: BrokerFrame, from: PeerBroker) => void;
+  readonly onFrame: (frame: BrokerFrame, from: PeerConnection) => void;
   /** Called when the peer becomes reachable or unreachable. */
-  readonly onHeard: (peer: PeerBroker) => void;
+  readonly onHeard: (peer: PeerConnection) => void;
 }
 
 export interface PeerPlace extends GreetedPeer {
   readonly address: string;
 }
 
-export class PeerBroker {
+export class PeerConnection {
   readonly #place: PeerPlace;
-  readonly #deps: PeerBrokerDeps;
+  readonly #deps: PeerConnectionDeps;
   /** Applies backpressure to publishers that send faster than the peer receives. */
   readonly #backlog: Backlog;
   readonly #unconfirmed: UnconfirmedFrames;
   /** Local publishers that are paused at the peer's request, because they fill a subscriber queue there. */
   readonly queues: Backlog;
   /** The peer's publishers that fill a local subscriber queue. */
-  readonly publishers: FarPublishers;
+  readonly publishers: RemotePublishers;
   #frames: FramedTransport | undefined;
   /** Sends large payloads ahead of their messages on this connection. Undefined if the peer does not support that. */
   #payloads: PayloadsAhead | undefined;
@@ -141,7 +141,7 @@ export class PeerBroker {
   isImpaired = false;
   /** Whether the peer supports requests to pause its publishers. Earlier versions do not. */
   #holdsPublishers: 'yes' | 'no' = 'no';
-  /** How far the peer's clock is ahead of the local clock; undefined while the skew is within CLOCKS_MS_MAX. */
+  /** How far the peer's clock is ahead of the local clock; undefined while the skew is within CLOCK_SKEW_MS_MAX. */
   clockSkewMs: number | undefined;
   #port: 'open' | 'refuses' = 'open';
   /** The IP address that accepted the last connection to the peer. */
@@ -151,17 +151,17 @@ export class PeerBroker {
   #dialing: 'no' | 'yes' = 'no';
   #beatTimer: Timer | undefined;
   #dialTimer: Timer | undefined;
-  constructor(place: PeerPlace, deps: PeerBrokerDeps) {
+  constructor(place: PeerPlace, deps: PeerConnectionDeps) {
     this.#place = place;
     this.#deps = deps;
     const { backlogs, unconfirmedBytesMax } = deps;
     this.#backlog = new Backlog(backlogs.brokers, { ...NO_LIMITS, bytesMax: unconfirmedBytesMax });
     this.#unconfirmed = new UnconfirmedFrames(this.#backlog);
     this.queues = new Backlog(backlogs.elsewhere, NO_LIMITS);
-    this.publishers = new FarPublishers(deps.clock, (type, content) => {
+    this.publishers = new RemotePublishers(deps.clock, (type, content) => {
       if (this.#holdsPublishers === 'yes') this.#frames?.send(type, content);
     });
-    this.#lastHeard = later(momentOf(deps.clock), -HEARD_MS); // initially unreachable
+    this.#lastHeard = later(momentOf(deps.clock), -REACHABLE_MS); // initially unreachable
     this.#armBeat();
     void this.#dial();
   }
@@ -175,7 +175,7 @@ export class PeerBroker {
   }
 
   get isHeard(): boolean {
-    return this.#state === 'open' && this.#deps.clock.now() - this.#lastHeard.nowMs < HEARD_MS;
+    return this.#state === 'open' && this.#deps.clock.now() - this.#lastHeard.nowMs < REACHABLE_MS;
   }
 
   /** The local send time of the newest answered heartbeat. */
@@ -268,7 +268,7 @@ export class PeerBroker {
     const rest = this.#payloads?.withoutPayload(frame);
     const { length } = rest ?? frame;
     const fleetingBytes = this.#frames.unsentBytes - this.#unconfirmed.bytes; // a lower bound; some is in transit
-    const bytesMax = Math.max(FLEETING_BYTES_MIN, this.#deps.unconfirmedBytesMax);
+    const bytesMax = Math.max(QOS0_BYTES_MIN, this.#deps.unconfirmedBytesMax);
     const isLarge = length > bytesMax; // only one such message fits
     const hasRoom = fleetingBytes <= bytesMax || (!isLarge && this.#behindLargeBytes <= bytesMax);
     if (rest === undefined && !hasRoom) {
@@ -280,7 +280,7 @@ export class PeerBroker {
   }
 
   /** Replaces the current connection with a new one. */
-  attach({ frames, inForce, payloads, early }: Greeted): void {
+  attach({ frames, inForce, payloads, early }: HandshakeResult): void {
     if (this.#state === 'closed') {
       frames.close('this broker has nothing more to say to that one');
       return;
@@ -375,7 +375,7 @@ export class PeerBroker {
     const unsentBytes = this.#frames?.unsentBytes ?? this.#unsentBytes;
     if (unsentBytes < this.#unsentBytes) this.#lastTakenMs = nowMs;
     this.#unsentBytes = unsentBytes;
-    const takes = nowMs - Math.max(this.#lastHeard.nowMs, this.#lastTakenMs) < HEARD_MS ? 'yes' : 'no';
+    const takes = nowMs - Math.max(this.#lastHeard.nowMs, this.#lastTakenMs) < REACHABLE_MS ? 'yes' : 'no';
     if (takes === 'no' && this.#takes === 'yes') this.#backlog.releaseAll();
     this.#takes = takes;
   }
@@ -386,7 +386,7 @@ export class PeerBroker {
    */
   isHeldUp(): boolean {
     const nowMs = this.#deps.clock.now();
-    if (nowMs - Math.max(this.#lastHeard.nowMs, this.#fleetingFromMs) >= HEARD_MS) this.#fleetingFromMs = nowMs;
+    if (nowMs - Math.max(this.#lastHeard.nowMs, this.#fleetingFromMs) >= REACHABLE_MS) this.#fleetingFromMs = nowMs;
     return this.#lastHeard.nowMs < this.#fleetingFromMs;
   }
 
@@ -404,7 +404,7 @@ export class PeerBroker {
     const number = content.readUInt32BE(0);
     const sent = this.#beats.get(number);
     if (sent === undefined) return;
-    if (this.#deps.clock.now() - sent.nowMs < HEARD_MS && content.length > WALL_TIME_AT)
+    if (this.#deps.clock.now() - sent.nowMs < REACHABLE_MS && content.length > WALL_TIME_AT)
       // A late response carries a stale time.
       this.#compareClocks(Number(content.readBigUInt64BE(WALL_TIME_AT)));
     for (const earlier of this.#beats.keys()) if (earlier <= number) this.#beats.delete(earlier);
@@ -416,7 +416,7 @@ export class PeerBroker {
   #compareClocks(theirsMs: number): void {
     const aheadMs = theirsMs - this.#deps.clock.wallTime();
     const wasSkewed = this.clockSkewMs !== undefined;
-    const isSkewed = Math.abs(aheadMs) > CLOCKS_MS_MAX;
+    const isSkewed = Math.abs(aheadMs) > CLOCK_SKEW_MS_MAX;
     this.clockSkewMs = isSkewed ? aheadMs : undefined;
     if (isSkewed === wasSkewed) return;
     const { logger } = this.#deps;
@@ -430,9 +430,9 @@ export class PeerBroker {
   }
 
   #armBeat(): void {
-    this.#beatTimer = this.#deps.clock.setTimer(BEAT_MS, () => {
+    this.#beatTimer = this.#deps.clock.setTimer(HEARTBEAT_MS, () => {
       this.#armBeat();
-      const isDue = this.#isYounger || this.#deps.clock.now() - this.#lastBeatMs > BEAT_MS;
+      const isDue = this.#isYounger || this.#deps.clock.now() - this.#lastBeatMs > HEARTBEAT_MS;
       if (isDue) this.#sendBeat(); // otherwise one was sent with a response
       this.#noteHeard();
       this.#noteTakes();
@@ -445,7 +445,7 @@ export class PeerBroker {
     const bytes = this.#frames?.bytesRead ?? 0;
     if (bytes !== this.#read.bytes) this.#read = { bytes, atMs: nowMs };
     const silentMs = nowMs - Math.max(this.#lastHeard.nowMs, this.#read.atMs);
-    if (silentMs > MUTE_MS_MAX && this.#beats.size * BEAT_MS >= MUTE_MS_MAX)
+    if (silentMs > IDLE_MS_MAX && this.#beats.size * HEARTBEAT_MS >= IDLE_MS_MAX)
       this.#frames?.destroy('nothing was heard for too long');
   }
 
@@ -540,7 +540,8 @@ export class PeerBroker {
     this.#port = transport === 'refused' ? 'refuses' : 'open';
     if (transport === 'refused') return;
     this.#takenAt = transport.peer.address;
-    if (this.#isYounger) this.attach(await greet(transport, { ...this.#place, inForce: this.#inForce }, this.#deps));
+    if (this.#isYounger)
+      this.attach(await initiateHandshake(transport, { ...this.#place, inForce: this.#inForce }, this.#deps));
     else hangUp(transport); // the younger peer connects
   }
 }

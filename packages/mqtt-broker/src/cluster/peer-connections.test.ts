@@ -3,16 +3,19 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { backlogKinds } from '../limits/backlog.js';
 import type { BrokerState, ListedBroker, Unheard } from './broker-list.js';
-import { PeerBrokers } from './peer-connections.js';
+import { PeerConnections } from './peer-connections.js';
 
 const nothing = () => {};
 const listed = (epoch: number, state: BrokerState): ListedBroker => {
   return { node: epoch, epoch, state, address: `node${epoch}:1229`, unheard: new Map() };
 };
 
-/** Creates a PeerBrokers whose peers never respond. */
-function peersOf(clock: ManualClock, onLook: (unheard: ReadonlyMap<number, Unheard>) => void = nothing): PeerBrokers {
-  return new PeerBrokers({
+/** Creates a PeerConnections whose peers never respond. */
+function peersOf(
+  clock: ManualClock,
+  onLook: (unheard: ReadonlyMap<number, Unheard>) => void = nothing,
+): PeerConnections {
+  return new PeerConnections({
     ...{ clock, logger: nullLogger, secret: 'x', self: { cluster: 'c', node: 1, epoch: 1 }, tickets: { highest: 0 } },
     ...{ network: { dial: () => new Promise(nothing) }, unconfirmedBytesMax: 10_000 },
     ...{ sessionsHere: () => 0, isImpaired: () => false },

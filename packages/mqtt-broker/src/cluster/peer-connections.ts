@@ -7,9 +7,9 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Moment } from '@robustmq/stdx/moment';
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { answerGreeting, GREETING_MS_MAX, type GreetedPeer } from './broker-handshake.js';
+import { acceptHandshake, type GreetedPeer, HANDSHAKE_MS_MAX } from './broker-handshake.js';
 import type { ListedBroker, Unheard } from './broker-list.js';
-import { MUTE_MS_MAX, PeerBroker, type PeerBrokerDeps } from './peer-connection.js';
+import { IDLE_MS_MAX, PeerConnection, type PeerConnectionDeps } from './peer-connection.js';
 
 /** If two brokers cannot reach each other for this long, one of them is evicted. */
 export const SILENCE_MS = 15_000;
@@ -20,44 +20,44 @@ export const SILENCE_MS = 15_000;
 const JOINING_MS_MAX = 60_000;
 /** How long the state received from a peer remains valid after its last heartbeat. */
 const CERTAIN_MS = 14_000;
-const LOOK_MS = 250;
+const CHECK_MS = 250;
 /** Maximum number of incoming connections that have not completed the handshake. */
-const STRANGERS_MAX = 64;
+const HANDSHAKES_MAX = 64;
 
 assert(CERTAIN_MS < SILENCE_MS, 'nobody counts on what others have told when they may have parted');
-assert(MUTE_MS_MAX + GREETING_MS_MAX < SILENCE_MS, 'a broken connection is replaced before brokers are parted for it');
+assert(IDLE_MS_MAX + HANDSHAKE_MS_MAX < SILENCE_MS, 'a broken connection is replaced before brokers are parted for it');
 
-export interface PeerBrokersDeps extends Omit<PeerBrokerDeps, 'troubles' | 'onHeard'> {
+export interface PeerConnectionsDeps extends Omit<PeerConnectionDeps, 'troubles' | 'onHeard'> {
   /** Called for a new peer, so that the caller can send its initial state first. */
-  readonly onCome: (peer: PeerBroker) => void;
+  readonly onCome: (peer: PeerConnection) => void;
   /** Called when a peer has left the list. */
-  readonly onGone: (peer: PeerBroker) => void;
+  readonly onGone: (peer: PeerConnection) => void;
   /** Called at every periodic check with the unreachable peers, by epoch. */
   readonly onLook: (unheard: ReadonlyMap<number, Unheard>) => void;
 }
 
-export class PeerBrokers {
-  readonly #deps: PeerBrokersDeps;
+export class PeerConnections {
+  readonly #deps: PeerConnectionsDeps;
   readonly #troubles: LimitedLog;
-  readonly #peers = new Map<number, PeerBroker>();
+  readonly #peers = new Map<number, PeerConnection>();
   /** The time from which each peer's silence is measured, by epoch. */
   readonly #hearsFromMs = new Map<number, number>();
-  #strangers = 0;
+  #handshakes = 0;
   /** Whether any peer has been on the list since this broker started. */
   #others: 'never any' | 'some' = 'never any';
   #timer: Timer | undefined;
   #state: 'open' | 'closed' = 'open';
 
-  constructor(deps: PeerBrokersDeps) {
+  constructor(deps: PeerConnectionsDeps) {
     this.#deps = deps;
     this.#troubles = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2 });
   }
 
-  values(): IterableIterator<PeerBroker> {
+  values(): IterableIterator<PeerConnection> {
     return this.#peers.values();
   }
 
-  get(epoch: number): PeerBroker | undefined {
+  get(epoch: number): PeerConnection | undefined {
     return this.#peers.get(epoch);
   }
 
@@ -84,7 +84,7 @@ export class PeerBrokers {
       this.#hearsFromMs.set(broker.epoch, broker.state === 'joining' ? hearsFromMs : Math.min(nowMs, hearsFromMs));
       if (this.#peers.has(broker.epoch)) continue;
       const { network, onFrame } = this.#deps;
-      const peer = new PeerBroker(broker, {
+      const peer = new PeerConnection(broker, {
         ...this.#deps,
         network,
         onFrame,
@@ -99,19 +99,19 @@ export class PeerBrokers {
 
   /** Accepts an incoming connection on the inter-broker port. */
   accept(transport: ClientTransport): void {
-    if (this.#state === 'closed' || this.#strangers >= STRANGERS_MAX) {
+    if (this.#state === 'closed' || this.#handshakes >= HANDSHAKES_MAX) {
       transport.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
       transport.destroy();
       return;
     }
-    this.#strangers++;
+    this.#handshakes++;
     const inForceOf = ({ epoch }: GreetedPeer) => this.#peers.get(epoch)?.inForce;
-    answerGreeting(transport, inForceOf, this.#deps)
+    acceptHandshake(transport, inForceOf, this.#deps)
       .then((greeted) => this.#peers.get(greeted.peer.epoch)?.attach(greeted))
       .catch((error: unknown) => this.#logFailure(transport, error))
       .finally(() => {
-        this.#strangers--;
-        assert(this.#strangers >= 0, 'a greeting ends once');
+        this.#handshakes--;
+        assert(this.#handshakes >= 0, 'a greeting ends once');
       });
   }
 
@@ -149,7 +149,7 @@ export class PeerBrokers {
 
   /** Starts checking for unreachable peers every LOOK_MS. */
   monitor(): void {
-    this.#timer = this.#deps.clock.setTimer(LOOK_MS, () => {
+    this.#timer = this.#deps.clock.setTimer(CHECK_MS, () => {
       this.monitor();
       this.#look();
     });

@@ -3,18 +3,18 @@
 
 import { object } from '../session/json-field-validators.js';
 import { encodeFrame, FrameType } from './broker-frames.js';
-import type { PeerBroker } from './peer-connection.js';
+import type { PeerConnection } from './peer-connection.js';
 
 /** Values by topic, relative to the broker's `$SYS` topic. */
 export type Readings = Readonly<Record<string, string | number>>;
 
-export class ToldReadings {
+export class PeerSysStats {
   /** The node id of this broker. */
   readonly node: number;
-  readonly #peers: () => Iterable<PeerBroker>;
-  readonly #known = new WeakMap<PeerBroker, Readings>();
+  readonly #peers: () => Iterable<PeerConnection>;
+  readonly #known = new WeakMap<PeerConnection, Readings>();
 
-  constructor(node: number, peers: () => Iterable<PeerBroker>) {
+  constructor(node: number, peers: () => Iterable<PeerConnection>) {
     this.node = node;
     this.#peers = peers;
   }
@@ -25,7 +25,7 @@ export class ToldReadings {
   }
 
   /** Errors: TypeError and SyntaxError. */
-  onTold(content: Buffer, from: PeerBroker): void {
+  onTold(content: Buffer, from: PeerConnection): void {
     const told = Object.entries(object(JSON.parse(content.toString('utf8')), 'readings'));
     const readings = told.filter((one): one is [string, string | number] =>
       ['string', 'number'].includes(typeof one[1]),

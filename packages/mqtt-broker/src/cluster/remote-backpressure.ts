@@ -20,10 +20,10 @@ const REMEMBERED_MAX = 10_000;
 const TOLD_AGAIN_MS = 20;
 
 /** Represents the publishers of one peer to the local subscriber queues. */
-export class FarPublishers {
+export class RemotePublishers {
   readonly #clock: Clock;
   readonly #send: (type: number, content: Uint8Array) => void;
-  readonly #asked = new Map<string, FarPublisher>();
+  readonly #asked = new Map<string, RemotePublisher>();
 
   constructor(clock: Clock, send: (type: number, content: Uint8Array) => void) {
     this.#clock = clock;
@@ -35,13 +35,13 @@ export class FarPublishers {
     if (known !== undefined) return known;
     if (this.#asked.size >= REMEMBERED_MAX)
       for (const [oldest, { isWaiting }] of this.#asked) if (!isWaiting) this.#asked.delete(oldest);
-    const publisher = new FarPublisher(this.#clock, (type) => this.#send(type, Buffer.from(clientId)));
+    const publisher = new RemotePublisher(this.#clock, (type) => this.#send(type, Buffer.from(clientId)));
     if (this.#asked.size < REMEMBERED_MAX) this.#asked.set(clientId, publisher);
     return publisher;
   }
 }
 
-class FarPublisher implements HeldPublisher {
+class RemotePublisher implements HeldPublisher {
   readonly #clock: Clock;
   readonly #send: (type: number) => void;
   readonly #waitsFor = new Set<Backlog>();

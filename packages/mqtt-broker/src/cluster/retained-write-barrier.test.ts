@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import type { PeerBroker } from './peer-connection.js';
-import { RetainedQuestions } from './retained-write-barrier.js';
+import type { PeerConnection } from './peer-connection.js';
+import { RetainedWriteBarrier } from './retained-write-barrier.js';
 
 const peerThat = (isHeard: boolean) => {
   const heard: Buffer[] = [];
@@ -9,9 +9,9 @@ const peerThat = (isHeard: boolean) => {
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
 test('Who asks waits for all that are asked, and for none that falls silent', async () => {
-  const questions = new RetainedQuestions();
+  const questions = new RetainedWriteBarrier();
   const [one, other] = [peerThat(true), peerThat(true)];
-  const peers = [one, other] as unknown as readonly [PeerBroker, PeerBroker];
+  const peers = [one, other] as unknown as readonly [PeerConnection, PeerConnection];
   let state = 'waits';
   void questions.ask(peers).then(() => {
     state = 'knows';

@@ -2,19 +2,19 @@
 // miss a message that a peer dispatched before it received the filter, and that is not yet in the retained store.
 
 import { FrameType } from './broker-frames.js';
-import type { PeerBroker } from './peer-connection.js';
+import type { PeerConnection } from './peer-connection.js';
 
-export class RetainedQuestions {
+export class RetainedWriteBarrier {
   /** Pending requests, by peer and request number. */
-  readonly #asked = new Map<PeerBroker, Map<number, () => void>>();
+  readonly #asked = new Map<PeerConnection, Map<number, () => void>>();
   #number = 0;
 
   /** Resolves when each peer has stored its pending retained messages or has become unreachable. */
-  async ask(peers: readonly PeerBroker[]): Promise<void> {
+  async ask(peers: readonly PeerConnection[]): Promise<void> {
     await Promise.all(peers.map((peer) => this.#askOne(peer)));
   }
 
-  #askOne(peer: PeerBroker): Promise<void> {
+  #askOne(peer: PeerConnection): Promise<void> {
     const number = (this.#number + 1) % 2 ** 32;
     this.#number = number;
     const waiting = this.#asked.get(peer) ?? new Map<number, () => void>();
@@ -28,13 +28,13 @@ export class RetainedQuestions {
   }
 
   /** Responds to a request after `kept` resolves. `kept` is undefined if no retained message is pending. */
-  answer(content: Buffer, from: PeerBroker, kept: Promise<void> | undefined): void {
+  answer(content: Buffer, from: PeerConnection, kept: Promise<void> | undefined): void {
     const number = Buffer.from(content); // copied because the response may be deferred
     if (kept === undefined) from.send(FrameType.areRetained, number);
     else void kept.then(() => from.send(FrameType.areRetained, number));
   }
 
-  onAnswer(content: Buffer, from: PeerBroker): void {
+  onAnswer(content: Buffer, from: PeerConnection): void {
     const waiting = this.#asked.get(from);
     const number = content.readUInt32BE(0);
     waiting?.get(number)?.();
@@ -46,7 +46,7 @@ export class RetainedQuestions {
     for (const peer of this.#asked.keys()) if (!peer.isHeard) this.onGone(peer);
   }
 
-  onGone(peer: PeerBroker): void {
+  onGone(peer: PeerConnection): void {
     for (const resolve of this.#asked.get(peer)?.values() ?? []) resolve();
     this.#asked.delete(peer);
   }

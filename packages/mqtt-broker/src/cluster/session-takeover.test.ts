@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { type BrokerFrame, FrameType } from './broker-frames.js';
-import { SessionQuestions } from './session-takeover.js';
+import { SessionTakeover } from './session-takeover.js';
 
 /** Creates a fake peer that records the parsed frames it receives. */
 const peer = (epoch: number) => {
@@ -11,7 +11,7 @@ const peer = (epoch: number) => {
 };
 const peers = [peer(2), peer(3)] as const;
 const tickets = { highest: 0 };
-const questions = new SessionQuestions({
+const questions = new SessionTakeover({
   clock: new ManualClock(),
   epoch: 1,
   peers: () => peers as never,
@@ -61,7 +61,7 @@ it('A session that another broker has ended began below the next one of its clie
 
 it('A late request for a session does not take it from a connection that came later', () => {
   const given: string[] = [];
-  const holder = new SessionQuestions({
+  const holder = new SessionTakeover({
     ...{ clock: new ManualClock(), epoch: 1, peers: () => [], tickets: { highest: 0 }, ends: () => [] },
     give: async ({ clientId }) => void given.push(clientId),
     ticketOf: () => ({ number: 20, sinceMs: 0 }),

@@ -27,7 +27,7 @@ import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
 import { type BrokerFrame, FrameType } from './broker-frames.js';
-import type { PeerBroker } from './peer-connection.js';
+import type { PeerConnection } from './peer-connection.js';
 import { type MovedSession, packSession, unpackSession } from './session-transfer-format.js';
 
 /**
@@ -56,14 +56,14 @@ export function overtaken(clientId: string): MqttError {
   return new MqttError('CONNECTION_CLOSED', why, { reasonCode: ReasonCode.serverUnavailable });
 }
 
-export interface SessionQuestion {
+export interface SessionRequest {
   readonly clientId: string;
   readonly cleanStart: boolean;
   readonly username: string | undefined;
 }
 
 /** `asker` is the epoch of the broker to which the client has connected. */
-export type ForeignQuestion = SessionQuestion & { readonly asker: number };
+export type PeerSessionRequest = SessionRequest & { readonly asker: number };
 
 /** The outcome of a session handover. */
 export interface GivenOutcome {
@@ -80,7 +80,7 @@ export interface GivenOutcome {
  * operations on the client id wait until `hand` resolves.
  */
 export type GiveSession = (
-  question: ForeignQuestion,
+  question: PeerSessionRequest,
   hand: (session: MovedSession | undefined) => Promise<GivenOutcome>,
 ) => Promise<void>;
 
@@ -99,10 +99,10 @@ export interface AskedSession {
   settle(outcome: 'taken' | 'returned', epoch?: number): void;
 }
 
-export interface SessionQuestionsDeps {
+export interface SessionTakeoverDeps {
   readonly clock: Clock;
   readonly epoch: number;
-  readonly peers: () => Iterable<PeerBroker>;
+  readonly peers: () => Iterable<PeerConnection>;
   readonly tickets: { highest: number };
   /** Returns the offset up to which this broker has dispatched, by message shard. */
   readonly ends: () => readonly number[];
@@ -114,19 +114,19 @@ export interface SessionQuestionsDeps {
 type Reply =
   | { readonly is: 'later' | 'silent' }
   | { readonly is: 'none'; readonly ends: readonly number[] }
-  | { readonly is: 'session'; readonly session: MovedSession; readonly from: PeerBroker; readonly id: number };
+  | { readonly is: 'session'; readonly session: MovedSession; readonly from: PeerConnection; readonly id: number };
 
 interface Waiting {
-  readonly question: SessionQuestion;
+  readonly question: SessionRequest;
   readonly ticket: ConnectTicket;
-  readonly peer: PeerBroker;
+  readonly peer: PeerConnection;
   readonly sinceMs: number;
   readonly resolve: (reply: Reply) => void;
 }
 
 interface Offered {
   readonly clientId: string;
-  readonly peer: PeerBroker;
+  readonly peer: PeerConnection;
   readonly sinceMs: number;
   readonly resolve: (outcome: GivenOutcome) => void;
 }
@@ -134,8 +134,8 @@ interface Offered {
 /** The epoch reported for a session that is returned unmodified. */
 const UNWRITTEN = 0;
 
-export class SessionQuestions {
-  readonly #deps: SessionQuestionsDeps;
+export class SessionTakeover {
+  readonly #deps: SessionTakeoverDeps;
   /** The ticket of the newest pending CONNECT, by client id. */
   readonly #newest = new Map<string, ConnectTicket>();
   readonly #waiting = new Map<number, Waiting>();
@@ -150,7 +150,7 @@ export class SessionQuestions {
   given = 0;
   taken = 0;
 
-  constructor(deps: SessionQuestionsDeps) {
+  constructor(deps: SessionTakeoverDeps) {
     this.#deps = deps;
   }
 
@@ -176,7 +176,7 @@ export class SessionQuestions {
   }
 
   /** Requests a session from all peers. Errors: SESSION_ELSEWHERE if a peer has a later CONNECT for this client id. */
-  async ask(question: SessionQuestion, ticket: ConnectTicket): Promise<AskedSession> {
+  async ask(question: SessionRequest, ticket: ConnectTicket): Promise<AskedSession> {
     const { clientId } = question;
     this.asking++;
     try {
@@ -191,7 +191,7 @@ export class SessionQuestions {
   }
 
   /** Errors: PROTOCOL_ERROR, TypeError, SyntaxError. */
-  onFrame({ type, content }: BrokerFrame, from: PeerBroker): void {
+  onFrame({ type, content }: BrokerFrame, from: PeerConnection): void {
     const fields = object(JSON.parse(content.toString('utf8')), 'question');
     const id = wholeNumber(fields['id'], 'id');
     if (type === FrameType.question) this.#onQuestion(id, fields, from);
@@ -239,7 +239,7 @@ export class SessionQuestions {
       this.#timer = this.#deps.clock.setTimer(LOOK_MS, () => this.endWaits());
   }
 
-  #askOne(peer: PeerBroker, question: SessionQuestion, ticket: ConnectTicket): Promise<Reply> {
+  #askOne(peer: PeerConnection, question: SessionRequest, ticket: ConnectTicket): Promise<Reply> {
     return new Promise((resolve) => {
       this.#send({ question, ticket, peer, sinceMs: this.#deps.clock.now(), resolve });
       if (this.#timer === undefined) this.#arm();
@@ -275,7 +275,7 @@ export class SessionQuestions {
     };
   }
 
-  #onQuestion(id: number, fields: Readonly<Record<string, unknown>>, from: PeerBroker): void {
+  #onQuestion(id: number, fields: Readonly<Record<string, unknown>>, from: PeerConnection): void {
     const clientId = text(fields['clientId'], 'clientId');
     const ticket = wholeNumber(fields['ticket'], 'ticket');
     const username = fields['user'] === undefined ? undefined : text(fields['user'], 'user');
@@ -304,7 +304,7 @@ export class SessionQuestions {
 
   #hand(
     session: MovedSession | undefined,
-    { clientId, peer, id }: { readonly clientId: string; readonly peer: PeerBroker; readonly id: number },
+    { clientId, peer, id }: { readonly clientId: string; readonly peer: PeerConnection; readonly id: number },
   ): Promise<GivenOutcome> {
     if (session === undefined) {
       const { tickets, ends } = this.#deps;
@@ -319,7 +319,7 @@ export class SessionQuestions {
     });
   }
 
-  #onReply(id: number, fields: Readonly<Record<string, unknown>>, from: PeerBroker): void {
+  #onReply(id: number, fields: Readonly<Record<string, unknown>>, from: PeerConnection): void {
     const waiting = this.#waiting.get(id);
     this.#waiting.delete(id);
     const is = fields['is'];
@@ -381,8 +381,8 @@ function highestOf(lists: readonly (readonly number[])[]): readonly number[] {
   return highest;
 }
 
-const offerKey = ({ epoch }: PeerBroker, id: number): string => `${epoch}/${id}`;
+const offerKey = ({ epoch }: PeerConnection, id: number): string => `${epoch}/${id}`;
 
-function say(peer: PeerBroker, type: number, fields: object): void {
+function say(peer: PeerConnection, type: number, fields: object): void {
   peer.send(type, Buffer.from(JSON.stringify(fields)));
 }

@@ -2,7 +2,7 @@
 // in the log; only their positions are transferred.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { KeptKind, KeptMessage } from '../delivery/qos2-snapshot-entry.js';
+import type { QoS2SnapshotEntry, QoS2Stage } from '../delivery/qos2-snapshot-entry.js';
 import type { UnreadRange } from '../log/log-positions.js';
 import { list, text, wholeNumber } from '../session/json-field-validators.js';
 import { decodeSessionRecord, encodeSessionRecord, type SessionRecord } from '../session/session-record.js';
@@ -23,14 +23,14 @@ export interface MovedSession {
   /** An offset per message shard below which QoS 1 messages may already have been sent. */
   readonly sentBelow: readonly number[];
   /** QoS 2 handshakes in progress. */
-  readonly handshakes: readonly KeptMessage[];
+  readonly handshakes: readonly QoS2SnapshotEntry[];
   /** Packet ids of inbound QoS 2 messages that were fully dispatched and await PUBREL. */
   readonly received: readonly number[];
   /** Checksums of the inbound packets that await PUBREL, by packet id. See IncomingPackets. */
   readonly contents: readonly (readonly [packetId: number, content: number])[];
 }
 
-const KINDS: readonly KeptKind[] = ['sent', 'released', 'done', 'inbound'];
+const KINDS: readonly QoS2Stage[] = ['sent', 'released', 'done', 'inbound'];
 
 /** Encodes a session as JSON. */
 export function packSession(session: MovedSession): object {

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { ListedBroker } from './broker-list.js';
-import { LogFloors } from './low-watermarks.js';
+import { LowWatermarks } from './low-watermarks.js';
 
 const listed = (...states: readonly (readonly [number, ListedBroker['state']])[]) =>
   states.map(([epoch, state]) => ({ epoch, state }) as ListedBroker); // no other field is read
@@ -15,6 +15,6 @@ it.each([
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const others = { behindFence: () => meta, epoch: 7, listed: brokers, isSettled: true };
   if (floor) await meta.put('mqtt/default/floors/8', Buffer.from(JSON.stringify(floor)));
-  const floors = new LogFloors({ meta, tenant: 'default', others });
+  const floors = new LowWatermarks({ meta, tenant: 'default', others });
   expect(await floors.agree([90], () => true)).toEqual(expected);
 });

@@ -3,8 +3,8 @@
 import { encodeConnack, encodeDisconnect, type WireProfile } from '../protocol/encode.js';
 import type { Properties, ProtocolVersion } from '../protocol/packets.js';
 import {
-  isFaultOfPacket,
-  isPassingRefusal,
+  isPacketError,
+  isTransientRefusal,
   type ReasonCode,
   reasonForConnack,
   reasonForDisconnect,
@@ -37,8 +37,8 @@ export function lastPacket(
   if (version === undefined) return undefined;
   const reasonCode = reasonForConnack(reason);
   countUp(counters.connectRefused, reasonCode);
-  if (isPassingRefusal(reasonCode)) return undefined;
-  if (version !== 5 && isFaultOfPacket(reason)) return undefined; // [MQTT311-3.1.4-1]
+  if (isTransientRefusal(reasonCode)) return undefined;
+  if (version !== 5 && isPacketError(reason)) return undefined; // [MQTT311-3.1.4-1]
   return encodeConnack({ reasonCode, properties, sessionPresent: false }, profile); // [MQTT-3.2.2-6]
 }
 

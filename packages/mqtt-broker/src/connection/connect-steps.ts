@@ -20,7 +20,7 @@ import type { ConnectPacket, Properties, Will } from '../protocol/packets.js';
 import { quoted } from '../protocol/quote-client-text.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { checkTopicName } from '../protocol/topic-filter.js';
-import { isPassing } from '../session/record-writer.js';
+import { isTransient } from '../session/record-writer.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
 import type { PeerAddress } from '../transport/transport.js';
 import { type ConnackTerms, terms } from './connack-negotiation.js';
@@ -286,7 +286,7 @@ export class ConnectSteps {
     const { clientId } = owner;
     const isKnown = error instanceof MqttError;
     // Refusals caused by unavailable metadata or storage are logged elsewhere, with rate limiting.
-    const isTold = isKnown || (owner.isAt(this) && isPassing(error));
+    const isTold = isKnown || (owner.isAt(this) && isTransient(error));
     if (!isTold) this.#deps.logger.error({ clientId, err: error }, 'a client could not be admitted');
     if (!owner.isAt(this)) {
       // The client was already admitted. disconnect() does nothing if the connection has closed.

@@ -10,8 +10,8 @@ import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js'
 import type { Permission } from '../access/fail-closed-authorizer.js';
 import type { PolicyRights } from '../access/permission-recheck.js';
 import type { RemovedUsers } from '../access/removed-users.js';
-import type { WriteTurn } from '../delivery/flush-scheduler.js';
-import type { PacketMemory } from '../delivery/inbound-memory.js';
+import type { FlushScheduler } from '../delivery/flush-scheduler.js';
+import type { InboundMemory } from '../delivery/inbound-memory.js';
 import type { OutboxLimits } from '../delivery/outbox-contract.js';
 import type { SessionEngine } from '../engine-api/engine-contract.js';
 import type { ClientRateLimits } from '../limits/client-rates.js';
@@ -106,11 +106,11 @@ export interface ConnectionDeps {
   readonly hooks: ClientHooks;
   readonly topics: ClientTopics;
   readonly wheel: DeadlineWheel;
-  readonly turn: WriteTurn;
+  readonly turn: FlushScheduler;
   readonly reads: ReadTurn;
   /** Spreads the handling of closed sockets over event-loop iterations, because thousands may close at once. */
   readonly ends: PortionedQueue;
-  readonly packets: PacketMemory;
+  readonly packets: InboundMemory;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly clients: ClientLog;

@@ -1,7 +1,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
-import { WriteTurn } from '../delivery/flush-scheduler.js';
-import { PacketMemory } from '../delivery/inbound-memory.js';
-import type { WaitingMemory } from '../delivery/outbound-memory.js';
+import { FlushScheduler } from '../delivery/flush-scheduler.js';
+import { InboundMemory } from '../delivery/inbound-memory.js';
+import type { OutboundMemory } from '../delivery/outbound-memory.js';
 import { DeadlineWheel } from '../limits/deadline-wheel.js';
 import { PortionedQueue } from '../limits/time-sliced-queue.js';
 import type { ConnectionDeps } from './connection-deps.js';
@@ -10,13 +10,13 @@ import { ReadTurn } from './read-scheduler.js';
 /** Creates the timer wheel, I/O schedulers and packet memory that all connections share. */
 export function sharedByConnections(
   clock: Clock,
-  memory: { readonly waiting: WaitingMemory | undefined; readonly packetBytesMax: number },
+  memory: { readonly waiting: OutboundMemory | undefined; readonly packetBytesMax: number },
 ): Pick<ConnectionDeps, 'wheel' | 'turn' | 'reads' | 'ends' | 'packets'> {
   return {
     wheel: new DeadlineWheel(clock),
-    turn: new WriteTurn(clock, memory.waiting),
+    turn: new FlushScheduler(clock, memory.waiting),
     reads: new ReadTurn(clock),
     ends: new PortionedQueue(clock),
-    packets: new PacketMemory(clock, memory.packetBytesMax),
+    packets: new InboundMemory(clock, memory.packetBytesMax),
   };
 }

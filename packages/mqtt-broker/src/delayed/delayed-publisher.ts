@@ -37,7 +37,7 @@ import type { PendingAck } from '../delivery/pending-ack.js';
 import { DELAYED_SHARD } from '../delivery/session-delivery.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import { reasonOfFailure } from '../log/failure-reason.js';
-import { mayBeDone } from '../log/lost-append.js';
+import { mayBeApplied } from '../log/lost-append.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { PacketOrigin, StoredMessage } from '../log/stored-message.js';
 import { MqttError } from '../protocol/errors.js';
@@ -49,7 +49,7 @@ import type { PublishPath } from '../publish/publish-path.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { LinkToClient } from '../session/session.js';
 import { acceptorOf, type DelayedEntry, type DelayedStore, type PublishedMark } from './delayed-store.js';
-import { HeldTopics } from './topic-retry-queue.js';
+import { TopicRetryQueue } from './topic-retry-queue.js';
 
 export interface DelayedPublisherDeps {
   readonly store: DelayedStore;
@@ -91,11 +91,14 @@ interface Due {
 }
 
 /** Messages published per batch: enough for a group commit, but few enough to bound memory use. */
-const FIRED_TOGETHER = 256;
-assert(FIRED_TOGETHER < SESSION_OPTIONS.appendingMessagesMax.standard, 'what is due together holds no publisher back');
+const PUBLISH_BATCH_SIZE = 256;
+assert(
+  PUBLISH_BATCH_SIZE < SESSION_OPTIONS.appendingMessagesMax.standard,
+  'what is due together holds no publisher back',
+);
 const RETRY_MS = 1000;
 /** The maximum timer delay, because the wall clock may jump forward. */
-const LOOK_AGAIN_MS = 60_000;
+const RECHECK_MS = 60_000;
 
 export class DelayedPublisher {
   readonly #deps: DelayedPublisherDeps;
@@ -107,7 +110,7 @@ export class DelayedPublisher {
   readonly #lateRetained = new Map<string, LateRetained>();
   readonly #lateComing = new Map<string, LateRetained>();
   #firing: Promise<void> | undefined;
-  readonly #held = new HeldTopics();
+  readonly #held = new TopicRetryQueue();
   /** Pending deletions of published messages. They run concurrently with the next publishes. */
   #removals: Promise<void>[] = [];
   readonly #failures: LimitedLog;
@@ -121,7 +124,7 @@ export class DelayedPublisher {
    * Keys of QoS 2 messages accepted by this broker whose packet ids are not recorded yet. Bounded by the delayed
    * message limit.
    */
-  readonly #unnoted = new Set<string>();
+  readonly #unrecorded = new Set<string>();
   #keepIncoming: KeepIncoming = () => Promise.resolve();
   #duty: DelayedDuty | undefined;
   fired = 0;
@@ -172,7 +175,7 @@ export class DelayedPublisher {
     const isKept = this.#keep(message, origin);
     store.backlog.holdIfFull(link);
     if (qos === 0) {
-      isKept.catch((error: unknown) => this.#notKept(message, error));
+      isKept.catch((error: unknown) => this.#logStoreFailure(message, error));
       return;
     }
     const ack: PendingAck = { packetId, qos, answer: undefined, acks: link.acks };
@@ -188,15 +191,15 @@ export class DelayedPublisher {
         else void this.#noteAndAnswer(ack, { clientId: session.clientId, at, key });
       },
       (error: unknown) => {
-        this.#notKept(message, error);
+        this.#logStoreFailure(message, error);
         if (qos === 2 && session.incoming.isStoring(ack)) session.incoming.take(packetId);
-        if (origin !== undefined && mayBeDone(error)) {
+        if (origin !== undefined && mayBeApplied(error)) {
           // Keep the key: if the message was stored after all, publishing it leaves a mark that identifies its packet.
           // Disconnect, because a PUBREC would free the packet id.
           ack.acks?.disconnect(reasonOfFailure(error));
           return;
         }
-        this.#unnoted.delete(key);
+        this.#unrecorded.delete(key);
         ack.acks?.fail(ack, reasonOfFailure(error));
       },
     );
@@ -209,16 +212,16 @@ export class DelayedPublisher {
   #awaitNote(key: string): void {
     const { messagesMax } = this.#deps.store;
     assert(messagesMax > 0, 'a message was admitted');
-    const { done, value: oldest } = this.#unnoted.keys().next();
-    if (this.#unnoted.size >= messagesMax && done !== true) {
-      this.#unnoted.delete(oldest);
+    const { done, value: oldest } = this.#unrecorded.keys().next();
+    if (this.#unrecorded.size >= messagesMax && done !== true) {
+      this.#unrecorded.delete(oldest);
       this.#forgotten.say(
         { messagesMax },
         'the packets of so many delayed messages of QoS 2 could not be noted that the oldest is forgotten: if its client sends it again at another broker, it may be published twice. Look at the errors of storage',
       );
     }
-    this.#unnoted.add(key);
-    assert(this.#unnoted.size <= messagesMax, 'as many packets wait to be noted as messages may wait');
+    this.#unrecorded.add(key);
+    assert(this.#unrecorded.size <= messagesMax, 'as many packets wait to be noted as messages may wait');
   }
 
   #answer(ack: PendingAck): void {
@@ -233,7 +236,7 @@ export class DelayedPublisher {
   ): Promise<void> {
     try {
       await this.#keepIncoming(clientId, ack.packetId, at);
-      this.#unnoted.delete(key);
+      this.#unrecorded.delete(key);
       this.#dropMarks();
       this.#answer(ack);
     } catch {
@@ -298,11 +301,11 @@ export class DelayedPublisher {
   /**
    * Logs a message that could not be stored. A QoS 1 or 2 publisher receives no successful ack and resends the message.
    */
-  #notKept({ topicName, qos }: Message, error: unknown): void {
+  #logStoreFailure({ topicName, qos }: Message, error: unknown): void {
     const advice = qos > 0 ? ': its client is to send it again' : '';
     this.#unkept.say(
       { topic: topicName, qos, error: errorMessage(error) },
-      mayBeDone(error)
+      mayBeApplied(error)
         ? `nobody knows whether a delayed message was stored${advice}`
         : `a delayed message was not stored${advice}`,
     );
@@ -318,7 +321,7 @@ export class DelayedPublisher {
     this.#armedForMs = dueAtMs;
     const delayMs = Math.min(dueAtMs - clock.wallTime(), this.#held.nextAtMs - clock.now());
     if (delayMs < Number.POSITIVE_INFINITY)
-      this.#timer = clock.setTimer(Math.min(delayMs, LOOK_AGAIN_MS), () => this.#onDue());
+      this.#timer = clock.setTimer(Math.min(delayMs, RECHECK_MS), () => this.#onDue());
   }
 
   #release(nowMs: number): void {
@@ -337,7 +340,7 @@ export class DelayedPublisher {
     const { store, clock } = this.#deps;
     while (this.#state === 'open' && this.#duty?.isOurs() !== false) {
       this.#release(clock.now());
-      const taken = store.takeDue(clock.wallTime(), FIRED_TOGETHER);
+      const taken = store.takeDue(clock.wallTime(), PUBLISH_BATCH_SIZE);
       if (taken.length === 0) {
         if (this.#held.isEmpty) this.#lateRetained.clear();
         return;
@@ -365,14 +368,14 @@ export class DelayedPublisher {
    * keep later messages from overtaking it.
    */
   async #fireInOrder(ofTopic: readonly Due[]): Promise<void> {
-    const underWay: Promise<void>[] = [];
+    const inFlight: Promise<void>[] = [];
     for (const [i, one] of ofTopic.entries()) {
       const fired = this.#fireOrHold(one);
-      underWay.push(fired);
+      inFlight.push(fired);
       const next = ofTopic[i + 1];
       if (i === 0 || (isQoS0(one) && next !== undefined && !isQoS0(next))) await fired;
     }
-    await Promise.all(underWay);
+    await Promise.all(inFlight);
   }
 
   async #fireOrHold({ entry, read }: Due): Promise<void> {
@@ -502,7 +505,7 @@ export class DelayedPublisher {
    */
   #needsMark({ key }: Pick<PublishedMark, 'key'>): boolean {
     const acceptedBy = acceptorOf(key);
-    if (acceptedBy === this.#duty?.epoch) return this.#unnoted.has(key);
+    if (acceptedBy === this.#duty?.epoch) return this.#unrecorded.has(key);
     return this.#duty?.isRemembered(acceptedBy) === true;
   }
 

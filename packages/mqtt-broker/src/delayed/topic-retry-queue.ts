@@ -5,7 +5,7 @@ import type { DelayedEntry } from './delayed-store.js';
  * Holds delayed messages that failed to publish, and the later due messages of their topics, which must not overtake
  * them [MQTT-4.6.0-5]. Other topics are not blocked. Bounded by the store's limits.
  */
-export class HeldTopics {
+export class TopicRetryQueue {
   /** Keyed by topic hash, so topics with the same hash block each other. */
   readonly #held = new Map<number, { readonly untilMs: number; readonly entries: DelayedEntry[] }>();
 

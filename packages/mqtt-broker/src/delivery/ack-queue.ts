@@ -9,14 +9,14 @@ import { ackFirstByte, encodeAck } from '../protocol/encode.js';
 import { PacketType } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { reasonText } from '../protocol/reason-text.js';
-import type { AnswerOrder, PendingAck } from './pending-ack.js';
+import type { OrderedAcks, PendingAck } from './pending-ack.js';
 import type { DeliveryLink } from './session-delivery.js';
 
 const PUBACK_FIRST_BYTE = ackFirstByte(PacketType.puback);
 const PUBREC_FIRST_BYTE = ackFirstByte(PacketType.pubrec);
 
 /** The ordered acknowledgements of one connection. */
-export class AckQueue implements AnswerOrder {
+export class AckQueue implements OrderedAcks {
   readonly #link: DeliveryLink & HeldPublisher;
   #waiting: PendingAck[] | undefined;
   #head = 0;

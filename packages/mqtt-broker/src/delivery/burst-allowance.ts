@@ -6,7 +6,7 @@
 //   - After the first rejection every QoS 0 message is rejected, so that the queue drains and QoS 1 and 2 are not
 //     starved.
 
-import type { WriteTurn } from './flush-scheduler.js';
+import type { FlushScheduler } from './flush-scheduler.js';
 
 export interface BurstLimits {
   readonly burstBytes: number;
@@ -23,12 +23,12 @@ export type BurstRefusal = 'burst' | 'node_queue';
 
 export class BurstAllowance {
   readonly #limits: BurstLimits;
-  readonly #turn: WriteTurn;
+  readonly #turn: FlushScheduler;
   #endsAtMs: number | undefined;
   #peakBytes = 0;
   refusal: BurstRefusal | undefined;
 
-  constructor(limits: BurstLimits, turn: WriteTurn) {
+  constructor(limits: BurstLimits, turn: FlushScheduler) {
     this.#limits = limits;
     this.#turn = turn;
   }

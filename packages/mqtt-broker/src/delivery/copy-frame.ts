@@ -5,7 +5,7 @@
 // source and the last target are cached. Consecutive frames usually share both buffers.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { FramePlace } from '../protocol/publish-frame.js';
+import type { FrameLocation } from '../protocol/publish-frame.js';
 
 /** Above this size Buffer.copy() is faster. */
 const WORDS_BYTES_MAX = 256;
@@ -30,7 +30,7 @@ const lastRead = new LastBuffer();
 const lastWritten = new LastBuffer();
 
 /** Copies the frame to `target` at `at`. The caller must have reserved the space. */
-export function copyFrame({ source, start, headBytes }: FramePlace, target: Buffer, at: number): void {
+export function copyFrame({ source, start, headBytes }: FrameLocation, target: Buffer, at: number): void {
   assert(at + headBytes <= target.length, 'there is room for a frame where it is gathered');
   const from = headBytes > WORDS_BYTES_MAX ? undefined : lastRead.wordsOf(source);
   const to = from === undefined ? undefined : lastWritten.wordsOf(target);

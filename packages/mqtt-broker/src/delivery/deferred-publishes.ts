@@ -6,8 +6,8 @@
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { DUP, type PublishFrame } from '../protocol/publish-frame.js';
-import { SHARED_FRAME_BYTES, type WriteTurn } from './flush-scheduler.js';
-import { BLOCK_BYTES, type Block, type Holder, type WaitingMemory } from './outbound-memory.js';
+import { type FlushScheduler, SHARED_FRAME_BYTES } from './flush-scheduler.js';
+import { BLOCK_BYTES, type Block, type Holder, type OutboundMemory } from './outbound-memory.js';
 
 /** Heap overhead of one entry. */
 const ENTRY_BYTES = 96;
@@ -28,8 +28,8 @@ export interface DeferredPublish {
 const NO_PARTS: readonly Buffer[] = [];
 
 export class DeferredPublishes implements Holder {
-  readonly #turn: WriteTurn;
-  readonly #memory: WaitingMemory;
+  readonly #turn: FlushScheduler;
+  readonly #memory: OutboundMemory;
   readonly giveUp: Holder['giveUp'];
   /** Unbounded here, because the outbox enforces a byte limit. */
   readonly #entries = new BoundedQueue<DeferredPublish>(Number.MAX_SAFE_INTEGER);
@@ -43,7 +43,7 @@ export class DeferredPublishes implements Holder {
   /** The QoS 0 portion of `heldBytes`. */
   qos0Bytes = 0;
 
-  constructor(turn: WriteTurn, giveUp: Holder['giveUp']) {
+  constructor(turn: FlushScheduler, giveUp: Holder['giveUp']) {
     this.#turn = turn;
     this.#memory = turn.waiting;
     this.giveUp = giveUp;

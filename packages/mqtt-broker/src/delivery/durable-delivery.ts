@@ -25,15 +25,15 @@ import type { PublishFrame } from '../protocol/publish-frame.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import { DurableInflight, type DurableInflightDeps, type Inflight, type RestoredDelivery } from './durable-inflight.js';
-import { isInTime } from './message-expiry.js';
-import { oldestAt } from './oldest-queued-message.js';
+import { checkExpiry } from './message-expiry.js';
+import { oldestPublishTime } from './oldest-queued-message.js';
 import { PacketIdState } from './packet-id-table.js';
-import type { KeptMessage } from './qos2-snapshot-entry.js';
-import { asChanged, type Handshakes, type Sending, sendPublish, shapeFor } from './send-publish.js';
+import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
+import { applyDeliveryHook, type Handshakes, type Sending, sendPublish, shapeFor } from './send-publish.js';
 import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
 import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionTerms } from './session-delivery.js';
 import { sourceOf } from './session-log-position.js';
-import { numberedMessage } from './stream-offset-property.js';
+import { withStreamOffset } from './stream-offset-property.js';
 
 export interface DurableDeliveryDeps {
   /** The consumer group under which the session's cursors are committed. */
@@ -92,7 +92,7 @@ const RANGES_MOVED_MAX = 256;
 /** Limit of received QoS 2 messages tracked after an unacknowledged message, as a multiple of `inflightMax`. */
 const WINDOWS_DONE_MAX = 64;
 /** Below this send quota, a read waits for the remaining acks of the current event-loop iteration. */
-const ROOM_WORTH_READING = 64;
+const IMMEDIATE_READ_QUOTA = 64;
 
 /** Delivery state of one persistent session, online or offline. */
 export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsumer, Handshakes<DurableSending> {
@@ -166,7 +166,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   }
 
   oldestWaiting(): Promise<number | undefined> {
-    return oldestAt(this.#positions.firstWaiting(), this.#deps, this.consumer);
+    return oldestPublishTime(this.#positions.firstWaiting(), this.#deps, this.consumer);
   }
 
   /** Whether any in-flight message is outside the message shards. */
@@ -248,7 +248,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   }
 
   /** Returns the QoS 2 deliveries for a session log snapshot. */
-  kept(): Iterable<KeptMessage> {
+  kept(): Iterable<QoS2SnapshotEntry> {
     return this.#flight?.inflight.kept() ?? [];
   }
 
@@ -330,8 +330,8 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     if (link === undefined || this.#positions.isAway) {
       // The offline index records offsets for offline clients (offline-index.ts). If this client disconnected during
       // the dispatch of this message, the session must record the offset itself.
-      if (at.offset < (this.awaySince(at.shard) ?? 0)) this.#positions.putOff(at);
-    } else if (this.room === 0 || this.isDeferred || !this.#positions.isLive(at.shard)) this.#positions.putOff(at);
+      if (at.offset < (this.awaySince(at.shard) ?? 0)) this.#positions.markUnread(at);
+    } else if (this.room === 0 || this.isDeferred || !this.#positions.isLive(at.shard)) this.#positions.markUnread(at);
     else this.#send(link, { message, terms, at, assignment: undefined });
   }
 
@@ -453,7 +453,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
 
   #maybeRead(): void {
     if (this.#start === 'scheduled' || this.#reader?.isReading === true || !this.#canRead()) return;
-    if (this.#window.quota >= ROOM_WORTH_READING) {
+    if (this.#window.quota >= IMMEDIATE_READ_QUOTA) {
       this.#read();
       return;
     }
@@ -510,18 +510,18 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     this.#resend.shift();
     if (this.#inflight.get(packetId) !== entry || entry.stage !== 'sent') return; // acknowledged meanwhile
     if (found === undefined) {
-      this.#giveUp(entry); // deleted by retention
+      this.#abandon(entry); // deleted by retention
       return;
     }
     if (!this.#deps.mayRead(link.port, found.topicName)) {
       this.#deps.stats.drop('revoked', { client: link.port.clientId, topic: found.topicName });
-      this.#giveUp(entry);
+      this.#abandon(entry);
       return;
     }
     const { message: asPublished, terms } = this.#asSent(found, entry, link);
-    const message = asChanged(link.port, { message: asPublished, terms, at: entry.at }, this.#deps.stats);
+    const message = applyDeliveryHook(link.port, { message: asPublished, terms, at: entry.at }, this.#deps.stats);
     if (message === undefined) {
-      this.#giveUp(entry);
+      this.#abandon(entry);
       return;
     }
     message.ageTo(this.#deps.clock.wallTime());
@@ -529,7 +529,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     if (frame.bytes > link.port.maximumPacketSize) {
       // This connection has a smaller Maximum Packet Size than the previous connection. [MQTT-3.1.2-25]
       this.#deps.stats.drop('tooLarge', { client: link.port.clientId, topic: found.topicName });
-      this.#giveUp(entry);
+      this.#abandon(entry);
       return;
     }
     this.#window.spend();
@@ -551,7 +551,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     const terms = entry.terms ?? replayed ?? this.#termsAgain(found, entry) ?? { ...PLAIN_TERMS, qos };
     const wasNumbered = (source === 'replay' || replayed !== undefined) && port.version === 5;
     if (entry.message !== undefined || at === undefined || !wasNumbered) return { message: found, terms };
-    return { message: numberedMessage(found, at.offset, this.#deps.clock.wallTime()), terms };
+    return { message: withStreamOffset(found, at.offset, this.#deps.clock.wallTime()), terms };
   }
 
   #termsAgain(message: OutgoingMessage, { source, at }: Inflight): SubscriptionTerms | undefined {
@@ -563,7 +563,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
    * Abandons an in-flight message that cannot be resent. At QoS 2 the client may have received it, and treats the
    * packet id as a duplicate until PUBREL. So the broker sends PUBREL as if PUBREC had arrived.
    */
-  #giveUp(entry: Inflight): void {
+  #abandon(entry: Inflight): void {
     assert(entry.stage === 'sent', 'what was not sent, or is released, is not given up');
     if (entry.qos === 2) {
       this.#window.spend(); // restored by PUBCOMP [MQTT-3.3.4-9]
@@ -579,7 +579,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     const terms = this.#inflight.isKnown(at) ? undefined : this.#deps.termsFor(message, at);
     if (terms === undefined || terms.qos === 0 || message.qos === 0) return 'taken'; // not for this session
     const link = this.#link;
-    if (!isInTime(message, nowMs, this.#deps.stats, link?.port.clientId)) return 'taken';
+    if (!checkExpiry(message, nowMs, this.#deps.stats, link?.port.clientId)) return 'taken';
     if (link === undefined || this.room === 0) return 'refused';
     this.#send(link, { message, terms, at, assignment: undefined });
     return 'taken';

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { encodePublishFrame } from '../protocol/publish-frame.js';
 import { DurableInflight, type Inflight } from './durable-inflight.js';
-import { WriteTurn } from './flush-scheduler.js';
+import { FlushScheduler } from './flush-scheduler.js';
 import { Outbox } from './outbox.js';
 
 const unused = () => {};
@@ -31,7 +31,7 @@ it('a large payload holds nothing of its page while it waits for the session log
   expect(inflight.lineUp(entry, unsent)).toBe('later');
   const written: Buffer[] = [];
   const transport = { pendingBytes: 0, writeAll: (chunks: Buffer[]) => written.push(...chunks.slice(1)) };
-  const outbox = new Outbox(transport as never, { turn: new WriteTurn(new ManualClock()) } as never); // all that is asked
+  const outbox = new Outbox(transport as never, { turn: new FlushScheduler(new ManualClock()) } as never); // all that is asked
   outbox.resendFrame(frameOf(), 1);
   outbox.flush();
   expect([unsent.payload, ...written].map((bytes) => bytes?.buffer.byteLength)).toEqual([5000, 5000]);

@@ -17,9 +17,15 @@ import type { StoredAt } from '../log/message-position.js';
 import { OffsetSets } from '../log/offset-sets.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
-import type { KeptMessage } from './qos2-snapshot-entry.js';
+import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
 import type { Assignment, SubscriptionTerms } from './session-delivery.js';
-import { type DeliverySource, type LoggedPlace, loggedPlace, NOWHERE, placeOf } from './session-log-position.js';
+import {
+  type DeliverySource,
+  fromLoggedPosition,
+  type LoggedPosition,
+  NO_POSITION,
+  toLoggedPosition,
+} from './session-log-position.js';
 
 export type OutboundStep = 'sent' | 'received' | 'completed';
 
@@ -55,14 +61,14 @@ export interface Inflight {
 /** A QoS 2 delivery restored after a restart. */
 export interface RestoredDelivery {
   readonly packetId: number;
-  readonly at: LoggedPlace;
+  readonly at: LoggedPosition;
   readonly stage: 'sent' | 'released';
 }
 
 export interface DurableInflightDeps {
   /** Writes a handshake step to the session log. If the write fails, the client is disconnected. */
   readonly note: (
-    step: { readonly kind: OutboundStep; readonly packetId: number; readonly at: LoggedPlace },
+    step: { readonly kind: OutboundStep; readonly packetId: number; readonly at: LoggedPosition },
     outcome?: StepOutcome,
   ) => void;
   /** Called when the packet id is persisted, so PUBLISH may be sent or resent. */
@@ -107,7 +113,7 @@ export class DurableInflight {
     this.#deps = deps;
     for (const at of from.done) this.#done.add(at);
     for (const { packetId, at: logged, stage: noted } of from.deliveries) {
-      const { source, at } = placeOf(logged);
+      const { source, at } = fromLoggedPosition(logged);
       const unknown = { message: undefined, terms: undefined, assignment: undefined, attempt: 'first' } as const;
       const stage = at === undefined ? 'released' : noted; // release it if it cannot be resent
       this.#entries.set(packetId, { packetId, qos: 2, source, at, ...unknown, stage, step: 'fine' });
@@ -205,7 +211,7 @@ export class DurableInflight {
   /** Records the end of a QoS 2 handshake. */
   complete(entry: Inflight): void {
     if (entry.qos !== 2) return;
-    this.#deps.note({ kind: 'completed', packetId: entry.packetId, at: loggedPlace(entry) });
+    this.#deps.note({ kind: 'completed', packetId: entry.packetId, at: toLoggedPosition(entry) });
     this.#rememberDone(entry);
   }
 
@@ -251,9 +257,9 @@ export class DurableInflight {
     entry.step = 'fine';
     const { packetId, stage } = entry;
     assert(stage === 'unsent' || stage === 'releasing', 'the session log is told what a stage waits for');
-    const at = loggedPlace(entry);
+    const at = toLoggedPosition(entry);
     const then = () => this.#onKept(entry);
-    if (at === NOWHERE && stage === 'releasing') {
+    if (at === NO_POSITION && stage === 'releasing') {
       then();
       return;
     }
@@ -287,11 +293,11 @@ export class DurableInflight {
   }
 
   /** Yields the QoS 2 deliveries for a session log snapshot. */
-  *kept(): Generator<KeptMessage> {
+  *kept(): Generator<QoS2SnapshotEntry> {
     for (const entry of this.#entries.values()) {
       if (entry.qos !== 2) continue;
       const isReleased = entry.stage === 'released' || entry.stage === 'releasing';
-      yield { kind: isReleased ? 'released' : 'sent', packetId: entry.packetId, at: loggedPlace(entry) };
+      yield { kind: isReleased ? 'released' : 'sent', packetId: entry.packetId, at: toLoggedPosition(entry) };
     }
     for (const at of this.#done.values()) yield { kind: 'done', packetId: 0, at };
   }

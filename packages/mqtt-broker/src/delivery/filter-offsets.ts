@@ -6,7 +6,7 @@ import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
  * The offsets of stored messages that match one filter, by message shard. An offset is retained while an offline
  * session needs it.
  */
-export abstract class FilterPlaces {
+export abstract class FilterOffsets {
   #byShard: Map<number, OffsetRanges> | undefined;
 
   /**

@@ -11,8 +11,8 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { Traces } from '../diagnostics/traces.js';
-import { type FramePlace, tightCopy } from '../protocol/publish-frame.js';
-import { WaitingMemory } from './outbound-memory.js';
+import { type FrameLocation, tightCopy } from '../protocol/publish-frame.js';
+import { OutboundMemory } from './outbound-memory.js';
 
 export interface Flushable {
   /** Passes the buffered bytes to the transport. Must not throw. */
@@ -29,9 +29,9 @@ const SLAB_BYTES = 64 * 1024;
 export const SHARED_FRAME_BYTES = 1024;
 
 /** The flush scheduler of one broker. */
-export class WriteTurn {
+export class FlushScheduler {
   readonly clock: Clock;
-  readonly waiting: WaitingMemory;
+  readonly waiting: OutboundMemory;
   #dirty: Flushable[] = [];
   /** An empty list for reuse, so that a flush allocates nothing. */
   #spare: Flushable[] | undefined;
@@ -40,9 +40,9 @@ export class WriteTurn {
   slab: Buffer = Buffer.alloc(0);
   #taken = 0;
   /** The last large frame, and its part that is identical for all recipients. */
-  #large: { readonly frame: FramePlace; readonly shared: Buffer } | undefined;
+  #large: { readonly frame: FrameLocation; readonly shared: Buffer } | undefined;
   /** The last deferred frame, and a copy of its shared part. */
-  #deferred: { readonly frame: FramePlace; readonly copy: Buffer } | undefined;
+  #deferred: { readonly frame: FrameLocation; readonly copy: Buffer } | undefined;
   /** Packet traces of the clients that are being traced. */
   traces: Traces;
   /** Bytes passed to transports by all outboxes. */
@@ -50,7 +50,7 @@ export class WriteTurn {
   /** Non-PUBLISH packets written by all outboxes. */
   packetsWritten = 0;
 
-  constructor(clock: Clock, waiting = new WaitingMemory(clock, Number.POSITIVE_INFINITY)) {
+  constructor(clock: Clock, waiting = new OutboundMemory(clock, Number.POSITIVE_INFINITY)) {
     this.clock = clock;
     this.waiting = waiting;
     this.traces = new Traces(clock);
@@ -81,7 +81,7 @@ export class WriteTurn {
    * Returns the frame from byte `from` onward. All recipients get the same Buffer object, so a transport can detect
    * that it has already sent these bytes.
    */
-  sharedPart(frame: FramePlace, from: number): Buffer {
+  sharedPart(frame: FrameLocation, from: number): Buffer {
     if (this.#large?.frame !== frame) {
       const { source, start, headBytes } = frame;
       this.#large = { frame, shared: source.subarray(start + from, start + headBytes) };
@@ -90,7 +90,7 @@ export class WriteTurn {
   }
 
   /** Like sharedPart(), but returns a copy, for bytes that may stay queued for a long time. */
-  sharedCopy(frame: FramePlace, from: number): Buffer {
+  sharedCopy(frame: FrameLocation, from: number): Buffer {
     if (this.#deferred?.frame !== frame) this.#deferred = { frame, copy: tightCopy(this.sharedPart(frame, from)) };
     return this.#deferred.copy;
   }

@@ -15,9 +15,9 @@ import { LARGE_BYTES } from '../protocol/frame-reader.js';
 
 const TIME_MS = 30_000;
 const TIME_MS_FOR_BYTE = 1000 / MiB;
-const LOOK_MS = 5000;
+const CHECK_INTERVAL_MS = 5000;
 assert(CONNECTION_OPTIONS.connectPacketBytesMax.standard < LARGE_BYTES, 'who is not let in yet takes nobody a place');
-assert(LOOK_MS < TIME_MS, 'who is too slow is noticed soon');
+assert(CHECK_INTERVAL_MS < TIME_MS, 'who is too slow is noticed soon');
 
 /** The reading side of a connection. */
 export interface LargeReader {
@@ -29,15 +29,15 @@ export interface LargeReader {
   readonly hasRead: boolean;
 }
 
-interface Place {
+interface Reservation {
   readonly bytes: number;
   readonly sinceMs: number;
 }
 
-export class PacketMemory {
+export class InboundMemory {
   readonly #clock: Clock;
   readonly #bytesMax: number;
-  readonly #places = new Map<LargeReader, Place>();
+  readonly #reservations = new Map<LargeReader, Reservation>();
   readonly #waiting = new Map<LargeReader, number>();
   /** The time since which connections have been waiting for memory. */
   #tightSinceMs = 0;
@@ -58,26 +58,26 @@ export class PacketMemory {
    */
   ask(reader: LargeReader, bytes: number): 'has-place' | 'waits' {
     assert(bytes > 0, 'a packet has bytes');
-    if (this.#places.has(reader)) return 'has-place';
+    if (this.#reservations.has(reader)) return 'has-place';
     if (this.#waiting.size === 0 && this.#hasRoomFor(bytes)) {
-      this.#place(reader, bytes);
+      this.#reserve(reader, bytes);
       return 'has-place';
     }
     if (this.#waiting.size === 0) this.#tightSinceMs = this.#clock.now();
     this.#waiting.set(reader, bytes);
-    this.#timer ??= this.#clock.setTimer(LOOK_MS, () => this.#endSlowReaders());
+    this.#timer ??= this.#clock.setTimer(CHECK_INTERVAL_MS, () => this.#endSlowReaders());
     return 'waits';
   }
 
   /** Releases the reservation of a packet that was processed or aborted. */
   leave(reader: LargeReader): void {
     this.#waiting.delete(reader);
-    const place = this.#places.get(reader);
+    const place = this.#reservations.get(reader);
     if (place === undefined) return;
-    this.#places.delete(reader);
+    this.#reservations.delete(reader);
     this.bytes -= place.bytes;
     assert(this.bytes >= 0, 'a place is given back once');
-    assert(this.#places.size > 0 || this.bytes === 0, 'memory is taken for packets that have a place');
+    assert(this.#reservations.size > 0 || this.bytes === 0, 'memory is taken for packets that have a place');
     this.#clock.setImmediate(() => this.#admit());
   }
 
@@ -89,9 +89,9 @@ export class PacketMemory {
     return this.bytes === 0 || this.bytes + bytes <= this.#bytesMax; // a single packet always fits
   }
 
-  #place(reader: LargeReader, bytes: number): void {
-    assert(!this.#places.has(reader), 'a connection reads one large packet at a time');
-    this.#places.set(reader, { bytes, sinceMs: this.#clock.now() });
+  #reserve(reader: LargeReader, bytes: number): void {
+    assert(!this.#reservations.has(reader), 'a connection reads one large packet at a time');
+    this.#reservations.set(reader, { bytes, sinceMs: this.#clock.now() });
     this.bytes += bytes;
   }
 
@@ -99,7 +99,7 @@ export class PacketMemory {
     for (const [reader, bytes] of this.#waiting) {
       if (!this.#hasRoomFor(bytes)) return;
       this.#waiting.delete(reader);
-      this.#place(reader, bytes);
+      this.#reserve(reader, bytes);
       reader.onPlace();
     }
   }
@@ -108,9 +108,9 @@ export class PacketMemory {
   #endSlowReaders(): void {
     this.#timer = undefined;
     if (this.#waiting.size === 0) return;
-    this.#timer = this.#clock.setTimer(LOOK_MS, () => this.#endSlowReaders());
+    this.#timer = this.#clock.setTimer(CHECK_INTERVAL_MS, () => this.#endSlowReaders());
     const nowMs = this.#clock.now();
-    for (const [reader, { bytes, sinceMs }] of [...this.#places]) {
+    for (const [reader, { bytes, sinceMs }] of [...this.#reservations]) {
       const tookMs = nowMs - Math.max(sinceMs, this.#tightSinceMs);
       if (!reader.hasRead && tookMs > TIME_MS + bytes * TIME_MS_FOR_BYTE) reader.onTooSlow();
     }

@@ -1,12 +1,12 @@
 import { expect, it } from '@jest/globals';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { FilterPlaces } from './filter-offsets.js';
-import { AwayPlaces } from './offline-index.js';
+import { FilterOffsets } from './filter-offsets.js';
+import { OfflineIndex } from './offline-index.js';
 
 let thinned = 0;
 
-class ManyPlaces extends FilterPlaces {
+class ManyPlaces extends FilterOffsets {
   override get size(): number {
     return 100_000;
   }
@@ -24,7 +24,7 @@ class ManyPlaces extends FilterPlaces {
 it('Who has a filter is asked in portions what is needed, and who leaves meanwhile finds what comes later', async () => {
   let asked = 0;
   let most = 0;
-  class WidePlaces extends FilterPlaces {
+  class WidePlaces extends FilterOffsets {
     *lower() {
       for (; asked < 1000; asked++) yield;
     }
@@ -41,7 +41,10 @@ it('Who has a filter is asked in portions what is needed, and who leaves meanwhi
       setImmediate(fire);
     },
   };
-  const places: AwayPlaces = new AwayPlaces({ clock: clock as Clock, logger: nullLogger }, { starts: [0], ends: [0] });
+  const places: OfflineIndex = new OfflineIndex(
+    { clock: clock as Clock, logger: nullLogger },
+    { starts: [0], ends: [0] },
+  );
   places.note([wide], { shard: 0, offset: 7 });
   await places.dropUnneeded();
   expect(asked).toBe(1000);
@@ -61,7 +64,7 @@ it('More places than fit are thinned out in portions', async () => {
       setImmediate(fire);
     },
   };
-  const places = new AwayPlaces({ clock: clock as Clock, logger: nullLogger }, { starts: [0], ends: [0] });
+  const places = new OfflineIndex({ clock: clock as Clock, logger: nullLogger }, { starts: [0], ends: [0] });
   places.note(
     Array.from({ length: 50 }, () => new ManyPlaces()),
     { shard: 0, offset: 1 },
@@ -73,7 +76,7 @@ it('More places than fit are thinned out in portions', async () => {
 
 it('Who has come before a search waits for that one, and not for the next, which is for those who have come since', () => {
   const deps = { clock: systemClock, logger: nullLogger };
-  const places = new AwayPlaces(deps, { starts: [0], ends: [0] });
+  const places = new OfflineIndex(deps, { starts: [0], ends: [0] });
   const reader = places.of(() => []);
   const waits = (search: number) => [
     reader.awaitsSearch([0], search),

@@ -4,7 +4,7 @@
 // many sessions share the filter. A reconnecting session reads only those offsets, so the cost of a reconnect depends
 // only on its own backlog.
 //
-// Messages stored before startup are not indexed. That part of a shard is "unexplored" until WaitingSearch has scanned
+// Messages stored before startup are not indexed. That part of a shard is "unexplored" until BacklogScan has scanned
 // it. A client that reconnects earlier and is nearly caught up reads the remainder itself. Other clients wait for the
 // scan, because a fleet of clients that each read the whole log would overload the broker.
 
@@ -12,20 +12,20 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
-import type { PlacesAway, UnreadRange } from '../log/log-positions.js';
+import type { OfflineIndexView, UnreadRange } from '../log/log-positions.js';
 import type { StoredAt } from '../log/message-position.js';
 import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
-import type { FilterPlaces } from './filter-offsets.js';
+import type { FilterOffsets } from './filter-offsets.js';
 
 /** Maximum number of ranges on the node (64 MiB). Above it, adjacent ranges are merged. */
 const RANGES_MAX = 4_194_304;
 /** A reader never waits for the scan if it has at most this many unexplored records (one page). */
-const RECORDS_WORTH_A_SEARCH = 256;
+const SELF_READ_RECORDS_MAX = 256;
 /**
  * A reader may also read this fraction of the remaining `readAlone` budget, so that all readers together never read
  * more than the scan does.
  */
-const PART_READ_ALONE = 1 / 8;
+const SELF_READ_FRACTION = 1 / 8;
 
 interface Search {
   /** Aborted when a client starts waiting for the scan. */
@@ -35,15 +35,15 @@ interface Search {
 }
 
 /** The offline index of one broker. */
-export class AwayPlaces {
+export class OfflineIndex {
   readonly #clock: Clock;
   readonly #logger: Logger;
   /** Filters that have recorded offsets. */
-  readonly #noted = new Set<FilterPlaces>();
+  readonly #indexed = new Set<FilterOffsets>();
   /** Ranges that have not been scanned yet, by message shard. */
-  readonly #unexplored: OffsetRanges[];
+  readonly #unscanned: OffsetRanges[];
   /** Unscanned ranges of sessions that were added after the current scan started. The next scan covers them. */
-  #unexploredNext: OffsetRanges[] | undefined;
+  #unscannedNext: OffsetRanges[] | undefined;
   /** Sequence number of the current or most recent scan. */
   #searches = 0;
   /** The scan in progress. */
@@ -56,7 +56,7 @@ export class AwayPlaces {
   ) {
     this.#clock = deps.clock;
     this.#logger = deps.logger;
-    this.#unexplored = ends.map((end, shard) => {
+    this.#unscanned = ends.map((end, shard) => {
       const ranges = new OffsetRanges();
       const start = starts[shard] ?? 0;
       if (start < end) ranges.add(start, end);
@@ -65,9 +65,9 @@ export class AwayPlaces {
   }
 
   /** Records the position of a dispatched message under each matching filter. */
-  note(filters: readonly FilterPlaces[], at: StoredAt): void {
+  note(filters: readonly FilterOffsets[], at: StoredAt): void {
     for (const places of filters) {
-      if (places.isEmpty) this.#noted.add(places);
+      if (places.isEmpty) this.#indexed.add(places);
       places.add(at);
     }
   }
@@ -77,38 +77,38 @@ export class AwayPlaces {
    * against those sessions.
    */
   addUnexplored(ranges: Iterable<UnreadRange>): void {
-    this.#unexploredNext ??= this.#unexplored.map(() => new OffsetRanges());
+    this.#unscannedNext ??= this.#unscanned.map(() => new OffsetRanges());
     for (const { shard, offset, to } of ranges)
-      if (offset < to) this.#unexploredNext[shard]?.merge([{ from: offset, to }]);
+      if (offset < to) this.#unscannedNext[shard]?.merge([{ from: offset, to }]);
   }
 
   /** Whether too many records are unexplored for a session to read them itself. */
   get needsSearch(): boolean {
-    return this.#unexploredFrom([], this.#searches + 1) > RECORDS_WORTH_A_SEARCH;
+    return this.#unexploredFrom([], this.#searches + 1) > SELF_READ_RECORDS_MAX;
   }
 
   /** Returns whether another scan is needed. If so, moves the ranges added meanwhile into that scan. */
   beginNext(): boolean {
-    const next = this.#unexploredNext;
-    this.#unexploredNext = undefined;
+    const next = this.#unscannedNext;
+    this.#unscannedNext = undefined;
     if (next === undefined) return false;
     this.#searches++;
-    for (const [shard, ranges] of next.entries()) this.#unexplored[shard]?.merge(ranges.values());
+    for (const [shard, ranges] of next.entries()) this.#unscanned[shard]?.merge(ranges.values());
     return true;
   }
 
   unexplored(shard: number): OffsetRange | undefined {
-    return this.#unexplored[shard]?.first;
+    return this.#unscanned[shard]?.first;
   }
 
   /** Called when all messages below `to` have been matched, or no offline session needs them. */
-  explored(shard: number, to: number, found: ReadonlyMap<FilterPlaces, OffsetRanges> = new Map()): void {
+  explored(shard: number, to: number, found: ReadonlyMap<FilterOffsets, OffsetRanges> = new Map()): void {
     for (const [places, ranges] of found) {
-      this.#noted.add(places);
+      this.#indexed.add(places);
       places.merge(shard, ranges.values());
     }
-    this.#unexplored[shard]?.dropBelow(to);
-    assert((this.#unexplored[shard]?.first?.from ?? to) >= to, 'what was searched is not searched again');
+    this.#unscanned[shard]?.dropBelow(to);
+    assert((this.#unscanned[shard]?.first?.from ?? to) >= to, 'what was searched is not searched again');
   }
 
   /** Lets clients wait for the scan until endSearch(). The returned signal aborts when a client starts waiting. */
@@ -126,8 +126,8 @@ export class AwayPlaces {
     const search = this.#search;
     if (search === undefined) return false;
     const records = this.#unexploredFrom(since, last);
-    if (records <= RECORDS_WORTH_A_SEARCH) return false;
-    if (records <= search.readAlone * PART_READ_ALONE) {
+    if (records <= SELF_READ_RECORDS_MAX) return false;
+    if (records <= search.readAlone * SELF_READ_FRACTION) {
       search.readAlone -= records;
       assert(search.readAlone >= 0, 'those who do not wait read a part of the log');
       return false;
@@ -141,7 +141,7 @@ export class AwayPlaces {
    */
   #unexploredFrom(since: readonly number[], last: number): number {
     let records = 0;
-    for (let shard = 0; shard < this.#unexplored.length; shard++)
+    for (let shard = 0; shard < this.#unscanned.length; shard++)
       for (const ranges of this.#unexploredIn(shard, last))
         for (const { from, to } of ranges.valuesFrom(since[shard] ?? 0)) records += to - from;
     return records;
@@ -149,8 +149,8 @@ export class AwayPlaces {
 
   #unexploredIn(shard: number, last: number): OffsetRanges[] {
     const lists: OffsetRanges[] = [];
-    const now = last >= this.#searches ? this.#unexplored[shard] : undefined;
-    const next = last > this.#searches ? this.#unexploredNext?.[shard] : undefined;
+    const now = last >= this.#searches ? this.#unscanned[shard] : undefined;
+    const next = last > this.#searches ? this.#unscannedNext?.[shard] : undefined;
     if (now !== undefined && !now.isEmpty) lists.push(now);
     if (next !== undefined && !next.isEmpty) lists.push(next);
     return lists;
@@ -160,10 +160,10 @@ export class AwayPlaces {
    * Returns one reader's view of the index. `filters` receives all filters with recorded offsets and returns the
    * reader's filters.
    */
-  of(filters: (noted: ReadonlySet<FilterPlaces>) => Iterable<FilterPlaces>): PlacesAway {
+  of(filters: (noted: ReadonlySet<FilterOffsets>) => Iterable<FilterOffsets>): OfflineIndexView {
     const listsIn = (shard: number, search: number): OffsetRanges[] => {
       const lists = this.#unexploredIn(shard, search);
-      for (const places of filters(this.#noted)) {
+      for (const places of filters(this.#indexed)) {
         const ranges = places.in(shard);
         if (ranges !== undefined) lists.push(ranges);
       }
@@ -191,7 +191,7 @@ export class AwayPlaces {
   /** Drops offsets that no session needs any more. */
   async dropUnneeded(): Promise<void> {
     let ranges = 0;
-    const noted = this.#noted;
+    const noted = this.#indexed;
     const steps = function* (): Generator<void> {
       for (const places of noted) {
         yield* places.dropUnneeded();
@@ -205,9 +205,9 @@ export class AwayPlaces {
   }
 
   async #thin(ranges: number): Promise<void> {
-    assert(this.#noted.size > 0, 'places lie in lists');
-    const each = Math.floor(RANGES_MAX / 2 / this.#noted.size);
-    await inPortions(this.#clock, this.#noted, (places) => places.thin(each));
+    assert(this.#indexed.size > 0, 'places lie in lists');
+    const each = Math.floor(RANGES_MAX / 2 / this.#indexed.size);
+    await inPortions(this.#clock, this.#indexed, (places) => places.thin(each));
     this.#logger.warn(
       { ranges, rangesMax: RANGES_MAX },
       'more places of waiting messages were noted than fit: who comes back reads more of the log than its own messages',

@@ -4,7 +4,7 @@ import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SubscriptionTerms } from './session-delivery.js';
 
 /** Maximum number of records read per shard to find a client's oldest queued message. */
-const LOOKED_AT = 256;
+const SCAN_RECORDS_MAX = 256;
 
 interface Reading {
   readonly reader: MessageReader;
@@ -15,13 +15,13 @@ interface Reading {
  * Returns the publish time of a client's oldest queued message, or undefined if none is found. Reads from `places`, the
  * first unread position of each shard. Errors: StorageError.
  */
-export async function oldestAt(
+export async function oldestPublishTime(
   places: Iterable<StoredAt>,
   deps: Reading,
   consumer: string,
 ): Promise<number | undefined> {
   const found = Array.from(places, async ({ shard, offset: from }) => {
-    const { messages } = await deps.reader.read(shard, { from, maxRecords: LOOKED_AT, consumer });
+    const { messages } = await deps.reader.read(shard, { from, maxRecords: SCAN_RECORDS_MAX, consumer });
     return messages.find(({ message, offset }) => deps.termsFor(message, { shard, offset }) !== undefined);
   });
   return earliest((await Promise.all(found)).map((one) => one?.message.publishedAtMs));

@@ -1,19 +1,19 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { WaitingMemory } from './outbound-memory.js';
-import { Unsent } from './unsent-bytes.js';
+import { OutboundMemory } from './outbound-memory.js';
+import { UnsentBytes } from './unsent-bytes.js';
 
 const MIB = 1024 * 1024;
 const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
 
 function start(bytesMax: number) {
   const clock = new ManualClock();
-  const memory = new WaitingMemory(clock, bytesMax);
+  const memory = new OutboundMemory(clock, bytesMax);
   const givenUp: number[] = [];
-  const clients: Unsent[] = [];
+  const clients: UnsentBytes[] = [];
   const client = () => {
     const index = clients.length;
-    const made = new Unsent(memory, () => givenUp.push(index));
+    const made = new UnsentBytes(memory, () => givenUp.push(index));
     clients.push(made);
     return made;
   };

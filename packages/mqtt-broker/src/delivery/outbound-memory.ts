@@ -37,12 +37,12 @@ const BURST_SHARE_OF_FREE = 1 / 6;
  */
 const HELD_SHARE = 4 / 5;
 assert(USED_SHARE < HELD_SHARE, 'all clients may have less before the first is given up');
-/** A garbage collection is triggered REMIND_AFTER_MS after this many bytes have been released. */
-const GIVEN_UP_BYTES = 16 * MiB;
-const REMIND_AFTER_MS = 1000;
+/** A garbage collection is triggered GC_DELAY_MS after this many bytes have been released. */
+const GC_AFTER_BYTES = 16 * MiB;
+const GC_DELAY_MS = 1000;
 /** V8 starts a collection after 64 MiB of off-heap allocations since the previous collection. */
-const REMINDER_BYTES = 80 * MiB;
-assert(REMINDER_BYTES > 64 * MiB, 'V8 is reminded by more than it waits for');
+const GC_TRIGGER_BYTES = 80 * MiB;
+assert(GC_TRIGGER_BYTES > 64 * MiB, 'V8 is reminded by more than it waits for');
 
 interface Slab {
   readonly memory: Buffer;
@@ -62,17 +62,17 @@ export interface Holder {
   readonly giveUp: (bytes: number) => void;
 }
 
-export class WaitingMemory {
+export class OutboundMemory {
   readonly #clock: Clock;
   readonly #bytesMax: number;
   readonly #slabs = new Set<Slab>();
   /** Slabs with free blocks, newest last. */
-  #roomy: Slab[] = [];
+  #slabsWithSpace: Slab[] = [];
   readonly #shared = new Map<Buffer, number>();
   /** Buffers queued in this event-loop iteration, each mapped to its shared copy once a second client queues it. */
   readonly #copies = new Map<Buffer, Buffer | undefined>();
-  #givenUp = 0;
-  #reminder: Timer | undefined;
+  #releasedBytes = 0;
+  #gcTimer: Timer | undefined;
   #relief: 'none' | 'scheduled' = 'none';
   /** The queues of blocked clients, oldest first. */
   readonly behind = new Set<Holder>();
@@ -109,10 +109,10 @@ export class WaitingMemory {
   }
 
   take(): Block {
-    const slab = this.#roomy.at(-1) ?? this.#addSlab();
+    const slab = this.#slabsWithSpace.at(-1) ?? this.#addSlab();
     const at = slab.free.pop();
     assert(at !== undefined, 'a slab among those with room has a free block');
-    if (slab.free.length === 0) this.#roomy.pop();
+    if (slab.free.length === 0) this.#slabsWithSpace.pop();
     this.bytes += BLOCK_BYTES;
     return { slab, at };
   }
@@ -122,7 +122,7 @@ export class WaitingMemory {
     assert(this.bytes >= 0, 'a block is counted while it is taken');
     slab.free.push(at);
     assert(slab.free.length <= SLAB_BLOCKS, 'a block is given back once');
-    if (slab.free.length === 1) this.#roomy.unshift(slab);
+    if (slab.free.length === 1) this.#slabsWithSpace.unshift(slab);
     else if (slab.free.length === SLAB_BLOCKS && this.#slabs.size > SPARE_SLABS) this.#dropSlab(slab);
   }
 
@@ -160,11 +160,11 @@ export class WaitingMemory {
     this.#shared.delete(buffer);
     this.bytes -= buffer.length;
     assert(this.bytes >= 0, 'a buffer is counted while somebody holds it');
-    this.#gaveUp(buffer.length);
+    this.#onReleased(buffer.length);
   }
 
   close(): void {
-    this.#reminder?.cancel();
+    this.#gcTimer?.cancel();
   }
 
   /** Disconnects the clients that have been blocked the longest, until usage is within the limit. */
@@ -184,27 +184,27 @@ export class WaitingMemory {
     const free = Array.from({ length: SLAB_BLOCKS }, (_, block) => (SLAB_BLOCKS - 1 - block) * BLOCK_BYTES);
     const slab = { memory, free };
     this.#slabs.add(slab);
-    this.#roomy.push(slab);
+    this.#slabsWithSpace.push(slab);
     return slab;
   }
 
   #dropSlab(slab: Slab): void {
     this.#slabs.delete(slab);
-    this.#roomy = this.#roomy.filter((other) => other !== slab);
-    this.#gaveUp(slab.memory.length);
+    this.#slabsWithSpace = this.#slabsWithSpace.filter((other) => other !== slab);
+    this.#onReleased(slab.memory.length);
   }
 
   /**
    * Schedules a garbage collection. Buffer memory is freed only by a collection, which an idle broker might not run for
    * hours.
    */
-  #gaveUp(bytes: number): void {
-    this.#givenUp += bytes;
-    if (this.#givenUp < GIVEN_UP_BYTES || this.#reminder !== undefined) return;
-    this.#reminder = this.#clock.setTimer(REMIND_AFTER_MS, () => {
-      this.#reminder = undefined;
-      this.#givenUp = 0;
-      Buffer.allocUnsafeSlow(REMINDER_BYTES); // untouched, so not resident; starts an incremental GC
+  #onReleased(bytes: number): void {
+    this.#releasedBytes += bytes;
+    if (this.#releasedBytes < GC_AFTER_BYTES || this.#gcTimer !== undefined) return;
+    this.#gcTimer = this.#clock.setTimer(GC_DELAY_MS, () => {
+      this.#gcTimer = undefined;
+      this.#releasedBytes = 0;
+      Buffer.allocUnsafeSlow(GC_TRIGGER_BYTES); // untouched, so not resident; starts an incremental GC
     });
   }
 }

@@ -5,8 +5,8 @@ import fc from 'fast-check';
 import { encodePublishFrame } from '../protocol/publish-frame.js';
 import { StreamTransport } from '../transport/stream-transport.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { WriteTurn } from './flush-scheduler.js';
-import { BLOCK_BYTES, WaitingMemory } from './outbound-memory.js';
+import { FlushScheduler } from './flush-scheduler.js';
+import { BLOCK_BYTES, OutboundMemory } from './outbound-memory.js';
 import { BY_REFERENCE_BYTES, Outbox } from './outbox.js';
 import type { OutboxOwner } from './outbox-contract.js';
 import { SharedBatch } from './shared-batch.js';
@@ -56,7 +56,7 @@ class RecordingOwner implements OutboxOwner {
 }
 
 function setUp(limits = { highWaterBytes: 1000, bytesMax: 5000, ...NO_BURST }) {
-  const turn = new WriteTurn(new ManualClock());
+  const turn = new FlushScheduler(new ManualClock());
   const transport = new RecordingTransport();
   const owner = new RecordingOwner();
   return { turn, transport, owner, outbox: new Outbox(transport, { turn, limits, owner }) };
@@ -77,7 +77,7 @@ describe('Outbox', () => {
     });
     const transport = new StreamTransport(socket, 'tls', { address: '192.0.2.1', port: 1, scope: 'remote' });
     const clock = new ManualClock();
-    const turn = new WriteTurn(clock, new WaitingMemory(clock, 0));
+    const turn = new FlushScheduler(clock, new OutboundMemory(clock, 0));
     const owner = new RecordingOwner();
     const outbox = new Outbox(transport, {
       turn,
@@ -291,7 +291,7 @@ describe('Outbox', () => {
 
 describe('SharedBatch', () => {
   it('gives every member a view of the same memory', async () => {
-    const turn = new WriteTurn(new ManualClock());
+    const turn = new FlushScheduler(new ManualClock());
     const limits = { highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST };
     const transports = Array.from({ length: 20 }, () => new RecordingTransport());
     const members = transports.map((transport) => new Outbox(transport, { turn, limits, owner: new RecordingOwner() }));
@@ -308,7 +308,7 @@ describe('SharedBatch', () => {
   });
 
   it('passes over members whose sockets are congested, and says so', async () => {
-    const turn = new WriteTurn(new ManualClock());
+    const turn = new FlushScheduler(new ManualClock());
     const limits = { highWaterBytes: 10, bytesMax: 1e6, ...NO_BURST };
     const slow = new RecordingTransport();
     slow.stuck = 'yes';
@@ -339,7 +339,7 @@ describe('SharedBatch', () => {
       members: Array(200_000).fill(slow),
       onSkipped: (passed: readonly object[]) => (dropped += passed.length),
     };
-    const batch = new SharedBatch(new WriteTurn(new ManualClock()), options);
+    const batch = new SharedBatch(new FlushScheduler(new ManualClock()), options);
     for (const text of ['first', 'second']) batch.append(frameOf(text));
     expect(dropped).toBe(400_000);
   });
@@ -352,7 +352,7 @@ describe('SharedBatch', () => {
     );
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 120 }), async (steps) => {
-        const turn = new WriteTurn(new ManualClock());
+        const turn = new FlushScheduler(new ManualClock());
         const limits = { highWaterBytes: 1e9, bytesMax: 1e9, ...NO_BURST };
         const transports = [0, 1, 2].map(() => new RecordingTransport());
         const outboxes = transports.map(

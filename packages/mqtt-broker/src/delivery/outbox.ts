@@ -21,11 +21,11 @@ import type { ClientTransport } from '../transport/transport.js';
 import { BurstAllowance, type BurstRefusal } from './burst-allowance.js';
 import { copyFrame } from './copy-frame.js';
 import { DeferredPublishes } from './deferred-publishes.js';
-import { type Flushable, SHARED_FRAME_BYTES, type WriteTurn } from './flush-scheduler.js';
+import { type Flushable, type FlushScheduler, SHARED_FRAME_BYTES } from './flush-scheduler.js';
 import type { OutboxLimits, OutboxOwner } from './outbox-contract.js';
 import { SendPace } from './send-pace.js';
 import type { BatchMember, JoinedBatch } from './shared-batch.js';
-import { COUNTED_BYTES_MIN, Unsent } from './unsent-bytes.js';
+import { COUNTED_BYTES_MIN, UnsentBytes } from './unsent-bytes.js';
 
 /** From this size, copying costs more than adding another buffer to the write. */
 export const BY_REFERENCE_BYTES = 4096;
@@ -45,7 +45,7 @@ assert(LARGEST_RANGE_BYTES < FLUSH_EARLY_BYTES, 'a turn writes several ranges to
 export class Outbox implements Flushable, BatchMember {
   readonly #transport: ClientTransport;
   /** The broker-wide flush scheduler. Public because shared batches use it too. */
-  readonly turn: WriteTurn;
+  readonly turn: FlushScheduler;
   readonly #limits: OutboxLimits;
   readonly #owner: OutboxOwner;
 
@@ -62,7 +62,7 @@ export class Outbox implements Flushable, BatchMember {
   /** Size of the largest buffered or unsent segment, typically a large message. */
   #largest = 0;
   /** Bytes queued for the transport. Undefined while the transport keeps up. */
-  #unsent: Unsent | undefined;
+  #unsent: UnsentBytes | undefined;
   /** Size of the next range, estimated from the previous flush. */
   #expected = FIRST_RANGE_BYTES;
   #state: 'idle' | 'scheduled' | 'closed' = 'idle';
@@ -90,7 +90,7 @@ export class Outbox implements Flushable, BatchMember {
 
   constructor(
     transport: ClientTransport,
-    deps: { readonly turn: WriteTurn; readonly limits: OutboxLimits; readonly owner: OutboxOwner },
+    deps: { readonly turn: FlushScheduler; readonly limits: OutboxLimits; readonly owner: OutboxOwner },
   ) {
     this.#transport = transport;
     this.turn = deps.turn;
@@ -434,7 +434,7 @@ export class Outbox implements Flushable, BatchMember {
   #isBehind(): boolean {
     if (this.#unsent !== undefined) return true;
     if (this.#transport.pendingBytes === 0) return false;
-    this.#unsent = new Unsent(this.turn.waiting, this.#giveUpOnce());
+    this.#unsent = new UnsentBytes(this.turn.waiting, this.#giveUpOnce());
     this.#transport.reportDrain?.();
     return true;
   }
@@ -460,7 +460,7 @@ export class Outbox implements Flushable, BatchMember {
     if (this.#isBehind()) this.#unsent?.holdWritten(segments);
   }
 
-  #writeUnsent(unsent: Unsent): 'behind' | 'written' {
+  #writeUnsent(unsent: UnsentBytes): 'behind' | 'written' {
     while (unsent.bytes > 0) {
       this.#transport.writeAll(unsent.next());
       if (this.#transport.pendingBytes === 0) continue;

@@ -2,7 +2,7 @@ import type { StoredAt } from '../log/message-position.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 
 /** The pending acks of one connection, in packet order (ack-queue.ts). */
-export interface AnswerOrder {
+export interface OrderedAcks {
   /** Must be called when the result of a pending ack becomes known. */
   release(): void;
   /** Rejects a packet that was not stored. */
@@ -20,7 +20,7 @@ export interface PendingAck {
   /** The position of the message, once it is stored. */
   readonly at?: StoredAt | undefined;
   /** The queue that holds this ack. If the client reconnects, the new connection's queue takes over. */
-  acks: AnswerOrder | undefined;
+  acks: OrderedAcks | undefined;
   /**
    * Set if the client reuses the packet id before this message is stored. Recovery may find both messages, and must
    * know that the client no longer expects an ack for this one.

@@ -6,15 +6,15 @@
 
 import { Backlog, type BacklogKinds, type HeldPublisher } from '../limits/backlog.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import { WaitingMemory } from './outbound-memory.js';
+import { OutboundMemory } from './outbound-memory.js';
 
 /** Overhead of one queue entry, in bytes. A message is counted once for each queue that holds it. */
-const PLACE_BYTES = 128;
+const ENTRY_BYTES = 128;
 
 export class QueueBudget {
   readonly kinds: BacklogKinds;
   readonly #bytesMax: number;
-  readonly #sockets: WaitingMemory;
+  readonly #sockets: OutboundMemory;
   /** Bytes in subscriber queues and socket buffers. */
   readonly #backlog: Backlog;
   /** The last message that was added to a full backlog, and that backlog. */
@@ -28,7 +28,7 @@ export class QueueBudget {
   arriving: 'from here' | 'from afar' = 'from here';
 
   /** `sockets` tracks unsent socket bytes, which count against the same budget. */
-  constructor(bytesMax: number, kinds: BacklogKinds, sockets = new WaitingMemory(kinds.queues.clock, bytesMax)) {
+  constructor(bytesMax: number, kinds: BacklogKinds, sockets = new OutboundMemory(kinds.queues.clock, bytesMax)) {
     this.kinds = kinds;
     this.#sockets = sockets;
     this.#bytesMax = bytesMax;
@@ -43,13 +43,13 @@ export class QueueBudget {
   /** Reserves memory for a message. Returns `full` if the message must be dropped. */
   take(messageBytes: number): 'room' | 'full' {
     if (this.bytes + this.#sockets.bytes >= this.#bytesMax) return 'full'; // exceeded by one message at most
-    this.#count(messageBytes + PLACE_BYTES);
+    this.#count(messageBytes + ENTRY_BYTES);
     return 'room';
   }
 
   /** Releases the memory reserved by take(). */
   give(messageBytes: number): void {
-    this.#count(-messageBytes - PLACE_BYTES);
+    this.#count(-messageBytes - ENTRY_BYTES);
   }
 
   #count(bytes: number): void {

@@ -38,7 +38,7 @@ export function sendPublish<Sent extends Sending>(
   handshakes?: Handshakes<Sent>,
 ): 'sent' | 'dropped' {
   const { terms } = sending;
-  const message = isAsked(port) ? asAllowed(port, sending, stats) : sending.message;
+  const message = hasDeliveryChecks(port) ? applyDeliveryChecks(port, sending, stats) : sending.message;
   if (message === undefined) return 'dropped';
   const qos = lowerQoS(message.qos, terms.qos);
   const lineUp = qos === 0 ? port.lineUp : undefined;
@@ -78,18 +78,18 @@ function traceSent(
 }
 
 /** Returns whether each message for this client must pass a hook or a permission check. */
-export function isAsked({ maySend, mayRead }: SessionPort): boolean {
+export function hasDeliveryChecks({ maySend, mayRead }: SessionPort): boolean {
   return maySend !== undefined || mayRead !== undefined;
 }
 
 /** Applies the delivery hook and the permission check. Returns undefined if either blocks the message. */
-function asAllowed(port: SessionPort, sending: Sending, stats: DeliveryStats): OutgoingMessage | undefined {
-  const changed = asChanged(port, sending, stats);
+function applyDeliveryChecks(port: SessionPort, sending: Sending, stats: DeliveryStats): OutgoingMessage | undefined {
+  const changed = applyDeliveryHook(port, sending, stats);
   return port.mayRead?.(sending.message.topicName) === false ? undefined : changed;
 }
 
 /** Applies the application's delivery hook. Returns undefined if the hook blocks the message. */
-export function asChanged(
+export function applyDeliveryHook(
   { maySend, clientId }: SessionPort,
   { message, terms, at }: Sending,
   stats: DeliveryStats,

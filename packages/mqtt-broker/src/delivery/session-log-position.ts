@@ -12,16 +12,16 @@ import { type Assignment, DELAYED_SHARD } from './session-delivery.js';
 export type DeliverySource = 'own' | 'group' | 'replay' | 'other';
 
 /** A position as encoded in the session log. */
-export type LoggedPlace = StoredAt;
+export type LoggedPosition = StoredAt;
 
 /**
  * Differs from every message shard number, with or without the highest bit, and from DELAYED_SHARD
  * (session-delivery.ts).
  */
-export const NOWHERE: LoggedPlace = { shard: 0xfffe, offset: 0 };
+export const NO_POSITION: LoggedPosition = { shard: 0xfffe, offset: 0 };
 
 const GROUP = 0x8000;
-assert(NOWHERE.shard > GROUP && NOWHERE.shard !== DELAYED_SHARD, 'no message lies where there is no shard');
+assert(NO_POSITION.shard > GROUP && NO_POSITION.shard !== DELAYED_SHARD, 'no message lies where there is no shard');
 
 export function sourceOf(at: StoredAt | undefined, assignment: Assignment | undefined): DeliverySource {
   if (at === undefined) return 'other';
@@ -29,21 +29,21 @@ export function sourceOf(at: StoredAt | undefined, assignment: Assignment | unde
   return assignment.onDetach === 'return' ? 'group' : 'replay';
 }
 
-export function loggedPlace(delivery: {
+export function toLoggedPosition(delivery: {
   readonly source: DeliverySource;
   readonly at: StoredAt | undefined;
-}): LoggedPlace {
+}): LoggedPosition {
   const { source, at } = delivery;
-  if (source === 'other' || at === undefined) return NOWHERE;
+  if (source === 'other' || at === undefined) return NO_POSITION;
   assert(at.shard < GROUP, 'the highest bit of a shard says that a message is of a group or a replay');
   return source === 'own' ? at : { shard: at.shard | GROUP, offset: at.offset };
 }
 
-export function placeOf({ shard, offset }: LoggedPlace): {
+export function fromLoggedPosition({ shard, offset }: LoggedPosition): {
   readonly source: DeliverySource;
   readonly at: StoredAt | undefined;
 } {
-  if (shard === NOWHERE.shard) return { source: 'other', at: undefined };
+  if (shard === NO_POSITION.shard) return { source: 'other', at: undefined };
   if ((shard & GROUP) === 0) return { source: 'own', at: { shard, offset } };
   return { source: 'group', at: { shard: shard & ~GROUP, offset } };
 }

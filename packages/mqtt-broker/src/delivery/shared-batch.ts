@@ -9,9 +9,9 @@
 //   - Memory exposed through a view is never overwritten. After a flush, the batch appends after that memory.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { FramePlace } from '../protocol/publish-frame.js';
+import type { FrameLocation } from '../protocol/publish-frame.js';
 import { copyFrame } from './copy-frame.js';
-import type { WriteTurn } from './flush-scheduler.js';
+import type { FlushScheduler } from './flush-scheduler.js';
 
 const FIRST_BYTES = 4 * 1024;
 /**
@@ -36,7 +36,7 @@ export interface JoinedBatch {
 }
 
 export class SharedBatch<Member extends BatchMember> {
-  readonly #turn: WriteTurn;
+  readonly #turn: FlushScheduler;
   readonly #onSkipped: ((members: readonly Member[]) => void) | undefined;
   /** Number of frames appended. */
   messages = 0;
@@ -52,7 +52,7 @@ export class SharedBatch<Member extends BatchMember> {
    * are deferring messages.
    */
   constructor(
-    turn: WriteTurn,
+    turn: FlushScheduler,
     options: {
       readonly members: readonly Member[];
       readonly onSkipped?: (members: readonly Member[]) => void;
@@ -68,7 +68,7 @@ export class SharedBatch<Member extends BatchMember> {
   }
 
   /** Appends the frame for every member that is not deferring messages. */
-  append(frame: FramePlace): void {
+  append(frame: FrameLocation): void {
     const length = frame.headBytes;
     this.#makeRoom(length);
     if (this.#apart.length > 0) this.#rejoin();

@@ -7,7 +7,7 @@ import { OutgoingMessage } from '../protocol/outgoing-message.js';
 const STREAM_OFFSET = 'stream-offset';
 
 /** Returns a copy of the message that carries its stream offset, for a replay. */
-export function numberedMessage(message: OutgoingMessage, offset: number, nowMs: number): OutgoingMessage {
+export function withStreamOffset(message: OutgoingMessage, offset: number, nowMs: number): OutgoingMessage {
   message.own();
   const userProperties = [...(message.properties?.userProperties ?? []), [STREAM_OFFSET, String(offset)] as const];
   const { topicName, payload, qos, retain, publisherId, publishedAtMs, expiresAtMs } = message;

@@ -19,8 +19,8 @@ import type { QueueBudget } from './queue-budget.js';
  * Headroom for messages that publishers on a peer broker send before the pause request reaches them. It covers
  * milliseconds at the highest rate.
  */
-const UNDER_WAY = { messages: 32_768, bytes: 4 * MiB } as const;
-const NOTHING_UNDER_WAY = { messages: 0, bytes: 0 } as const;
+const PEER_HEADROOM = { messages: 32_768, bytes: 4 * MiB } as const;
+const NO_HEADROOM = { messages: 0, bytes: 0 } as const;
 
 export interface SubscriberQueueDeps {
   readonly options: { readonly queuedMessagesMax: number; readonly queuedBytesMax: number };
@@ -51,8 +51,8 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     this.#deps = deps;
     const { queuedMessagesMax: messagesMax, queuedBytesMax: bytesMax } = deps.options;
     this.#backlog = new Backlog(deps.queueBudget.kinds.subscriber, { messagesMax, bytesMax });
-    const most = Number.MAX_SAFE_INTEGER - UNDER_WAY.messages;
-    this.#waiting = new BoundedQueue(Math.min(messagesMax, most) + UNDER_WAY.messages);
+    const most = Number.MAX_SAFE_INTEGER - PEER_HEADROOM.messages;
+    this.#waiting = new BoundedQueue(Math.min(messagesMax, most) + PEER_HEADROOM.messages);
   }
 
   get length(): number {
@@ -83,7 +83,7 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     const fits = queuedBytes === 0 && options.queuedBytesMax > 0; // a single message always fits
     const { queuedMessagesMax: messagesMax, queuedBytesMax: bytesMax } = options;
     const isUnderWay = queueBudget.arriving === 'from afar' && this.#backlog.isAwaited;
-    const more = isUnderWay ? UNDER_WAY : NOTHING_UNDER_WAY;
+    const more = isUnderWay ? PEER_HEADROOM : NO_HEADROOM;
     const isFull = !fits && queuedBytes + bytes > bytesMax + more.bytes;
     if (messagesMax === 0 || this.length >= messagesMax + more.messages || isFull) {
       stats.onQueueFull('queue', droppedFor(who, message), () => {

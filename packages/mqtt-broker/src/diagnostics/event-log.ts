@@ -11,7 +11,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { RecordTime } from '@robustmq/stdx/record-time';
 import { topicMatches } from '../protocol/topic-filter.js';
-import { Foremost } from './top-k.js';
+import { TopK } from './top-k.js';
 import { Traces } from './traces.js';
 
 export const EVENT_KINDS = ['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit'] as const;
@@ -20,7 +20,7 @@ export type EventKind = (typeof EVENT_KINDS)[number];
 /** Limits for all kinds combined. */
 const EVENTS_MAX = 20_000;
 const BYTES_MAX = 6 * MiB;
-const TOGETHER_MS = 10_000;
+const MERGE_WINDOW_MS = 10_000;
 /** Memory overhead of an event, excluding its strings. */
 const EVENT_BYTES = 200;
 /** Longer strings are truncated. Client ids and topics can have 65,535 bytes. */
@@ -48,11 +48,11 @@ export interface BrokerEvent extends EventFields {
   readonly count: number;
 }
 
-type Written = { -readonly [Field in keyof BrokerEvent]: BrokerEvent[Field] };
+type MutableEvent = { -readonly [Field in keyof BrokerEvent]: BrokerEvent[Field] };
 
 interface Ring {
   /** Oldest first, starting at `head`. */
-  events: Written[];
+  events: MutableEvent[];
   head: number;
   bytes: number;
   /** The latest `lastMs` of any evicted event. */
@@ -61,9 +61,9 @@ interface Ring {
    * The latest event of each client. This avoids building a key during floods (the event repeats) and reconnect storms
    * (one event per client).
    */
-  readonly latest: Map<string | undefined, Written>;
+  readonly latest: Map<string | undefined, MutableEvent>;
   /** Events that were followed by a different event of the same client, indexed by `keyOf()`. */
-  readonly earlier: Map<string, Written>;
+  readonly earlier: Map<string, MutableEvent>;
 }
 
 export interface EventQuery {
@@ -98,22 +98,22 @@ export class EventLog {
     if (this.traces.isOn) this.#trace(kind, fields);
     const ring = this.#ringOf(kind);
     const nowMs = this.#time.now();
-    const client = cut(fields.client);
+    const client = truncate(fields.client);
     const latest = ring.latest.get(client);
     const known = latest === undefined || isAlike(latest, fields) ? latest : replaceLatest(ring, latest, fields);
-    if (known !== undefined && nowMs >= known.atMs && nowMs - known.atMs < TOGETHER_MS) {
+    if (known !== undefined && nowMs >= known.atMs && nowMs - known.atMs < MERGE_WINDOW_MS) {
       known.count += count;
       known.lastMs = nowMs;
       return;
     }
-    const event: Written = {
+    const event: MutableEvent = {
       kind,
       client,
-      user: cut(fields.user),
+      user: truncate(fields.user),
       address: fields.address,
-      topic: cut(fields.topic),
+      topic: truncate(fields.topic),
       action: fields.action,
-      reason: cut(textOf(fields.reason)) ?? '',
+      reason: truncate(textOf(fields.reason)) ?? '',
       number: ++this.#number,
       atMs: nowMs,
       lastMs: nowMs,
@@ -125,7 +125,7 @@ export class EventLog {
     this.#bytes += bytes;
     this.#count++;
     ring.latest.set(client, event);
-    while (this.#count > EVENTS_MAX || this.#bytes > BYTES_MAX) this.#forgetOldest(this.#largest(ring));
+    while (this.#count > EVENTS_MAX || this.#bytes > BYTES_MAX) this.#evictOldest(this.#largest(ring));
   }
 
   /**
@@ -151,12 +151,12 @@ export class EventLog {
 
   /** Returns the matching events, newest first. */
   find({ client, topic, kind, limit, beforeMs = Number.POSITIVE_INFINITY, sinceMs = 0 }: EventQuery): BrokerEvent[] {
-    const found = new Foremost<BrokerEvent>(limit, newestFirst);
+    const found = new TopK<BrokerEvent>(limit, newestFirst);
     const behindMs = this.#time.behindMs();
     for (const [one, ring] of this.#rings) {
       if (kind !== undefined && one !== kind) continue;
       for (const event of ring.events.slice(ring.head).reverse()) {
-        const isMeant = (client === undefined || event.client === client) && isOf(event, topic);
+        const isMeant = (client === undefined || event.client === client) && matchesTopic(event, topic);
         const lastMs = event.lastMs - behindMs;
         if (isMeant && lastMs < beforeMs && lastMs >= sinceMs) found.offer(event);
       }
@@ -173,7 +173,7 @@ export class EventLog {
     return ring;
   }
 
-  #forgetOldest(ring: Ring): void {
+  #evictOldest(ring: Ring): void {
     const oldest = ring.events[ring.head];
     assert(oldest, 'a ring that is too full has an event');
     ring.head++;
@@ -194,7 +194,7 @@ const newestFirst = (one: BrokerEvent, other: BrokerEvent): number =>
   other.lastMs - one.lastMs || other.number - one.number;
 
 /** Indexes the client's latest event by key, and returns the earlier event that equals `fields`, if there is one. */
-function replaceLatest(ring: Ring, latest: Written, fields: EventFields): Written | undefined {
+function replaceLatest(ring: Ring, latest: MutableEvent, fields: EventFields): MutableEvent | undefined {
   ring.earlier.set(keyOf(latest), latest);
   const equal = ring.earlier.get(keyOf(fields));
   if (equal !== undefined) ring.latest.set(equal.client, equal);
@@ -207,7 +207,7 @@ const textOf = (reason: EventFields['reason']): string => (typeof reason === 'fu
  * Returns whether the event matches `topic`. Either side may be a filter, since the event of a rejected subscription
  * has one.
  */
-function isOf(event: BrokerEvent, topic: string | undefined): boolean {
+function matchesTopic(event: BrokerEvent, topic: string | undefined): boolean {
   if (topic === undefined || event.topic === topic) return true;
   return event.topic !== undefined && (isMatch(topic, event.topic) || isMatch(event.topic, topic));
 }
@@ -225,10 +225,10 @@ function isAlike(one: EventFields, other: EventFields): boolean {
  * fields.
  */
 function keyOf({ client, address = '', topic = '', action = '', reason }: EventFields): string {
-  return `${cut(client) ?? address}\0${cut(topic)}\0${action || cut(textOf(reason))}`;
+  return `${truncate(client) ?? address}\0${truncate(topic)}\0${action || truncate(textOf(reason))}`;
 }
 
-function cut(text: string | undefined): string | undefined {
+function truncate(text: string | undefined): string | undefined {
   return text !== undefined && text.length > TEXT_LENGTH_MAX ? `${text.slice(0, TEXT_LENGTH_MAX)}…` : text;
 }
 

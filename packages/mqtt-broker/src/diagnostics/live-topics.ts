@@ -17,7 +17,7 @@ import { RecentMessages } from './recent-messages.js';
 import { TopicCount, TopicNode } from './topic-node.js';
 
 /** Counting stops when look() has not been called for this long. */
-const LOOKS_FOR_MS = 60_000;
+const VIEWER_TIMEOUT_MS = 60_000;
 /** Interval at which counts are propagated to parent branches. */
 const ROUND_MS = 250;
 const TOPICS_MAX = 20_000;
@@ -45,11 +45,11 @@ const IDLE_MS = 3_000;
  * Caches the tree node of a topic to avoid a lookup per message. The cache lasts until the topic's subscribers change.
  */
 export interface CountedTopic {
-  counted?: TopicPlace | undefined;
+  counted?: TopicSlot | undefined;
 }
 
 /** The node and counters for the messages of a topic. */
-interface TopicPlace {
+interface TopicSlot {
   readonly by: Counting;
   readonly node: TopicNode;
   readonly counts: TopicCount;
@@ -69,7 +69,7 @@ export interface Counting {
   /** Topics that have no node of their own. */
   readonly uncounted: DistinctCount;
   /** Sampling ratio: one in this many messages is inspected. */
-  oneOf: number;
+  sampleRatio: number;
 }
 
 interface OpenTopic {
@@ -84,7 +84,7 @@ export class LiveTopics {
   isOn = false;
   readonly #clock: Clock;
   #counting: Counting | undefined;
-  #lookedMs = 0;
+  #lastViewedMs = 0;
   #timer: Timer | undefined;
   /** Topics whose counts have not been propagated to their parent branches yet. */
   #touched: TopicNode[] = [];
@@ -115,15 +115,15 @@ export class LiveTopics {
 
   /** Starts counting, or extends it to a minute from now. The state is `begun` if counting was off. */
   look(): { readonly counting: Counting; readonly state: 'begun' | 'goes on' } {
-    this.#lookedMs = this.#clock.now();
+    this.#lastViewedMs = this.#clock.now();
     if (this.#counting !== undefined) {
-      this.#addUp();
+      this.#propagate();
       return { counting: this.#counting, state: 'goes on' };
     }
     this.#counting = {
       root: new TopicNode('', undefined),
-      sinceMs: this.#lookedMs,
-      ...{ round: 1, bytes: 0, topics: 0, moreBranches: 0, oneOf: 1 },
+      sinceMs: this.#lastViewedMs,
+      ...{ round: 1, bytes: 0, topics: 0, moreBranches: 0, sampleRatio: 1 },
       uncounted: new DistinctCount(),
     };
     this.isOn = true;
@@ -140,7 +140,7 @@ export class LiveTopics {
     const known = this.#open.get(topicName);
     for (const [name, { askedMs }] of this.#open) {
       const isFull = known === undefined && this.#open.size >= OPEN_MAX;
-      if (name !== topicName && nowMs - askedMs > (isFull ? IDLE_MS : LOOKS_FOR_MS)) this.#open.delete(name);
+      if (name !== topicName && nowMs - askedMs > (isFull ? IDLE_MS : VIEWER_TIMEOUT_MS)) this.#open.delete(name);
     }
     if (known === undefined && this.#open.size >= OPEN_MAX) return undefined;
     const recent = known?.recent ?? new RecentMessages();
@@ -156,16 +156,16 @@ export class LiveTopics {
     if (this.#followed?.has(message.topicName)) this.#onFollowed(message);
     // On a busy broker most messages are skipped here by sampling.
     const counting = this.#counting;
-    if (counting === undefined || ++this.#passed < counting.oneOf) return;
+    if (counting === undefined || ++this.#passed < counting.sampleRatio) return;
     this.#passed = 0;
-    this.#seenInRound += counting.oneOf;
+    this.#seenInRound += counting.sampleRatio;
     if (message.topicName.startsWith('$')) return;
-    if (this.#open.size > 0) this.#keepRecent(message, counting.oneOf);
-    if (kept.counted?.by !== counting) kept.counted = this.#placeOf(message.topicName, counting);
+    if (this.#open.size > 0) this.#keepRecent(message, counting.sampleRatio);
+    if (kept.counted?.by !== counting) kept.counted = this.#slotOf(message.topicName, counting);
     const { node, counts, kind } = kept.counted;
     if (node.pending === 0) this.#touched.push(node);
-    node.pending += counting.oneOf;
-    counts.count(message.publisherId, counting.oneOf);
+    node.pending += counting.sampleRatio;
+    counts.count(message.publisherId, counting.sampleRatio);
     if (kind === 'branch') {
       counting.uncounted.add(message.topicName);
       return;
@@ -179,11 +179,11 @@ export class LiveTopics {
     const counting = this.#counting;
     if (counting === undefined || message.topicName.startsWith('$')) return;
     const before = counting.topics;
-    const { node, counts, kind } = this.#placeOf(message.topicName, counting);
-    if (counting.topics > before) for (const one of node.upwards()) one.retained++;
+    const { node, counts, kind } = this.#slotOf(message.topicName, counting);
+    if (counting.topics > before) for (const one of node.selfAndAncestors()) one.retained++;
     if (kind === 'branch') counting.uncounted.add(message.topicName);
     else if (counts.last === undefined) this.#keep(counts, message, { counting, atMs: message.publishedAtMs });
-    for (const one of node.upwards()) one.changed = counting.round;
+    for (const one of node.selfAndAncestors()) one.changed = counting.round;
   }
 
   /** Copies the newest message of each topic, because a message is valid only during its event-loop iteration. */
@@ -218,7 +218,7 @@ export class LiveTopics {
   }
 
   /** Returns the topic's node, or the branch that aggregates the topic if the tree is full. */
-  #placeOf(topicName: string, counting: Counting): TopicPlace {
+  #slotOf(topicName: string, counting: Counting): TopicSlot {
     const levels = topicName.split('/');
     const isFull = counting.topics >= TOPICS_MAX || counting.bytes >= BYTES_MAX;
     let node = counting.root;
@@ -235,16 +235,16 @@ export class LiveTopics {
       node.own = new TopicCount();
       counting.topics++;
       counting.bytes += TOPIC_BYTES;
-      for (const one of node.upwards()) one.topics++;
+      for (const one of node.selfAndAncestors()) one.topics++;
     }
     return { by: counting, node, counts: node.own, kind: 'topic' };
   }
 
   #nextRound(): void {
     this.#timer = this.#clock.setTimer(ROUND_MS, () => {
-      if (this.#clock.now() - this.#lookedMs > LOOKS_FOR_MS) this.#end();
+      if (this.#clock.now() - this.#lastViewedMs > VIEWER_TIMEOUT_MS) this.#end();
       else {
-        this.#addUp();
+        this.#propagate();
         this.#sample();
         this.#nextRound();
       }
@@ -252,7 +252,7 @@ export class LiveTopics {
   }
 
   /** Adds the pending counts to the rates of the topics and their parent branches. */
-  #addUp(): void {
+  #propagate(): void {
     const counting = this.#counting;
     assert(counting, 'what was counted is added up while somebody looks');
     this.#keepNewest();
@@ -278,7 +278,7 @@ export class LiveTopics {
     assert(this.#counting, 'messages are looked at while somebody looks');
     const perSecond = (this.#seenInRound * 1000) / ROUND_MS;
     this.#seenInRound = 0;
-    this.#counting.oneOf = Math.max(1, Math.ceil(perSecond / MESSAGES_MAX));
+    this.#counting.sampleRatio = Math.max(1, Math.ceil(perSecond / MESSAGES_MAX));
   }
 
   /** Stops counting and following topics. */
@@ -297,7 +297,7 @@ export class LiveTopics {
   }
 }
 
-function branchFor(node: TopicNode, counting: Counting): TopicPlace {
+function branchFor(node: TopicNode, counting: Counting): TopicSlot {
   node.others ??= new TopicCount();
   return { by: counting, node, counts: node.others, kind: 'branch' };
 }

@@ -3,10 +3,10 @@
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Message } from '../protocol/message.js';
-import { type LastMessage, withoutData } from './topic-node.js';
+import { type LastMessage, withoutCorrelationData } from './topic-node.js';
 
 /** Messages stored per second. A person cannot read more. */
-const A_SECOND_MAX = 100;
+const PER_SECOND_MAX = 100;
 /** Limit on the total size of stored payloads. At least one message is always stored. */
 const BYTES_MAX = MiB;
 
@@ -23,14 +23,14 @@ export interface NewMessages {
   readonly more: number;
 }
 
-interface Kept {
+interface BufferedMessage {
   readonly number: number;
   readonly message: RecentMessage;
 }
 
 /** The recent messages of one open topic or filter. */
 export class RecentMessages {
-  #kept: Kept[] = [];
+  #buffered: BufferedMessage[] = [];
   #bytes = 0;
   #number = 0;
   #second = 0;
@@ -42,14 +42,14 @@ export class RecentMessages {
     const second = Math.floor(atMs / 1000);
     if (second !== this.#second) this.#inSecond = 0;
     this.#second = second;
-    if (++this.#inSecond > A_SECOND_MAX) return;
+    if (++this.#inSecond > PER_SECOND_MAX) return;
     const { topicName, qos, retain, publisherId, properties } = message;
     const payload = Buffer.from(message.payload.subarray(0, BYTES_MAX)); // copied: the payload is transient
     const kept = { topicName, payload, payloadBytes: message.payload.length, qos, retain, publisherId, atMs };
-    this.#kept.push({ number: this.#number, message: { ...kept, properties: withoutData(properties) } });
+    this.#buffered.push({ number: this.#number, message: { ...kept, properties: withoutCorrelationData(properties) } });
     this.#bytes += payload.length;
-    while (this.#kept.length > A_SECOND_MAX || (this.#bytes > BYTES_MAX && this.#kept.length > 1)) {
-      const oldest = this.#kept.shift();
+    while (this.#buffered.length > PER_SECOND_MAX || (this.#bytes > BYTES_MAX && this.#buffered.length > 1)) {
+      const oldest = this.#buffered.shift();
       assert(oldest, 'what has too many messages has one');
       this.#bytes -= oldest.message.payload.length;
     }
@@ -58,7 +58,7 @@ export class RecentMessages {
   /** Returns the messages after sequence number `number`, which defaults to the current one. */
   behind(number = this.#number): NewMessages {
     const from = number > this.#number ? 0 : number; // stale if the topic was reopened
-    const messages = this.#kept.filter((one) => one.number > from).map(({ message }) => message);
+    const messages = this.#buffered.filter((one) => one.number > from).map(({ message }) => message);
     return { messages, number: this.#number, more: Math.max(0, this.#number - from - messages.length) };
   }
 }

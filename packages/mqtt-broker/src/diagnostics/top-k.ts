@@ -1,10 +1,10 @@
 /** Selects the first `max` items in sort order from any number of items offered one at a time (top-k). */
-export class Foremost<Item> {
+export class TopK<Item> {
   readonly #max: number;
   readonly #order: (one: Item, other: Item) => number;
   #found: Item[] = [];
   /** The cutoff. An item that sorts after it cannot be in the result. */
-  #last: Item | undefined;
+  #cutoff: Item | undefined;
 
   constructor(max: number, order: (one: Item, other: Item) => number) {
     this.#max = max;
@@ -12,18 +12,18 @@ export class Foremost<Item> {
   }
 
   offer(item: Item): void {
-    if (this.#last !== undefined && this.#order(this.#last, item) <= 0) return;
+    if (this.#cutoff !== undefined && this.#order(this.#cutoff, item) <= 0) return;
     this.#found.push(item);
-    if (this.#found.length >= 2 * this.#max) this.#cut();
+    if (this.#found.length >= 2 * this.#max) this.#truncate();
   }
 
   get items(): readonly Item[] {
-    this.#cut();
+    this.#truncate();
     return this.#found;
   }
 
-  #cut(): void {
+  #truncate(): void {
     this.#found = this.#found.sort(this.#order).slice(0, this.#max);
-    if (this.#found.length === this.#max) this.#last = this.#found.at(-1);
+    if (this.#found.length === this.#max) this.#cutoff = this.#found.at(-1);
   }
 }

@@ -65,7 +65,14 @@ export class TopicCount {
     const { length: payloadBytes } = payload;
     const before = this.#value.length;
     this.#value = payload.toString('latin1', 0, Math.min(payloadBytes, bytesMax));
-    this.#last = { payloadBytes, qos, retain, publisherId, atMs, properties: withoutData(message.properties) };
+    this.#last = {
+      payloadBytes,
+      qos,
+      retain,
+      publisherId,
+      atMs,
+      properties: withoutCorrelationData(message.properties),
+    };
     return this.#value.length - before;
   }
 
@@ -99,7 +106,7 @@ export class TopicCount {
 }
 
 /** Removes the correlation data, which would keep the whole socket read buffer in memory. */
-export function withoutData(properties: MessageProperties | undefined): MessageProperties | undefined {
+export function withoutCorrelationData(properties: MessageProperties | undefined): MessageProperties | undefined {
   if (properties?.correlationData === undefined) return properties;
   const { correlationData: _, ...others } = properties;
   return others;
@@ -142,7 +149,7 @@ export class TopicNode {
   }
 
   /** Yields this node and its ancestors, excluding the root. */
-  *upwards(): Generator<TopicNode> {
+  *selfAndAncestors(): Generator<TopicNode> {
     for (let node: TopicNode = this; node.parent !== undefined; node = node.parent) yield node;
   }
 }

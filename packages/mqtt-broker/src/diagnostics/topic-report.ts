@@ -3,7 +3,7 @@
 import type { QoS } from '../protocol/packets.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { Counting } from './live-topics.js';
-import { Foremost } from './top-k.js';
+import { TopK } from './top-k.js';
 import type { TopicCount, TopicNode } from './topic-node.js';
 
 export interface RowsQuery {
@@ -32,14 +32,14 @@ export class FirstRows {
   total = 0;
   readonly #query: RowsQuery;
   readonly #matches: (path: string) => boolean;
-  readonly #found: Foremost<TopicNode>;
+  readonly #found: TopK<TopicNode>;
 
   constructor({ sinceMs }: Counting, query: RowsQuery, nowMs: number) {
     const rateOf = ({ rate }: TopicNode) => rate.perSecond(nowMs, sinceMs);
     const byRate = (one: TopicNode, other: TopicNode) => rateOf(other) - rateOf(one) || byName(one, other);
     this.#query = query;
     this.#matches = query.matching === undefined ? () => true : matcherOf(query.matching);
-    this.#found = new Foremost(query.limit, query.sort === 'name' ? byName : byRate);
+    this.#found = new TopK(query.limit, query.sort === 'name' ? byName : byRate);
   }
 
   offer(node: TopicNode): void {
@@ -125,7 +125,7 @@ export class Publishers {
   readonly #counting: Counting;
   readonly #query: FlowQuery;
   readonly #matches: (path: string) => boolean;
-  readonly #topics: Foremost<BusyTopic>;
+  readonly #topics: TopK<BusyTopic>;
   readonly #rates = new Map<string | undefined, number>();
   readonly #groups = new Map<string, { rate: number; readonly publishers: Map<string | undefined, number> }>();
 
@@ -133,7 +133,7 @@ export class Publishers {
     this.#counting = counting;
     this.#query = query;
     this.#matches = matcherOf(query.filter);
-    this.#topics = new Foremost(query.topicsMax, byRate);
+    this.#topics = new TopK(query.topicsMax, byRate);
   }
 
   offer({ path, own, others }: TopicNode, nowMs: number): void {
@@ -165,7 +165,7 @@ export class Publishers {
     const clients = this.#rates.size;
     const allRate = [...this.#rates.values()].reduce((sum, rate) => sum + rate, 0);
     const fleets = this.#query.isGrouped && clients > NAMED_MAX ? this.#mergeFleets(allRate / NAMED_MAX) : undefined;
-    const busiest = new Foremost<BusyPublisher>(NAMED_MAX, byRate);
+    const busiest = new TopK<BusyPublisher>(NAMED_MAX, byRate);
     for (const [publisher, rate] of this.#rates) {
       if (publisher === undefined) continue;
       const count = fleets?.get(publisher);
@@ -173,7 +173,7 @@ export class Publishers {
     }
     const publishers = busiest.items;
     const named = publishers.reduce((sum, { count = 1 }) => sum + count, 0);
-    const groups = new Foremost<{ readonly group: string; readonly rate: number }>(NAMED_MAX, byRate);
+    const groups = new TopK<{ readonly group: string; readonly rate: number }>(NAMED_MAX, byRate);
     for (const [group, { rate }] of this.#groups) groups.offer({ group, rate });
     return {
       topics: this.#topics.items,

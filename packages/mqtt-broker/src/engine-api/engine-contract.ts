@@ -13,7 +13,7 @@
 //     because their acks must stay in order. [MQTT-4.6.0-2]
 //   - The engine writes all responses and deliveries to the port's outbox, in order.
 
-import type { ToldReadings } from '../cluster/peer-sys-stats.js';
+import type { PeerSysStats } from '../cluster/peer-sys-stats.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { ListenedTo, LocalMessage, MessageListener } from '../delivery/local-message.js';
@@ -226,7 +226,7 @@ export interface SessionEngine {
   readonly cluster: ServingTogether | undefined;
   readonly clusterNumbers: ClusterNumbers | undefined;
   /** The `$SYS` statistics that the brokers of a cluster exchange; undefined for a standalone broker. */
-  readonly readings: Pick<ToldReadings, 'node' | 'tell' | 'ofOthers'> | undefined;
+  readonly readings: Pick<PeerSysStats, 'node' | 'tell' | 'ofOthers'> | undefined;
   /** Announces to peers whether this broker accepts clients. */
   takeClients(answer: 'yes' | 'no'): void;
   /**

@@ -8,14 +8,14 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import type { ListedBroker } from '../cluster/broker-list.js';
 import type { JoinedCluster } from '../cluster/joined-cluster.js';
-import type { ToldReadings } from '../cluster/peer-sys-stats.js';
+import type { PeerSysStats } from '../cluster/peer-sys-stats.js';
 import type { DelayedDuty } from '../delayed/delayed-publisher.js';
 import type { ClusterNumbers, ServingTogether } from '../engine-api/engine-contract.js';
 import type { EngineMessages } from '../pipeline/message-pipeline.js';
 import { BEFORE } from '../session/session-record.js';
 import type { EngineSessions } from './engine-sessions.js';
 
-export interface AmongOthersParts {
+export interface ClusterWiringDeps {
   readonly cluster: JoinedCluster;
   readonly storage: ShardStorage;
   readonly clock: Clock;
@@ -29,15 +29,15 @@ export interface AmongOthersParts {
  * The delay before the log is checked again. This broker's in-flight appends reveal any peer messages that precede
  * them.
  */
-const LOOK_AGAIN_MS = 5;
+const RECHECK_MS = 5;
 
-export class AmongOthers {
-  readonly #parts: AmongOthersParts;
+export class ClusterWiring {
+  readonly #parts: ClusterWiringDeps;
   readonly #stops: (() => void)[] = [];
   #onChange = () => {};
   #state: 'open' | 'closed' = 'open';
 
-  constructor(parts: AmongOthersParts) {
+  constructor(parts: ClusterWiringDeps) {
     this.#parts = parts;
   }
 
@@ -45,7 +45,7 @@ export class AmongOthers {
     return this.#parts.cluster.others.admitsPeers;
   }
 
-  get readings(): ToldReadings {
+  get readings(): PeerSysStats {
     return this.#parts.cluster.others.readings;
   }
 
@@ -169,7 +169,7 @@ export class AmongOthers {
       if (!path.log.isBusy(shard)) path.onGrown(shard, grownTo);
       else {
         state = 'looking';
-        clock.setTimer(LOOK_AGAIN_MS, look);
+        clock.setTimer(RECHECK_MS, look);
       }
     };
     this.#stops.push(

@@ -10,17 +10,17 @@ import type { Session } from '../session/session.js';
 import type { RecoveredLog } from '../session/session-log-recovery.js';
 import { BEFORE } from '../session/session-record.js';
 import type { StoredSession } from '../session/session-store.js';
-import { MetaSilence } from '../session-lifecycle/meta-timeout.js';
+import { MetaTimeout } from '../session-lifecycle/meta-timeout.js';
 import { Adoption } from '../session-lifecycle/migration/adoption.js';
 import { SessionFetcher } from '../session-lifecycle/migration/session-fetcher.js';
 import { SessionMoves } from '../session-lifecycle/migration/session-moves.js';
 import type { OpenedLog } from '../session-lifecycle/session-logs.js';
 import { SessionRegistry } from '../session-lifecycle/session-registry.js';
-import { SessionSurroundings, type SessionSurroundingsDeps } from '../session-lifecycle/session-services.js';
-import type { GroupsOfCluster } from '../shared-subscriptions/group-coordinator.js';
+import { SessionServices, type SessionServicesDeps } from '../session-lifecycle/session-services.js';
+import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 
 /** The number of sessions whose cursors are read per batch at startup. */
-const RESTORED_TOGETHER = 1024;
+const RESTORE_BATCH_SIZE = 1024;
 /**
  * A graceful shutdown skips the snapshot below this many entries, because the next startup replays them in
  * milliseconds.
@@ -32,20 +32,20 @@ assert(ENTRIES_WORTH_A_SNAPSHOT < SESSION_OPTIONS.sessionLogEntriesMax.standard,
 export class EngineSessions {
   readonly registry: SessionRegistry;
   readonly adoption: Adoption;
-  readonly metaSilence: MetaSilence;
-  readonly #deps: SessionSurroundingsDeps;
-  readonly #surroundings: SessionSurroundings;
+  readonly metaSilence: MetaTimeout;
+  readonly #deps: SessionServicesDeps;
+  readonly #surroundings: SessionServices;
 
-  constructor(deps: SessionSurroundingsDeps) {
+  constructor(deps: SessionServicesDeps) {
     this.#deps = deps;
-    this.#surroundings = new SessionSurroundings(deps);
+    this.#surroundings = new SessionServices(deps);
     this.registry = new SessionRegistry(this.#surroundings);
     const { clock, store, messages } = deps;
     const { others, floors } = deps.cluster;
     const { registry } = this;
     const { factory } = registry;
     const { search, subscriptions, catchUp } = this.#surroundings;
-    const metaSilence = new MetaSilence({ clock, others, store });
+    const metaSilence = new MetaTimeout({ clock, others, store });
     const parts = { ...deps, ...messages, others, floors, registry, factory, subscriptions, catchUp };
     const moves = new SessionMoves({ ...parts, silence: metaSilence });
     const onAdopted = () => void search.run(); // reports its own failures
@@ -63,7 +63,7 @@ export class EngineSessions {
     this.metaSilence = metaSilence;
   }
 
-  get groups(): GroupsOfCluster {
+  get groups(): GroupCoordinator {
     return this.#surroundings.groups;
   }
 
@@ -96,8 +96,8 @@ export class EngineSessions {
 
   async #restore(sessions: readonly StoredSession[], recovered: RecoveredLog['sessions']): Promise<void> {
     const { onProgress } = this.#deps;
-    for (let i = 0; i < sessions.length; i += RESTORED_TOGETHER) {
-      await this.#restorePage(sessions.slice(i, i + RESTORED_TOGETHER), recovered);
+    for (let i = 0; i < sessions.length; i += RESTORE_BATCH_SIZE) {
+      await this.#restorePage(sessions.slice(i, i + RESTORE_BATCH_SIZE), recovered);
       onProgress?.(`the sessions are recovered, ${this.registry.size} of ${sessions.length} so far`);
     }
     assert(this.registry.size === sessions.length, 'every session that was kept is back');
@@ -145,10 +145,10 @@ export class EngineSessions {
     const taken: Session[] = [];
     for (const session of this.registry.values())
       if (session.holder !== undefined && session.holder.broker !== BEFORE) taken.push(session);
-    for (let i = 0; i < taken.length; i += RESTORED_TOGETHER) {
+    for (let i = 0; i < taken.length; i += RESTORE_BATCH_SIZE) {
       this.#deps.onProgress?.(`taking over the sessions of other brokers, ${i} of ${taken.length} so far`);
       await Promise.all(
-        taken.slice(i, i + RESTORED_TOGETHER).map(async (session) => {
+        taken.slice(i, i + RESTORE_BATCH_SIZE).map(async (session) => {
           session.holder = session.holder && { ...session.holder, broker: BEFORE };
           await session.writer.save();
         }),

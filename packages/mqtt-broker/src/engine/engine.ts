@@ -10,12 +10,12 @@ import type { CurrentRights } from '../access/permission-recheck.js';
 import { endClient } from '../admin/disconnect-client.js';
 import { EngineInsight } from '../admin/engine-queries.js';
 import { clusterOfOne } from '../cluster/cluster-of-one.js';
-import type { OtherBrokers } from '../cluster/cluster-view.js';
+import type { ClusterView } from '../cluster/cluster-view.js';
 import type { JoinedCluster } from '../cluster/joined-cluster.js';
-import { LogFloors } from '../cluster/low-watermarks.js';
+import { LowWatermarks } from '../cluster/low-watermarks.js';
 import { ShardLayout } from '../cluster/shard-layout.js';
 import { DelayedStore } from '../delayed/delayed-store.js';
-import type { WaitingMemory } from '../delivery/outbound-memory.js';
+import type { OutboundMemory } from '../delivery/outbound-memory.js';
 import type { EngineStats, SessionEngine } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import { Backlog, heldTimes } from '../limits/backlog.js';
@@ -28,11 +28,11 @@ import { createMessages, type EngineMessages } from '../pipeline/message-pipelin
 import { parseDelayedTopic } from '../protocol/delayed-topic.js';
 import { MqttError } from '../protocol/errors.js';
 import { RetainedStore } from '../retained/retained-store.js';
-import { forgetPlacesFrom } from '../session/load-sessions.js';
+import { resetOffsetsFrom } from '../session/load-sessions.js';
 import { SessionLog } from '../session/session-log.js';
 import { SessionStore } from '../session/session-store.js';
 import { SessionLogs } from '../session-lifecycle/session-logs.js';
-import { AmongOthers } from './cluster-wiring.js';
+import { ClusterWiring } from './cluster-wiring.js';
 import { EngineSessions } from './engine-sessions.js';
 
 /** An engine that also serves admin queries. */
@@ -60,13 +60,13 @@ export interface EngineDeps {
   /** Detects whether another process may have taken over. Default: the check provided by `others`. */
   readonly ownership?: OwnershipCheck;
   /** The memory budget for messages that clients have not read, shared with the queues. Default: not tracked. */
-  readonly waiting?: WaitingMemory;
+  readonly waiting?: OutboundMemory;
   /** Seeds the random share strategies. */
   readonly seed?: string;
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
   /** The peer brokers. The engine joins them at startup and leaves in close(). Default: a single-node cluster. */
-  readonly others?: OtherBrokers | undefined;
+  readonly others?: ClusterView | undefined;
 }
 
 const STAYS_ALLOWED: CurrentRights = {
@@ -121,16 +121,16 @@ export async function createEngine(
   const sessionLog = new SessionLog({ ...common, entriesMax: options.sessionLogEntriesMax }, opened);
   const sessions = new EngineSessions({ ...common, store, messages, sessionLog, logs });
   await sessions.start(opened);
-  const amongOthers = new AmongOthers({ ...deps, cluster, ids: shards.ids, messages, sessions });
+  const clusterWiring = new ClusterWiring({ ...deps, cluster, ids: shards.ids, messages, sessions });
   const { registry } = sessions;
   const insight = new EngineInsight({
     ...{ clock, reached, sessions: registry, endClient: (clientId, what) => endClient(registry, clientId, what) },
     ...messages,
     streams: shards.streams,
   });
-  const engine = new Engine({ messages, sessions, losses, amongOthers, insight }, options);
+  const engine = new Engine({ messages, sessions, losses, clusterWiring, insight }, options);
   try {
-    await Promise.race([amongOthers.start(), others.lost]); // start() hangs once membership is lost
+    await Promise.race([clusterWiring.start(), others.lost]); // start() hangs once membership is lost
   } catch (error) {
     await engine.close();
     throw error;
@@ -142,7 +142,7 @@ export async function createEngine(
 async function openShardsAndJoin(
   options: ResolvedEngineOptions,
   deps: Pick<EngineDeps, 'storage' | 'meta' | 'sessions' | 'clock' | 'onProgress'> & {
-    readonly others: OtherBrokers;
+    readonly others: ClusterView;
     readonly logger: Logger;
     readonly storages: readonly string[];
   },
@@ -152,7 +152,7 @@ async function openShardsAndJoin(
   const layout = new ShardLayout(others.meta, options.tenant, {
     clock,
     logger,
-    beforeNewSlots: (shard) => forgetPlacesFrom(shard, kept, deps.onProgress),
+    beforeNewSlots: (shard) => resetOffsetsFrom(shard, kept, deps.onProgress),
     answers: (broker) => others.answers(broker),
   });
   for (;;) {
@@ -166,16 +166,16 @@ async function openShardsAndJoin(
       );
     return {
       shards,
-      cluster: { others, floors: new LogFloors({ meta: others.meta, tenant: options.tenant, others }) },
+      cluster: { others, floors: new LowWatermarks({ meta: others.meta, tenant: options.tenant, others }) },
     };
   }
 }
 
-interface EngineParts {
+interface EngineComponents {
   readonly messages: EngineMessages;
   readonly sessions: EngineSessions;
   readonly losses: LossReport;
-  readonly amongOthers: AmongOthers;
+  readonly clusterWiring: ClusterWiring;
   readonly insight: EngineInsight;
 }
 
@@ -184,16 +184,16 @@ class Engine implements ObservedEngine {
   readonly #losses: LossReport;
   readonly #messages: EngineMessages;
   readonly #sessions: EngineSessions;
-  readonly #amongOthers: AmongOthers;
+  readonly #amongOthers: ClusterWiring;
   readonly #delayMaxSeconds: number;
 
-  constructor(parts: EngineParts, { delayMaxSeconds }: ResolvedEngineOptions) {
-    const { messages, sessions, losses, amongOthers, insight } = parts;
+  constructor(parts: EngineComponents, { delayMaxSeconds }: ResolvedEngineOptions) {
+    const { messages, sessions, losses, clusterWiring, insight } = parts;
     this.insight = insight;
     this.#losses = losses;
     this.#messages = messages;
     this.#sessions = sessions;
-    this.#amongOthers = amongOthers;
+    this.#amongOthers = clusterWiring;
     this.#delayMaxSeconds = delayMaxSeconds;
   }
 
@@ -233,7 +233,7 @@ class Engine implements ObservedEngine {
   }
 
   /** Undefined if no peer can join, so that the API, metrics and `$SYS` topics report no cluster. */
-  get #shown(): AmongOthers | undefined {
+  get #shown(): ClusterWiring | undefined {
     return this.#amongOthers.admitsPeers ? this.#amongOthers : undefined;
   }
 

@@ -44,14 +44,14 @@ export type BatchOutcome =
   | { readonly kind: 'stored'; readonly result: AppendResult }
   | { readonly kind: 'lost'; readonly error: unknown; before?: Offset };
 
-export interface LogShard<P> {
+export interface AppenderShard<P> {
   readonly id: ShardId;
   /** Records and record-less publications that are waiting for the shard's storage. */
   readonly backlog: Backlog;
   /** The offset after the last record reported as stored. */
   end: Offset;
   gathering: Batch<P> | undefined;
-  readonly underWay: Batch<P>[];
+  readonly inFlight: Batch<P>[];
   /** The last batch that had been sent when storage rejected a batch. All batches up to this one are rejected too. */
   lastRefused: Batch<P> | undefined;
   /** State of the search for the first in-flight batch, after its response was lost. */
@@ -64,9 +64,9 @@ export interface LogShard<P> {
  * Returns the range that contains the first in-flight batch if it was appended. Returns undefined while the end of that
  * range depends on the outcome of a later batch.
  */
-export function searchedRange<P>({ id, end, underWay }: LogShard<P>): SearchedRange | undefined {
-  assert(underWay[0]?.outcome.kind === 'lost', 'only the first batch under way is searched for, when it is lost');
-  for (const { outcome, producer } of underWay) {
+export function searchedRange<P>({ id, end, inFlight }: AppenderShard<P>): SearchedRange | undefined {
+  assert(inFlight[0]?.outcome.kind === 'lost', 'only the first batch under way is searched for, when it is lost');
+  for (const { outcome, producer } of inFlight) {
     if (outcome.kind === 'lost' && outcome.before !== undefined) return { id, from: end, to: outcome.before };
     if (outcome.kind === 'under-way') return undefined;
     // An idempotent append may return the offset of an earlier attempt.
@@ -76,16 +76,16 @@ export function searchedRange<P>({ id, end, underWay }: LogShard<P>): SearchedRa
 }
 
 /** Returns whether a sent batch may still fail, because its response was lost or an earlier batch was rejected. */
-export function isInDoubt<P>({ underWay, lastRefused }: LogShard<P>): boolean {
-  return underWay.some((batch) => batch === lastRefused || batch.outcome.kind === 'lost');
+export function isInDoubt<P>({ inFlight, lastRefused }: AppenderShard<P>): boolean {
+  return inFlight.some((batch) => batch === lastRefused || batch.outcome.kind === 'lost');
 }
 
 /** Returns the last batch sent to storage. */
-export function lastSent<P>({ underWay }: LogShard<P>): Batch<P> | undefined {
-  return underWay.findLast(({ outcome }) => outcome.kind !== 'waiting');
+export function lastSent<P>({ inFlight }: AppenderShard<P>): Batch<P> | undefined {
+  return inFlight.findLast(({ outcome }) => outcome.kind !== 'waiting');
 }
 
 /** Records that every lost batch, if it was appended, is below the fence. */
-export function noteFence<P>({ underWay }: LogShard<P>, at: Offset): void {
-  for (const { outcome } of underWay) if (outcome.kind === 'lost') outcome.before ??= at;
+export function noteFence<P>({ inFlight }: AppenderShard<P>, at: Offset): void {
+  for (const { outcome } of inFlight) if (outcome.kind === 'lost') outcome.before ??= at;
 }

@@ -5,7 +5,7 @@ import type { StoredAt } from './message-position.js';
  * Tracks, by message shard, the offset after the last dispatched message. Every message below it has been sent, marked
  * as unread by its session, or recorded in the offline index.
  */
-export class HandedOut {
+export class DispatchedOffsets {
   readonly #ends: number[];
   /** The log end offsets known to this broker. They may include messages from peers that it has not read yet. */
   readonly #known: number[];

@@ -11,7 +11,7 @@ import {
 } from '@robustmq/storage-adapter';
 import type { LossReport } from '../losses/loss-report.js';
 
-const AGAIN_MS = 1000;
+const RETRY_MS = 1000;
 
 export interface FollowedShardDeps {
   readonly storage: ShardStorage;
@@ -63,18 +63,18 @@ export class FollowedShard {
       },
       onOver: (error) => {
         if (error.goOnAt !== undefined && error.goOnAt > this.next) {
-          this.#passOver(error.goOnAt);
+          this.#skipTo(error.goOnAt);
           return;
         }
         logger.warn({ error: errorMessage(error) }, `${holds} of other brokers cannot be followed: trying again`);
-        const timer = clock.setTimer(AGAIN_MS, () => this.#followAgain());
+        const timer = clock.setTimer(RETRY_MS, () => this.#followAgain());
         this.#stop = () => timer.cancel();
       },
     });
   }
 
   /** Skips permanently lost records. The empty batch notifies callers that are waiting for an offset. */
-  #passOver(to: number): void {
+  #skipTo(to: number): void {
     this.#deps.losses.messagesLost({ shard: this.#shard.id, from: this.next, to });
     this.next = to;
     this.#onRecords([]);

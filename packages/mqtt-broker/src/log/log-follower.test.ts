@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
-import { HandedOut } from './dispatched-offsets.js';
+import { DispatchedOffsets } from './dispatched-offsets.js';
 import { LogFollower } from './log-follower.js';
 import type { MessagePage } from './message-page.js';
 import type { MessageReader } from './message-reader.js';
@@ -9,7 +9,7 @@ describe('A log to which others append as well', () => {
   it('hands out a message of this broker once when its answer comes while it is read', async () => {
     const reads: ((page: MessagePage) => void)[] = [];
     const messages = { clock: systemClock, read: () => new Promise((resolve) => reads.push(resolve)) };
-    const handedOut = new HandedOut([5]);
+    const handedOut = new DispatchedOffsets([5]);
     const got: number[] = [];
     const follower = new LogFollower({
       messages: messages as unknown as MessageReader, // what a reader of one shard asks of it

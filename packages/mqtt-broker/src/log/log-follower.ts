@@ -5,7 +5,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { HandedOut } from './dispatched-offsets.js';
+import type { DispatchedOffsets } from './dispatched-offsets.js';
 import type { UnreadRange } from './log-positions.js';
 import type { StoredAt } from './message-position.js';
 import type { MessageReader } from './message-reader.js';
@@ -13,7 +13,7 @@ import { type LogConsumer, ShardReader } from './shard-reader.js';
 
 export interface LogFollowerDeps {
   readonly messages: MessageReader;
-  readonly handedOut: HandedOut;
+  readonly handedOut: DispatchedOffsets;
   /** Receives the next message of a shard. */
   readonly onRead: (message: OutgoingMessage, at: StoredAt, nowMs: number) => void;
 }

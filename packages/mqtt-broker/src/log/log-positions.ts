@@ -10,7 +10,7 @@ import type { StoredAt } from './message-position.js';
 import { type OffsetRange, OffsetRanges } from './offset-ranges.js';
 
 /** One reader's view of the offline index. */
-export interface PlacesAway {
+export interface OfflineIndexView {
   /**
    * The number of the last backlog scan that applies to a reader created now. Ranges of later scans do not apply to it.
    */
@@ -37,7 +37,7 @@ export interface LogPositionsDeps {
   readonly ends: () => readonly number[];
   /** Message shards that hold old messages and get no new ones. */
   readonly retired: ReadonlySet<number>;
-  readonly places: PlacesAway;
+  readonly places: OfflineIndexView;
 }
 
 /** The read positions of one persistent session, or of a shared subscription with a persistent member. */
@@ -46,7 +46,7 @@ export class LogPositions {
   readonly #shards: number;
   readonly #search: number;
   /** The offsets at which the reader went offline, by shard. Undefined while it is online. */
-  #awaySince: readonly number[] | undefined;
+  #offlineSince: readonly number[] | undefined;
   /** By shard, the offset below which the reader reads every record instead of relying on the offline index. */
   #readTo: ReadonlyMap<number, number> | undefined;
   /** Unread ranges by shard, excluding those still in the offline index. */
@@ -57,31 +57,31 @@ export class LogPositions {
     this.#deps = deps;
     this.#shards = offsets.length;
     this.#search = deps.places.nextSearch;
-    this.#awaySince = offsets;
+    this.#offlineSince = offsets;
   }
 
   get isAway(): boolean {
-    return this.#awaySince !== undefined;
+    return this.#offlineSince !== undefined;
   }
 
   /**
    * Whether the reader should stay offline until the shared backlog scan finishes, instead of scanning the log itself.
    */
   get awaitsSearch(): boolean {
-    return this.#awaySince !== undefined && this.#deps.places.awaitsSearch(this.#awaySince, this.#search);
+    return this.#offlineSince !== undefined && this.#deps.places.awaitsSearch(this.#offlineSince, this.#search);
   }
 
   /** Returns the offset from which the reader relies on the offline index. */
   awaySince(shard: number): number | undefined {
-    return this.#awaySince?.[shard];
+    return this.#offlineSince?.[shard];
   }
 
   /** Marks the reader as online, and copies its ranges from the offline index. */
   arrive(): void {
     this.#readOn();
-    const since = this.#awaySince;
+    const since = this.#offlineSince;
     if (since === undefined) return;
-    this.#awaySince = undefined;
+    this.#offlineSince = undefined;
     for (const [shard, offset] of since.entries())
       for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset }, this.#search))
         this.#open(shard).add(from, to);
@@ -89,7 +89,7 @@ export class LogPositions {
 
   /** Marks the reader as offline. New offsets are recorded in the offline index (offline-index.ts). */
   leave(): void {
-    this.#awaySince ??= this.#deps.ends();
+    this.#offlineSince ??= this.#deps.ends();
     this.#readOn();
   }
 
@@ -103,12 +103,12 @@ export class LogPositions {
   }
 
   #readOn(): void {
-    const since = this.#awaySince;
+    const since = this.#offlineSince;
     const offsets = this.#readTo;
     if (since === undefined || offsets === undefined) return;
     const ends = new Map(Array.from(offsets, ([shard, to]) => [shard, Math.min(to, this.#deps.endOf(shard))]));
     for (const [shard, to] of ends) this.takeOver({ shard, offset: since[shard] ?? to, to });
-    this.#awaySince = since.map((offset, shard) => Math.max(offset, ends.get(shard) ?? 0));
+    this.#offlineSince = since.map((offset, shard) => Math.max(offset, ends.get(shard) ?? 0));
     if (Array.from(offsets).every(([shard, to]) => ends.get(shard) === to)) this.#readTo = undefined;
   }
 
@@ -132,7 +132,7 @@ export class LogPositions {
     this.#readOn();
     for (let shard = 0; shard < this.#shards; shard++) {
       for (const { from, to } of this.#unread?.get(shard)?.values() ?? []) yield { shard, offset: from, to };
-      const since = this.#awaySince?.[shard] ?? Number.POSITIVE_INFINITY;
+      const since = this.#offlineSince?.[shard] ?? Number.POSITIVE_INFINITY;
       for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset: since }, this.#search))
         yield { shard, offset: from, to };
     }
@@ -142,7 +142,7 @@ export class LogPositions {
   waiting(): number {
     let records = 0;
     for (const ranges of this.#unread?.values() ?? []) for (const { from, to } of ranges.values()) records += to - from;
-    for (const [shard, offset] of this.#awaySince?.entries() ?? []) {
+    for (const [shard, offset] of this.#offlineSince?.entries() ?? []) {
       let end = offset; // ranges of several filters may overlap
       for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset }, this.#search)) {
         records += Math.max(0, to - Math.max(from, end));
@@ -160,7 +160,7 @@ export class LogPositions {
         yield { shard, offset: from };
         break;
       }
-    for (const [shard, since] of this.#awaySince?.entries() ?? [])
+    for (const [shard, since] of this.#offlineSince?.entries() ?? [])
       for (const { from } of places.valuesFrom({ shard, offset: since }, this.#search)) {
         yield { shard, offset: Math.max(from, since) };
         break;
@@ -174,7 +174,7 @@ export class LogPositions {
   }
 
   /** Marks a message as unread because the reader cannot accept it now. */
-  putOff({ shard, offset }: StoredAt): void {
+  markUnread({ shard, offset }: StoredAt): void {
     this.#open(shard).add(offset);
   }
 
@@ -212,7 +212,7 @@ export class LogPositions {
   #lowestIn(shard: number): number {
     const unread = this.#unread?.get(shard)?.first;
     if (unread !== undefined) return unread.from;
-    const since = this.#awaySince?.[shard];
+    const since = this.#offlineSince?.[shard];
     const noted = since === undefined ? undefined : this.#deps.places.firstFrom({ shard, offset: since }, this.#search);
     return noted ?? Math.max(this.#deps.endOf(shard), since ?? 0);
   }

@@ -64,7 +64,7 @@ export async function findBatch(
     return certain.kind === 'unread' ? certain : { ...certain, before: to };
   } catch (error) {
     const isAway = error instanceof StorageError && (error.next === 'later' || error.next === 'elsewhere');
-    return { kind: 'unread', next: isAway || isAnswerLost(error) ? 'later' : 'never' };
+    return { kind: 'unread', next: isAway || isResponseLost(error) ? 'later' : 'never' };
   }
 }
 
@@ -138,17 +138,17 @@ function findLast(
  * Returns whether reading the shard can reveal the outcome. After a permanent failure it cannot, because the records
  * read may still be lost.
  */
-export function isAnswerLost(error: unknown): boolean {
+export function isResponseLost(error: unknown): boolean {
   return error instanceof StorageError && error.code === 'UNKNOWN_OUTCOME';
 }
 
 /** Returns whether a failed append may have been applied anyway. */
-export function mayBeDone(error: unknown): boolean {
+export function mayBeApplied(error: unknown): boolean {
   return error instanceof StorageError && error.next === 'unknown';
 }
 
 /** Creates the error for an append that definitely stored nothing. */
-export function notDone(cause: unknown): StorageError {
+export function notApplied(cause: unknown): StorageError {
   return new StorageError('UNAVAILABLE', `the append was not done: ${errorMessage(cause)}`, { cause });
 }
 
@@ -156,8 +156,8 @@ export function notDone(cause: unknown): StorageError {
  * Returns the error for records queued after a rejected record. Returns undefined if the rejection is permanent,
  * because no retry can then break the order.
  */
-export function refusalBehind(error: unknown): unknown {
+export function errorForLaterRecords(error: unknown): unknown {
   if (!(error instanceof StorageError)) return error;
   if (error.next === 'never') return undefined;
-  return error.next === 'unknown' ? notDone(error) : error;
+  return error.next === 'unknown' ? notApplied(error) : error;
 }

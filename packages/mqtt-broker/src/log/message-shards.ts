@@ -40,7 +40,7 @@ export interface MessageShards extends OpenShards {
 }
 
 /** Version 0.1.0 used this many shards, each limited by messageRetentionBytes. A single shard gets the same total. */
-const SHARDS_ONCE = 16;
+const LEGACY_SHARD_COUNT = 16;
 
 export interface MessageShardDeps {
   readonly storage: ShardStorage;
@@ -114,7 +114,7 @@ export async function openMessageShards(
 /** Returns the retention settings for one of `count` shards that share a storage's total limit. */
 function shardConfig(options: MessageShardOptions, count: number): ShardConfig {
   const limits = [
-    options.messageRetentionBytes * (options.messageShards === undefined ? SHARDS_ONCE : 1),
+    options.messageRetentionBytes * (options.messageShards === undefined ? LEGACY_SHARD_COUNT : 1),
     Math.ceil(options.messageRetentionTotalBytes / count),
   ].filter((bytes) => bytes > 0);
   return {

@@ -34,11 +34,11 @@ import type {
 import { Backlog, backlogKinds, NO_LIMITS } from '../limits/backlog.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import {
+  type AppenderShard,
   type Batch,
   type BatchEnd,
   type BatchOutcome,
   isInDoubt,
-  type LogShard,
   lastSent,
   noteFence,
   searchedRange,
@@ -46,10 +46,10 @@ import {
 } from './appender-state.js';
 import type { LogFollower } from './log-follower.js';
 import {
+  errorForLaterRecords,
   findBatch,
-  isAnswerLost,
-  notDone,
-  refusalBehind,
+  isResponseLost,
+  notApplied,
   type SearchedStorage,
   type SearchOutcome,
 } from './lost-append.js';
@@ -118,8 +118,8 @@ export class ShardAppender<P> {
   readonly #follower: ShardAppenderDeps<P>['follower'];
   readonly #behindRefused: ShardAppenderDeps<P>['behindRefused'];
   readonly #options: AppendOptions;
-  readonly #shards: readonly LogShard<P>[];
-  #dirty: LogShard<P>[] = [];
+  readonly #shards: readonly AppenderShard<P>[];
+  #dirty: AppenderShard<P>[] = [];
   readonly #backlogs = new Map<string, Backlog>();
   #onQuiet: (() => void)[] = [];
   #searches: 'until-found-out' | 'once' = 'until-found-out';
@@ -146,7 +146,7 @@ export class ShardAppender<P> {
       end,
       backlog: this.#backlogs.get(storage) ?? newBacklog(),
       gathering: undefined,
-      underWay: [],
+      inFlight: [],
       lastRefused: undefined,
       search: 'none',
     }));
@@ -171,7 +171,7 @@ export class ShardAppender<P> {
   }
 
   isBusy(shard: number): boolean {
-    const { gathering, underWay } = this.#at(shard);
+    const { gathering, inFlight: underWay } = this.#at(shard);
     return gathering !== undefined || underWay.length > 0;
   }
 
@@ -216,7 +216,7 @@ export class ShardAppender<P> {
    */
   enqueueBehind(shard: number, publication: P, bytes: number): void {
     const target = this.#at(shard);
-    const batch = target.gathering ?? target.underWay.at(-1);
+    const batch = target.gathering ?? target.inFlight.at(-1);
     assert(batch, 'a publication waits behind something');
     target.backlog.add(bytes);
     this.#putBehind(batch, { publication, bytes });
@@ -224,7 +224,7 @@ export class ShardAppender<P> {
 
   /** Resolves when all currently pending batches are stored or have failed. A shard's newest batch settles last. */
   async settled(): Promise<void> {
-    const newest = this.#shards.flatMap(({ gathering, underWay }) => gathering ?? underWay.at(-1) ?? []);
+    const newest = this.#shards.flatMap(({ gathering, inFlight: underWay }) => gathering ?? underWay.at(-1) ?? []);
     await Promise.all(newest.map((batch) => endOf(batch).promise));
   }
 
@@ -241,13 +241,13 @@ export class ShardAppender<P> {
     });
   }
 
-  #at(shard: number): LogShard<P> {
+  #at(shard: number): AppenderShard<P> {
     const found = this.#shards[shard];
     assert(found, 'the message shard exists', shard);
     return found;
   }
 
-  #open(target: LogShard<P>, producer?: Producer): Batch<P> {
+  #open(target: AppenderShard<P>, producer?: Producer): Batch<P> {
     assert(target.gathering === undefined, 'one batch of a shard is gathered at a time');
     const batch: Batch<P> = {
       records: [],
@@ -269,14 +269,14 @@ export class ShardAppender<P> {
     for (const target of dirty) this.#submit(target);
   }
 
-  #submit(target: LogShard<P>): void {
+  #submit(target: AppenderShard<P>): void {
     const batch = target.gathering;
     if (!batch) return; // already submitted
     assert(batch.records.length > 0, 'a batch has a record');
     target.gathering = undefined;
-    const isBehindWaiting = target.underWay.at(-1)?.outcome.kind === 'waiting'; // preserves order
+    const isBehindWaiting = target.inFlight.at(-1)?.outcome.kind === 'waiting'; // preserves order
     const mustWait = isBehindWaiting || (this.#behindRefused === 'refused' && isInDoubt(target));
-    target.underWay.push(batch);
+    target.inFlight.push(batch);
     if (mustWait) {
       batch.outcome = { kind: 'waiting' };
       target.waitLimit ??= this.#clock.setTimer(WAITING_MS_MAX, () => this.#refuseWaiting(target));
@@ -284,40 +284,40 @@ export class ShardAppender<P> {
   }
 
   /** Fails the waiting batches. They were never sent to storage, so they are definitely not stored. */
-  #refuseWaiting(target: LogShard<P>): void {
+  #refuseWaiting(target: AppenderShard<P>): void {
     target.waitLimit = undefined;
-    const error = notDone('the outcome of an earlier append is still unknown');
+    const error = notApplied('the outcome of an earlier append is still unknown');
     for (const batch of this.#notSent(target)) this.#drop(target, batch, error);
   }
 
-  #sendWaiting(target: LogShard<P>): void {
-    const isAnyWaiting = target.underWay.at(-1)?.outcome.kind === 'waiting';
+  #sendWaiting(target: AppenderShard<P>): void {
+    const isAnyWaiting = target.inFlight.at(-1)?.outcome.kind === 'waiting';
     if (isAnyWaiting && isInDoubt(target)) return;
     target.waitLimit?.cancel();
     target.waitLimit = undefined;
     if (!isAnyWaiting) return;
-    const waiting = target.underWay.filter(({ outcome }) => outcome.kind === 'waiting');
+    const waiting = target.inFlight.filter(({ outcome }) => outcome.kind === 'waiting');
     for (const batch of waiting) batch.outcome = { kind: 'under-way' };
     for (const batch of waiting) this.#send(target, batch);
   }
 
-  #send(target: LogShard<P>, batch: Batch<P>): void {
+  #send(target: AppenderShard<P>, batch: Batch<P>): void {
     const { producer } = batch;
     batch.sentMs = this.#clock.now();
     this.#storage.append(target.id, batch.records, producer === undefined ? this.#options : { producer }).then(
       (result) => {
         // Storage may confirm a duplicate append while earlier appends are still in flight.
-        if (target.underWay[0] === batch) this.#stored(target, batch, result);
+        if (target.inFlight[0] === batch) this.#stored(target, batch, result);
         else this.#settleLater(target, batch, { kind: 'stored', result });
       },
       (error: unknown) => {
-        if (producer === undefined && isAnswerLost(error)) this.#settleLater(target, batch, { kind: 'lost', error });
+        if (producer === undefined && isResponseLost(error)) this.#settleLater(target, batch, { kind: 'lost', error });
         else this.#failed(target, batch, error);
       },
     );
   }
 
-  #settleLater(target: LogShard<P>, batch: Batch<P>, outcome: BatchOutcome): void {
+  #settleLater(target: AppenderShard<P>, batch: Batch<P>, outcome: BatchOutcome): void {
     assert(batch.outcome.kind === 'under-way', 'storage answers for a batch once');
     batch.outcome = outcome;
     if (outcome.kind === 'lost') this.#reportOverdue(batch, (batch.sentMs ?? 0) + WAITING_MS_MAX - this.#clock.now());
@@ -335,8 +335,8 @@ export class ShardAppender<P> {
   }
 
   /** Starts a search if one is needed. Called after every state change that may unblock a search. */
-  #searchNow(target: LogShard<P>): void {
-    const first = target.underWay[0]?.outcome.kind ?? 'under-way';
+  #searchNow(target: AppenderShard<P>): void {
+    const first = target.inFlight[0]?.outcome.kind ?? 'under-way';
     if (target.search === 'running' || first === 'under-way' || first === 'waiting') return;
     if (target.search !== 'none') target.search.cancel();
     target.search = 'running';
@@ -344,10 +344,10 @@ export class ShardAppender<P> {
   }
 
   /** Settles batches in order, as far as their outcomes can be determined. */
-  async #search(target: LogShard<P>): Promise<void> {
+  async #search(target: AppenderShard<P>): Promise<void> {
     const storage = { storage: this.#storage, fence: this.#fence, successorOf: this.#successorOf };
     let away: SearchOutcome | undefined;
-    for (let first = target.underWay[0]; first !== undefined; first = target.underWay[0]) {
+    for (let first = target.inFlight[0]; first !== undefined; first = target.inFlight[0]) {
       const { outcome } = first;
       if (outcome.kind === 'stored') {
         this.#stored(target, first, outcome.result);
@@ -368,7 +368,7 @@ export class ShardAppender<P> {
       if (range.to === undefined && lastSent(target) !== last) continue; // may have matched a newer batch
       if (found.kind === 'absent' && found.before !== undefined) noteFence(target, found.before);
       if (found.kind === 'found') this.#stored(target, first, found);
-      else this.#failed(target, first, found.kind === 'absent' ? notDone(outcome.error) : outcome.error);
+      else this.#failed(target, first, found.kind === 'absent' ? notApplied(outcome.error) : outcome.error);
       if (found.kind !== 'unread' && found.before === target.end) {
         target.end = (found.before + 1) as Offset; // one record
         this.#follower?.pass({ shard: this.#shards.indexOf(target), offset: found.before });
@@ -378,7 +378,7 @@ export class ShardAppender<P> {
     target.search = 'none';
   }
 
-  #stored(target: LogShard<P>, batch: Batch<P>, { firstOffset }: Pick<AppendResult, 'firstOffset'>): void {
+  #stored(target: AppenderShard<P>, batch: Batch<P>, { firstOffset }: Pick<AppendResult, 'firstOffset'>): void {
     assert(batch.publications.length === batch.records.length, 'each record has its publication');
     this.#leave(target, batch);
     const shard = this.#shards.indexOf(target);
@@ -394,7 +394,7 @@ export class ShardAppender<P> {
       if (batch.waitingBehind.size > 0) this.#release(target, batch, i);
     }
     this.#sendWaiting(target);
-    if (target.underWay.length > 0) this.#searchNow(target);
+    if (target.inFlight.length > 0) this.#searchNow(target);
     else if (this.#onQuiet.length > 0) this.#checkQuiet();
   }
 
@@ -416,8 +416,8 @@ export class ShardAppender<P> {
     this.#checkQuiet();
   }
 
-  #failed(target: LogShard<P>, batch: Batch<P>, error: unknown): void {
-    const reason = batch.producer === undefined ? refusalBehind(error) : undefined;
+  #failed(target: AppenderShard<P>, batch: Batch<P>, error: unknown): void {
+    const reason = batch.producer === undefined ? errorForLaterRecords(error) : undefined;
     const takesOthers = this.#behindRefused === 'refused' && reason !== undefined;
     // Collect these first. A failure handler may append immediately (a will, for example), which would submit the
     // batched records.
@@ -431,8 +431,8 @@ export class ShardAppender<P> {
   }
 
   /** Returns the batches not yet sent to storage, except idempotent batches, which their owners retry. */
-  #notSent(target: LogShard<P>): readonly Batch<P>[] {
-    const { gathering, underWay } = target;
+  #notSent(target: AppenderShard<P>): readonly Batch<P>[] {
+    const { gathering, inFlight: underWay } = target;
     if (gathering !== undefined) {
       target.gathering = undefined;
       gathering.outcome = { kind: 'waiting' };
@@ -444,13 +444,13 @@ export class ShardAppender<P> {
   /**
    * Fails a batch. If earlier batches are still in flight, its record-less publications move to the preceding batch.
    */
-  #drop(target: LogShard<P>, batch: Batch<P>, error: unknown): void {
-    const place = target.underWay.indexOf(batch);
+  #drop(target: AppenderShard<P>, batch: Batch<P>, error: unknown): void {
+    const place = target.inFlight.indexOf(batch);
     assert(place >= 0, 'a batch ends once');
-    target.underWay.splice(place, 1);
+    target.inFlight.splice(place, 1);
     batch.overdue?.cancel();
     target.backlog.remove(batch.bytes, batch.records.length);
-    const before = target.underWay[place - 1];
+    const before = target.inFlight[place - 1];
     if (batch.ended !== undefined) {
       if (before === undefined) batch.ended.resolve();
       else void endOf(before).promise.then(batch.ended.resolve); // wait for earlier batches too
@@ -471,7 +471,7 @@ export class ShardAppender<P> {
     else batch.waitingBehind.set(behind, [waiting]);
   }
 
-  #release(target: LogShard<P>, { waitingBehind }: Batch<P>, behind: number): void {
+  #release(target: AppenderShard<P>, { waitingBehind }: Batch<P>, behind: number): void {
     const released = waitingBehind.get(behind);
     if (released === undefined) return;
     for (const { publication, bytes } of released) {
@@ -480,8 +480,8 @@ export class ShardAppender<P> {
     }
   }
 
-  #leave(target: LogShard<P>, batch: Batch<P>): void {
-    assert(target.underWay.shift() === batch, 'appends to a shard resolve in the order of their calls');
+  #leave(target: AppenderShard<P>, batch: Batch<P>): void {
+    assert(target.inFlight.shift() === batch, 'appends to a shard resolve in the order of their calls');
     batch.overdue?.cancel();
     target.backlog.remove(batch.bytes, batch.records.length);
     batch.ended?.resolve();

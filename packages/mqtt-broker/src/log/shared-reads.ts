@@ -22,7 +22,7 @@ export class SharedReads {
   readonly #readPage: (range: MessageRange) => Promise<MessagePage>;
   /** Pending requests by page, in order of each page's first request. A reader has at most one request. */
   readonly #waiting = new Map<number, Request[]>();
-  #underWay = 0;
+  #inFlight = 0;
 
   constructor(readPage: (range: MessageRange) => Promise<MessagePage>) {
     this.#readPage = readPage;
@@ -43,15 +43,15 @@ export class SharedReads {
   }
 
   #readNext(): void {
-    while (this.#underWay < READS_MAX) {
+    while (this.#inFlight < READS_MAX) {
       const [next] = this.#waiting;
       if (next === undefined) return;
       const [page, requests] = next;
       this.#waiting.delete(page);
-      this.#underWay++;
+      this.#inFlight++;
       void this.#serve(page, requests).finally(() => {
-        this.#underWay--;
-        assert(this.#underWay >= 0, 'a read ends once');
+        this.#inFlight--;
+        assert(this.#inFlight >= 0, 'a read ends once');
         this.#readNext();
       });
     }

@@ -11,7 +11,7 @@ const held = new WeakMap<ShardStorage, Set<string>>();
  * Locks the storages for a tenant. Does nothing if `succeeds` is set, because successive broker instances use claims
  * and overlap briefly. Errors: STORAGE_IN_USE.
  */
-export function holdStorages(
+export function lockStorages(
   storages: readonly ShardStorage[],
   { tenant, succeeds }: { readonly tenant: string; readonly succeeds: boolean },
 ): { release(): void } {

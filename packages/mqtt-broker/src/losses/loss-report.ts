@@ -26,12 +26,12 @@ interface Range {
 
 const GATHER_MS = 1000;
 /** The retry delay for writing a loss to the metadata. */
-const AGAIN_MS = 10_000;
+const RETRY_MS = 10_000;
 
 export class LossReport {
   readonly #deps: LossReportDeps;
   #known: readonly Loss[] = [];
-  #met: Range[] = [];
+  #unreported: Range[] = [];
   readonly #logged = new WeakSet<Range>();
   #timer: Timer | undefined;
   #isClosed = false;
@@ -57,18 +57,18 @@ export class LossReport {
 
   /** The number of damaged ranges and sessions that no operator has confirmed. */
   get unconfirmed(): number {
-    return this.#known.filter((loss) => !isConfirmed(loss)).length + this.#met.length;
+    return this.#known.filter((loss) => !isConfirmed(loss)).length + this.#unreported.length;
   }
 
   /** Records a range that has no intact replica. The reader resumes after the range. */
   messagesLost(range: Range): void {
     assert(range.from < range.to, 'a loss has records');
     const covers = (known: Range) => known.shard === range.shard && known.from <= range.from && range.to <= known.to;
-    if (this.#met.some(covers) || this.#known.some((loss) => loss.kind === 'messages' && covers(loss))) return;
-    const before = this.#met.find(({ shard, to }) => shard === range.shard && to === range.from);
-    this.#met = this.#met.filter((met) => met !== before);
-    this.#met.push({ ...range, from: before?.from ?? range.from });
-    this.#tellIn(GATHER_MS);
+    if (this.#unreported.some(covers) || this.#known.some((loss) => loss.kind === 'messages' && covers(loss))) return;
+    const before = this.#unreported.find(({ shard, to }) => shard === range.shard && to === range.from);
+    this.#unreported = this.#unreported.filter((met) => met !== before);
+    this.#unreported.push({ ...range, from: before?.from ?? range.from });
+    this.#scheduleReport(GATHER_MS);
   }
 
   close(): void {
@@ -77,16 +77,16 @@ export class LossReport {
     this.#watched?.close();
   }
 
-  #tellIn(delayMs: number): void {
-    if (!this.#isClosed) this.#timer ??= this.#deps.clock.setTimer(delayMs, () => this.#tell());
+  #scheduleReport(delayMs: number): void {
+    if (!this.#isClosed) this.#timer ??= this.#deps.clock.setTimer(delayMs, () => this.#report());
   }
 
-  #tell(): void {
+  #report(): void {
     this.#timer = undefined;
-    assert(this.#met.length > 0, 'a loss is told when one was met');
+    assert(this.#unreported.length > 0, 'a loss is told when one was met');
     const { clock, logger, meta, tenant } = this.#deps;
     const atMs = clock.wallTime();
-    for (const range of this.#met) {
+    for (const range of this.#unreported) {
       const { shard, from, to } = range;
       if (!this.#logged.has(range))
         logger.error(
@@ -98,11 +98,11 @@ export class LossReport {
       meta.put(lossesPrefix(tenant) + lossKey(loss), encodeMessagesLoss(loss)).then(
         () => {
           this.#known = [...this.#known.filter((known) => lossKey(known) !== lossKey(loss)), loss];
-          this.#met = this.#met.filter((met) => met !== range);
+          this.#unreported = this.#unreported.filter((met) => met !== range);
         },
         (error: unknown) => {
           logger.warn({ shard, error: errorMessage(error) }, 'a loss could not be noted in the metadata: trying again');
-          this.#tellIn(AGAIN_MS);
+          this.#scheduleReport(RETRY_MS);
         },
       );
     }

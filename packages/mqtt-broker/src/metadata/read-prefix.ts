@@ -9,7 +9,7 @@ const PAGE = 1000;
  * page. Later pages may be newer, and a watch from `revision + 1` reports all such changes. Pages are not pinned to the
  * first revision, because each would then scan all keys and would fail once that revision is compacted.
  */
-export async function entriesBelow(
+export async function readPrefix(
   meta: MetaClient,
   prefix: string,
   {

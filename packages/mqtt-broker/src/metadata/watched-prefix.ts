@@ -9,7 +9,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { entriesBelow } from './read-prefix.js';
+import { readPrefix } from './read-prefix.js';
 
 const RETRY_MS = 1000;
 
@@ -56,7 +56,7 @@ export class WatchedPrefix {
 
   /** Returns the revision that was read. */
   async #read(onProgress?: WatchedPrefixDeps['onProgress']): Promise<number> {
-    const { entries, revision } = await entriesBelow(this.#deps.meta, this.#prefix, {
+    const { entries, revision } = await readPrefix(this.#deps.meta, this.#prefix, {
       signal: this.#abort.signal,
       onProgress,
     });
@@ -90,15 +90,15 @@ export class WatchedPrefix {
       if (this.#abort.signal.aborted) return;
       logger.warn({ prefix: this.#prefix, error: errorMessage(error) }, 'cannot follow the metadata: trying again');
     }
-    this.#again();
+    this.#scheduleRetry();
   }
 
-  #again(): void {
+  #scheduleRetry(): void {
     if (this.#abort.signal.aborted) return;
     this.#retry = this.#deps.clock.setTimer(RETRY_MS, () => {
       this.#read().then(
         (revision) => this.#follow(revision + 1), // so that no change is missed
-        () => this.#again(),
+        () => this.#scheduleRetry(),
       );
     });
   }

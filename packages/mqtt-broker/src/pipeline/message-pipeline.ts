@@ -13,14 +13,14 @@ import type { DelayedStore } from '../delayed/delayed-store.js';
 import { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { GroupMember } from '../delivery/group-member.js';
 import { LargeMessages } from '../delivery/large-message-backpressure.js';
-import { AwayPlaces } from '../delivery/offline-index.js';
-import type { WaitingMemory } from '../delivery/outbound-memory.js';
+import { OfflineIndex } from '../delivery/offline-index.js';
+import type { OutboundMemory } from '../delivery/outbound-memory.js';
 import { QueueBudget } from '../delivery/queue-budget.js';
 import { LiveTopics } from '../diagnostics/live-topics.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import type { Backlog, BacklogKinds } from '../limits/backlog.js';
 import type { LimitReport } from '../limits/limit-report.js';
-import { HandedOut } from '../log/dispatched-offsets.js';
+import { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import { MessageReader } from '../log/message-reader.js';
 import type { MessageShards } from '../log/message-shards.js';
 import type { LossReport } from '../losses/loss-report.js';
@@ -29,7 +29,7 @@ import { Dispatcher } from '../publish/dispatcher.js';
 import { LocalListeners } from '../publish/local-listeners.js';
 import { PublishPath } from '../publish/publish-path.js';
 import { RepeatedPublish } from '../publish/qos2-retransmission.js';
-import { OwedRetained } from '../retained/pending-retained.js';
+import { PendingRetained } from '../retained/pending-retained.js';
 import { RetainedReader } from '../retained/retained-reader.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import { createShareStrategy } from '../routing/share-strategy.js';
@@ -54,7 +54,7 @@ export interface EngineMessagesDeps {
   readonly losses: LossReport;
   readonly delayed: DelayedStore;
   readonly ownership: OwnershipCheck;
-  readonly waiting: WaitingMemory | undefined;
+  readonly waiting: OutboundMemory | undefined;
   readonly cluster: JoinedCluster;
   readonly rights: CurrentRights;
   /** Seeds the random share strategies. */
@@ -116,7 +116,7 @@ export function createMessages(deps: EngineMessagesDeps) {
 
 function createLog(deps: EngineMessagesDeps) {
   const { shards, losses } = deps;
-  const handedOut = new HandedOut(shards.ends);
+  const handedOut = new DispatchedOffsets(shards.ends);
   const endOf = (shard: number) => handedOut.endOf(shard);
   const knownEndOf = (shard: number) => handedOut.knownEndOf(shard);
   const onLost: LossReport['messagesLost'] = (range) => losses.messagesLost(range);
@@ -140,7 +140,7 @@ function createDelivery(deps: EngineMessagesDeps, log: ReturnType<typeof createL
   });
   const stats = new DeliveryStats(deps.reached);
   const queueBudget = new QueueBudget(options.queuedNodeBytesMax, deps.backlogs, deps.waiting);
-  const awayPlaces = new AwayPlaces({ clock, logger }, shards);
+  const awayPlaces = new OfflineIndex({ clock, logger }, shards);
   const reading = { ...deps, ...log, stats, awayPlaces, queueBudget };
   const shares = new ShareDispatcher({
     ...reading,
@@ -166,7 +166,7 @@ function createDelivery(deps: EngineMessagesDeps, log: ReturnType<typeof createL
   });
   const replays = new ReplaySubscriptions({ ...reading, tenant: options.tenant, streams, ids });
   const consumers = new StreamConsumers({ ...reading, streams, ids });
-  const owedRetained = new OwedRetained(logger);
+  const owedRetained = new PendingRetained(logger);
   const retainedReader = new RetainedReader({ retained, stats, clock, options, onThrough: owedRetained.onThrough });
   return {
     index,

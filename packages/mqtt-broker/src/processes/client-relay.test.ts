@@ -1,9 +1,9 @@
 import { Duplex } from 'node:stream';
 import { expect, it } from '@jest/globals';
 import { StreamTransport } from '../transport/stream-transport.js';
-import { HeldClient } from './client-relay.js';
-import { LEFT_STEP_BYTES } from './flow-control-limits.js';
-import { Link } from './ipc-channel.js';
+import { ClientRelay } from './client-relay.js';
+import { SENT_STEP_BYTES } from './flow-control-limits.js';
+import { IpcChannel } from './ipc-channel.js';
 import { FrameKind, FrameParser } from './ipc-frames.js';
 
 it('reports all that has left, also what came while the client was behind', async () => {
@@ -11,7 +11,7 @@ it('reports all that has left, also what came while the client was behind', asyn
   const socket = new Duplex({
     read: () => {},
     write: (_chunk, _encoding, written) => void taken.push(written),
-    highWaterMark: 10 * LEFT_STEP_BYTES,
+    highWaterMark: 10 * SENT_STEP_BYTES,
   });
   let reported = 0;
   const parser = new FrameParser({
@@ -29,12 +29,12 @@ it('reports all that has left, also what came while the client was behind', asyn
     },
   });
   const receiver = { onBytes: () => {}, onBody: () => {}, onValue: () => {} };
-  const link = new Link(server, { later: queueMicrotask, onClose: () => {}, receiver });
+  const link = new IpcChannel(server, { later: queueMicrotask, onClose: () => {}, receiver });
   const transport = new StreamTransport(socket, 'tcp', { address: '192.0.2.1', port: 1, scope: 'remote' });
-  const client = new HeldClient(transport, { link, number: 1, onGone: () => {} });
+  const client = new ClientRelay(transport, { link, number: 1, onGone: () => {} });
   transport.open(client);
 
-  client.write(Buffer.alloc(LEFT_STEP_BYTES));
+  client.write(Buffer.alloc(SENT_STEP_BYTES));
   client.flush(); // the client is now under backpressure
   client.write(Buffer.alloc(10));
   client.flush();
@@ -42,5 +42,5 @@ it('reports all that has left, also what came while the client was behind', asyn
     taken.shift()?.();
     await new Promise((resolve) => setImmediate(resolve));
   }
-  expect(reported).toBe(LEFT_STEP_BYTES + 10);
+  expect(reported).toBe(SENT_STEP_BYTES + 10);
 });

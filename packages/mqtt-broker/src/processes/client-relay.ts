@@ -1,17 +1,17 @@
 import type { ClientTransport, TransportReceiver } from '../transport/transport.js';
-import { LEFT_STEP_BYTES, UNREAD_BYTES_MAX } from './flow-control-limits.js';
-import type { Link } from './ipc-channel.js';
+import { SENT_STEP_BYTES, UNREAD_BYTES_MAX } from './flow-control-limits.js';
+import type { IpcChannel } from './ipc-channel.js';
 import { FrameKind } from './ipc-frames.js';
 
 /** A client connection in a listener process. Relays bytes between the client's socket and the server. */
-export class HeldClient implements TransportReceiver {
+export class ClientRelay implements TransportReceiver {
   readonly #transport: ClientTransport;
-  readonly #link: Link;
+  readonly #link: IpcChannel;
   readonly #number: number;
-  readonly #onGone: (number: number) => void;
+  readonly #onClosed: (number: number) => void;
   /** Bytes from the client that the server has not consumed yet. */
   #unread = 0;
-  #gathered: Buffer[] = [];
+  #buffered: Buffer[] = [];
   /** Bytes for the client that have not been reported as sent. */
   #unreported = 0;
   /** `behind`: the kernel has not accepted all bytes, and the socket has yet to drain. */
@@ -22,28 +22,28 @@ export class HeldClient implements TransportReceiver {
 
   constructor(
     transport: ClientTransport,
-    deps: { readonly link: Link; readonly number: number; readonly onGone: (number: number) => void },
+    deps: { readonly link: IpcChannel; readonly number: number; readonly onGone: (number: number) => void },
   ) {
     this.#transport = transport;
     this.#link = deps.link;
     this.#number = deps.number;
-    this.#onGone = deps.onGone;
+    this.#onClosed = deps.onGone;
   }
 
   /** Buffers bytes from the server until flush(), so that the output of one event-loop iteration takes one write. */
   write(bytes: Buffer): void {
-    this.#gathered.push(bytes);
+    this.#buffered.push(bytes);
   }
 
   flush(): void {
-    const gathered = this.#gathered;
+    const gathered = this.#buffered;
     const [first] = gathered;
     if (first === undefined) return;
-    this.#gathered = [];
+    this.#buffered = [];
     if (gathered.length === 1) this.#transport.write(first);
     else this.#transport.writeAll(gathered);
     for (const { length } of gathered) this.#unreported += length;
-    if (this.#unreported >= LEFT_STEP_BYTES && this.#state === 'keeps up') this.#report();
+    if (this.#unreported >= SENT_STEP_BYTES && this.#state === 'keeps up') this.#report();
   }
 
   /** Handles a frame from the server that carries no client bytes. Flushes first. */
@@ -69,7 +69,7 @@ export class HeldClient implements TransportReceiver {
 
   /** Reports partial progress of a slow client, so that the server can see whether the client is still reading. */
   reportProgress(): void {
-    if (this.#state === 'behind') this.#reportLeft(this.#transport.unsentBytes);
+    if (this.#state === 'behind') this.#reportSent(this.#transport.unsentBytes);
   }
 
   onBytes(chunk: Buffer): void {
@@ -92,7 +92,7 @@ export class HeldClient implements TransportReceiver {
       return;
     }
     this.#state = 'keeps up';
-    this.#reportLeft(0);
+    this.#reportSent(0);
   }
 
   onEnd(cause?: string): void {
@@ -101,18 +101,18 @@ export class HeldClient implements TransportReceiver {
 
   onClose(cause: string): void {
     this.#link.sendBody(FrameKind.closed, this.#number, cause);
-    this.#onGone(this.#number);
+    this.#onClosed(this.#number);
   }
 
   #report(): void {
-    if (this.#transport.pendingBytes === 0) this.#reportLeft(0);
+    if (this.#transport.pendingBytes === 0) this.#reportSent(0);
     else {
       this.#state = 'behind';
       this.#transport.reportDrain?.();
     }
   }
 
-  #reportLeft(unsentBytes: number): void {
+  #reportSent(unsentBytes: number): void {
     const left = this.#unreported - unsentBytes;
     if (left <= 0) return;
     this.#unreported -= left;

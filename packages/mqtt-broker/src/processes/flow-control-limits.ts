@@ -4,10 +4,10 @@
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 
 /** The listener process reports sent bytes in steps of this size, or in smaller steps for a slow client. */
-export const LEFT_STEP_BYTES = 16 * KiB;
+export const SENT_STEP_BYTES = 16 * KiB;
 /** A client with more bytes in flight is under backpressure and receives nothing more until they are sent. */
 export const CLIENT_BYTES_MAX = 256 * KiB;
-/** Above this total for all clients of a process, backpressure starts at LEFT_STEP_BYTES per client. */
+/** Above this total for all clients of a process, backpressure starts at SENT_STEP_BYTES per client. */
 export const ALL_CLIENTS_BYTES_MAX = 32 * MiB;
 
 /** Reading from a client pauses while the server has more than this many of its bytes left to consume. */

@@ -1,6 +1,6 @@
 import { Duplex } from 'node:stream';
 import { expect, it } from '@jest/globals';
-import { Link } from './ipc-channel.js';
+import { IpcChannel } from './ipc-channel.js';
 import { FrameParser } from './ipc-frames.js';
 
 const CLIENTS = 100;
@@ -23,7 +23,7 @@ function linked() {
     },
   });
   const receiver = { onBytes: () => {}, onBody: () => {}, onValue: () => {} };
-  const link = new Link(stream, { later: () => {}, onClose: () => {}, receiver });
+  const link = new IpcChannel(stream, { later: () => {}, onClose: () => {}, receiver });
   return { link, got, sent };
 }
 

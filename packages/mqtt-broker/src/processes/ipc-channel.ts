@@ -29,7 +29,7 @@ const LARGE_MAX = 1024;
 const LARGE_BYTES_MAX = 16 * 1024 * 1024;
 assert(REUSED_BYTES_MAX + HEADER_BYTES <= SLAB_BYTES, 'what is copied finds room in a new slab');
 
-export interface LinkOptions {
+export interface IpcChannelOptions {
   readonly receiver: FrameReceiver;
   /** Schedules `flush` to run after the writes of the current event-loop iteration. */
   readonly later: (flush: () => void) => void;
@@ -37,9 +37,9 @@ export interface LinkOptions {
   readonly onClose: () => void;
 }
 
-export class Link {
+export class IpcChannel {
   readonly #stream: Duplex;
-  readonly #later: LinkOptions['later'];
+  readonly #later: IpcChannelOptions['later'];
   readonly #flush = (): void => this.flush();
   /** Append-only, because the stream holds views of it. */
   #slab: Buffer = Buffer.alloc(0);
@@ -57,7 +57,7 @@ export class Link {
   readonly #large = new Map<Buffer, number>();
   #largeBytes = 0;
 
-  constructor(stream: Duplex, { receiver, later, onClose }: LinkOptions) {
+  constructor(stream: Duplex, { receiver, later, onClose }: IpcChannelOptions) {
     this.#stream = stream;
     this.#later = later;
     const parser = new FrameParser(receiver);

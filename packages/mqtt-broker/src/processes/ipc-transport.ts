@@ -8,33 +8,33 @@
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { ClientTransport, Liveness, PeerAddress, TransportReceiver } from '../transport/transport.js';
-import { ALL_CLIENTS_BYTES_MAX, CLIENT_BYTES_MAX, LEFT_STEP_BYTES, READ_STEP_BYTES } from './flow-control-limits.js';
-import type { Link } from './ipc-channel.js';
+import { ALL_CLIENTS_BYTES_MAX, CLIENT_BYTES_MAX, READ_STEP_BYTES, SENT_STEP_BYTES } from './flow-control-limits.js';
+import type { IpcChannel } from './ipc-channel.js';
 import { FrameKind } from './ipc-frames.js';
 
 /** A link and the total bytes in flight to its clients. */
-export interface CountedLink {
-  readonly link: Link;
-  underWay: number;
+export interface CountedChannel {
+  readonly link: IpcChannel;
+  inFlight: number;
 }
 
-export class LinkedTransport implements ClientTransport {
+export class IpcTransport implements ClientTransport {
   readonly kind: ClientTransport['kind'];
   readonly peer: PeerAddress;
-  readonly #counted: CountedLink;
+  readonly #counted: CountedChannel;
   readonly #number: number;
   #receiver: TransportReceiver | undefined;
-  #underWay = 0;
-  #isBehind = false;
+  #inFlight = 0;
+  #isBackpressured = false;
   /** Bytes delivered to the receiver but not yet reported. */
   #taken = 0;
   /** Bytes queued while the receiver is paused. Undefined if it is not paused. */
-  #waiting: Buffer[] | undefined;
+  #queued: Buffer[] | undefined;
   #isResuming = false;
   /** Set when the client has half-closed. The receiver is notified after the queued bytes. */
   #end: { readonly cause: string | undefined } | undefined;
 
-  constructor(counted: CountedLink, number: number, who: Pick<ClientTransport, 'kind' | 'peer'>) {
+  constructor(counted: CountedChannel, number: number, who: Pick<ClientTransport, 'kind' | 'peer'>) {
     this.#counted = counted;
     this.#number = number;
     this.kind = who.kind;
@@ -42,11 +42,11 @@ export class LinkedTransport implements ClientTransport {
   }
 
   get pendingBytes(): number {
-    return this.#isBehind ? this.#underWay : 0;
+    return this.#isBackpressured ? this.#inFlight : 0;
   }
 
   get unsentBytes(): number {
-    return this.#underWay;
+    return this.#inFlight;
   }
 
   open(receiver: TransportReceiver): void {
@@ -57,10 +57,10 @@ export class LinkedTransport implements ClientTransport {
   write(bytes: Buffer): void {
     const { link } = this.#counted;
     link.sendBytes(this.#number, bytes);
-    this.#underWay += bytes.length;
-    this.#counted.underWay += bytes.length;
-    if (this.#underWay <= LEFT_STEP_BYTES) return;
-    this.#isBehind ||= this.#underWay > CLIENT_BYTES_MAX || this.#counted.underWay > ALL_CLIENTS_BYTES_MAX;
+    this.#inFlight += bytes.length;
+    this.#counted.inFlight += bytes.length;
+    if (this.#inFlight <= SENT_STEP_BYTES) return;
+    this.#isBackpressured ||= this.#inFlight > CLIENT_BYTES_MAX || this.#counted.inFlight > ALL_CLIENTS_BYTES_MAX;
   }
 
   writeAll(chunks: readonly Buffer[]): void {
@@ -78,13 +78,13 @@ export class LinkedTransport implements ClientTransport {
 
   pause(): void {
     this.#isResuming = false;
-    this.#waiting ??= [];
+    this.#queued ??= [];
   }
 
   resume(): void {
-    if (this.#waiting === undefined || this.#isResuming) return;
+    if (this.#queued === undefined || this.#isResuming) return;
     this.#isResuming = true;
-    queueMicrotask(() => this.#handOn()); // avoids re-entering the receiver
+    queueMicrotask(() => this.#deliverQueued()); // avoids re-entering the receiver
   }
 
   end(): void {
@@ -106,39 +106,39 @@ export class LinkedTransport implements ClientTransport {
   // Handles a `bytes` frame from the listener process.
 
   onBytes(bytes: Buffer): void {
-    if (this.#waiting !== undefined)
-      this.#waiting.push(Buffer.from(bytes)); // copied, because a view would retain the whole chunk
+    if (this.#queued !== undefined)
+      this.#queued.push(Buffer.from(bytes)); // copied, because a view would retain the whole chunk
     else this.#take(bytes);
   }
 
   onValue(kind: FrameKind, value: number): void {
     if (kind === FrameKind.counted) this.#receiver?.onFrame?.();
     else if (kind === FrameKind.gathered) this.#receiver?.onGathering?.(value);
-    else if (kind === FrameKind.taken) this.#onLeft(value);
+    else if (kind === FrameKind.taken) this.#onSent(value);
   }
 
   onEnd(cause: string | undefined): void {
     this.#end = { cause };
-    if (this.#waiting === undefined || this.#waiting.length === 0) this.#sayEnd();
+    if (this.#queued === undefined || this.#queued.length === 0) this.#notifyEnd();
   }
 
   /** Called when the connection closes or its listener process exits. */
   onClose(cause: string): void {
-    this.#counted.underWay -= this.#underWay;
-    this.#underWay = 0;
+    this.#counted.inFlight -= this.#inFlight;
+    this.#inFlight = 0;
     const receiver = this.#receiver;
-    for (const bytes of this.#waiting ?? []) receiver?.onBytes(bytes); // may end with a DISCONNECT
-    this.#waiting = undefined;
+    for (const bytes of this.#queued ?? []) receiver?.onBytes(bytes); // may end with a DISCONNECT
+    this.#queued = undefined;
     this.#receiver = undefined;
     receiver?.onClose(cause);
   }
 
-  #onLeft(bytes: number): void {
-    this.#underWay -= bytes;
-    this.#counted.underWay -= bytes;
-    assert(this.#underWay >= 0, 'no more leaves than was written');
-    if (!this.#isBehind || this.#underWay >= LEFT_STEP_BYTES) return;
-    this.#isBehind = false;
+  #onSent(bytes: number): void {
+    this.#inFlight -= bytes;
+    this.#counted.inFlight -= bytes;
+    assert(this.#inFlight >= 0, 'no more leaves than was written');
+    if (!this.#isBackpressured || this.#inFlight >= SENT_STEP_BYTES) return;
+    this.#isBackpressured = false;
     this.#receiver?.onDrain();
   }
 
@@ -151,21 +151,21 @@ export class LinkedTransport implements ClientTransport {
     this.#receiver?.onBytes(bytes);
   }
 
-  #handOn(): void {
-    const waiting = this.#waiting;
+  #deliverQueued(): void {
+    const waiting = this.#queued;
     if (!this.#isResuming || waiting === undefined) return; // paused again, or closed
     this.#isResuming = false;
-    this.#waiting = undefined;
+    this.#queued = undefined;
     for (let next = 0; next < waiting.length; next++) {
       this.#take(at(waiting, next));
-      if (this.#waiting === undefined) continue;
-      this.#waiting = waiting.slice(next + 1); // paused again
+      if (this.#queued === undefined) continue;
+      this.#queued = waiting.slice(next + 1); // paused again
       return;
     }
-    this.#sayEnd();
+    this.#notifyEnd();
   }
 
-  #sayEnd(): void {
+  #notifyEnd(): void {
     const end = this.#end;
     this.#end = undefined;
     if (end !== undefined) this.#receiver?.onEnd(end.cause);

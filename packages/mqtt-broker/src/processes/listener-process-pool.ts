@@ -17,7 +17,7 @@ import type { ResolvedListener } from '../transport/listener-options.js';
 import { openListener } from '../transport/open-listener.js';
 import { boundPort, closed, listenAt } from '../transport/tcp-listener.js';
 import type { ListenerAddress } from './control-messages.js';
-import { type OrderOf, RunningProcess, type SharedListener, type StartedProcess } from './process-handle.js';
+import { type OrderOf, ProcessHandle, type SharedListener, type StartedProcess } from './process-handle.js';
 
 /** The size that Node.js requires for TLS ticket keys. */
 const TICKET_KEYS_BYTES = 48;
@@ -25,7 +25,7 @@ const FIRST_PAUSE_MS = 100;
 const SECOND_PAUSE_MS = 1000;
 const LONGEST_PAUSE_MS = 30_000;
 /** The restart backoff is reset after a process has run for this long. */
-const LASTING_MS = 60_000;
+const BACKOFF_RESET_MS = 60_000;
 
 export interface ListenerProcessesOptions {
   readonly count: number;
@@ -53,7 +53,7 @@ export interface ProcessNumbers {
 
 export class ListenerProcesses {
   readonly #options: ListenerProcessesOptions;
-  readonly #places: ProcessPlace[];
+  readonly #slots: ProcessSlot[];
   readonly #listeners = new Map<number, SharedListener>();
   readonly #ticketKeys = randomBytes(TICKET_KEYS_BYTES);
   #lastListener = 0;
@@ -64,9 +64,9 @@ export class ListenerProcesses {
     const listeners = () => [...this.#listeners.values()];
     // All processes read the same certificates, so only one of them logs problems.
     const saysIt = (at: number) => at === 0 && options.here === 'serves only';
-    this.#places = Array.from(
+    this.#slots = Array.from(
       { length: options.count },
-      (_, at) => new ProcessPlace(at + 1, { ...options, listeners, reports: saysIt(at) ? options.logger : nullLogger }),
+      (_, at) => new ProcessSlot(at + 1, { ...options, listeners, reports: saysIt(at) ? options.logger : nullLogger }),
     );
   }
 
@@ -79,13 +79,11 @@ export class ListenerProcesses {
     const here = this.#options.here === 'listens' ? await openListener(options, shared) : undefined;
     this.#listeners.set(listener.number, listener); // also for a process that restarts meanwhile
     try {
-      const places = await Promise.all(this.#places.map((place) => place.listen(listener)));
+      const places = await Promise.all(this.#slots.map((place) => place.listen(listener)));
       const first = here ?? places[0];
       assert(first !== undefined, 'there is a process that listens');
       const ofAll = async (what: 'close' | 'renew') => {
-        await Promise.all(
-          this.#places.map((place) => place.order({ what, listener: listener.number }).catch(() => {})),
-        );
+        await Promise.all(this.#slots.map((place) => place.order({ what, listener: listener.number }).catch(() => {})));
       };
       return {
         ...first,
@@ -105,12 +103,12 @@ export class ListenerProcesses {
   };
 
   get numbers(): readonly ProcessNumbers[] {
-    return this.#places.map((place) => place.numbers);
+    return this.#slots.map((place) => place.numbers);
   }
 
   /** Stops the processes. Remaining clients lose their connections. */
   async close(): Promise<void> {
-    await Promise.all(this.#places.map((place) => place.close()));
+    await Promise.all(this.#slots.map((place) => place.close()));
   }
 }
 
@@ -126,7 +124,7 @@ async function freePort({ host, port }: ResolvedListener): Promise<number> {
   return bound;
 }
 
-interface PlaceDeps extends Pick<ListenerProcessesOptions, 'start' | 'clock' | 'logger' | 'socketsMax'> {
+interface SlotDeps extends Pick<ListenerProcessesOptions, 'start' | 'clock' | 'logger' | 'socketsMax'> {
   /** The logger for messages from the process itself. */
   readonly reports: Logger;
   /** Returns the listeners that a restarted process must open. */
@@ -134,22 +132,22 @@ interface PlaceDeps extends Pick<ListenerProcessesOptions, 'start' | 'clock' | '
 }
 
 /** The slot of one listener process. Restarts the process when it exits. */
-class ProcessPlace {
+class ProcessSlot {
   readonly #name: string;
-  readonly #deps: PlaceDeps;
+  readonly #deps: SlotDeps;
   readonly #closing = new AbortController();
-  readonly #lives: Promise<void>;
-  #running: RunningProcess;
+  readonly #supervisor: Promise<void>;
+  #running: ProcessHandle;
   #state: ProcessNumbers['state'] = 'listens';
   #restarts = 0;
   #lastEnd: ProcessNumbers['lastEnd'];
   #cpuSecondsBefore = 0;
 
-  constructor(number: number, deps: PlaceDeps) {
+  constructor(number: number, deps: SlotDeps) {
     this.#name = `listener process ${number}`;
     this.#deps = deps;
-    this.#running = new RunningProcess(deps);
-    this.#lives = this.#keepRunning();
+    this.#running = new ProcessHandle(deps);
+    this.#supervisor = this.#keepRunning();
   }
 
   get numbers(): ProcessNumbers {
@@ -171,7 +169,7 @@ class ProcessPlace {
   async close(): Promise<void> {
     this.#closing.abort();
     this.#running.close();
-    await this.#lives;
+    await this.#supervisor;
   }
 
   async #keepRunning(): Promise<void> {
@@ -185,7 +183,7 @@ class ProcessPlace {
       if (signal.aborted) return;
       this.#state = 'starts';
       this.#lastEnd = { atMs: clock.wallTime(), how };
-      if (clock.now() - startedMs > LASTING_MS) pauseMs = FIRST_PAUSE_MS;
+      if (clock.now() - startedMs > BACKOFF_RESET_MS) pauseMs = FIRST_PAUSE_MS;
       logger.warn(
         { pid, clients: this.#running.lostClients },
         `${this.#name} has ended: ${how}. Its clients connect again, and a new process takes its place in ${pauseMs / 1000} s`,
@@ -195,7 +193,7 @@ class ProcessPlace {
       pauseMs = pauseMs === FIRST_PAUSE_MS ? SECOND_PAUSE_MS : Math.min(LONGEST_PAUSE_MS, 2 * pauseMs);
       this.#cpuSecondsBefore += this.#running.cpuSeconds;
       this.#restarts++;
-      const running = new RunningProcess(this.#deps);
+      const running = new ProcessHandle(this.#deps);
       this.#running = running;
       Promise.all(listeners().map((listener) => running.listen(listener))).then(
         () => {

@@ -14,7 +14,7 @@ import { MqttError } from '../protocol/errors.js';
 import type { Listener } from '../transport/listener.js';
 import { openListener } from '../transport/open-listener.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { HeldClient } from './client-relay.js';
+import { ClientRelay } from './client-relay.js';
 import {
   ALIVE_EVERY_MS,
   FRAMES_VERSION,
@@ -25,7 +25,7 @@ import {
   type Report,
 } from './control-messages.js';
 import { ALL_UNREAD_BYTES_MAX } from './flow-control-limits.js';
-import { ClientNumbers, Link } from './ipc-channel.js';
+import { ClientNumbers, IpcChannel } from './ipc-channel.js';
 import { FrameKind } from './ipc-frames.js';
 
 export interface ListenerProcessDeps {
@@ -38,41 +38,41 @@ export interface ListenerProcessDeps {
 
 export class ListenerProcess {
   readonly #deps: ListenerProcessDeps;
-  readonly #link: Link;
-  readonly #clients = new Map<number, HeldClient>();
+  readonly #link: IpcChannel;
+  readonly #clients = new Map<number, ClientRelay>();
   readonly #numbers = new ClientNumbers();
   readonly #listeners = new Map<number, Listener>();
   /** The open sockets of each listener. */
   readonly #sockets: OpenSockets[] = [];
   #isHeld = false;
   /** The client whose output is currently being buffered. */
-  #writing: HeldClient | undefined;
+  #writing: ClientRelay | undefined;
 
   constructor(deps: ListenerProcessDeps) {
     this.#deps = deps;
-    this.#link = new Link(deps.server, {
+    this.#link = new IpcChannel(deps.server, {
       later: (flush) =>
         // after all sockets of this event-loop iteration have been read
         deps.clock.setImmediate(() => {
           flush();
-          if (!this.#isHeld && this.#link.unreadBytes > ALL_UNREAD_BYTES_MAX) this.#holdAll();
+          if (!this.#isHeld && this.#link.unreadBytes > ALL_UNREAD_BYTES_MAX) this.#pauseAll();
         }),
       onClose: () => this.#end(),
       receiver: {
         onBytes: (client, bytes) => this.#write(this.#clients.get(client), bytes),
         onValue: (kind, client, value) => this.#clients.get(client)?.onOrder(kind, value),
         onBody: (kind, client, body) => {
-          if (kind === FrameKind.control) void this.#carryOut(JSON.parse(String(body)));
+          if (kind === FrameKind.control) void this.#execute(JSON.parse(String(body)));
           else this.#clients.get(client)?.onOrder(kind, 0);
         },
         onPause: () => this.#flush(),
       },
     });
-    this.#sayAlive();
+    this.#sendHeartbeat();
   }
 
   /** Buffers bytes until the client changes. The server sends each client's output of an iteration contiguously. */
-  #write(client: HeldClient | undefined, bytes: Buffer): void {
+  #write(client: ClientRelay | undefined, bytes: Buffer): void {
     if (client !== this.#writing) this.#flush();
     this.#writing = client;
     client?.write(bytes);
@@ -83,7 +83,7 @@ export class ListenerProcess {
     this.#writing = undefined;
   }
 
-  async #carryOut(order: Order): Promise<void> {
+  async #execute(order: Order): Promise<void> {
     const { order: number, listener } = order;
     try {
       if (order.what === 'listen') this.#listeners.set(listener, await this.#listen(order));
@@ -122,14 +122,14 @@ export class ListenerProcess {
     const { kind, peer } = transport;
     this.#link.sendBody(FrameKind.opened, number, JSON.stringify({ listener, kind, peer } satisfies Opened));
     const onGone = () => void this.#clients.delete(number);
-    const client = new HeldClient(transport, { link: this.#link, number, onGone });
+    const client = new ClientRelay(transport, { link: this.#link, number, onGone });
     this.#clients.set(number, client);
     transport.open(client);
     if (this.#isHeld) client.hold(true);
   }
 
   /** Pauses all clients until the channel to the server has drained. */
-  #holdAll(): void {
+  #pauseAll(): void {
     this.#isHeld = true;
     for (const client of this.#clients.values()) client.hold(true);
     this.#link.onceDrained(() => {
@@ -144,10 +144,10 @@ export class ListenerProcess {
     for (const sockets of this.#sockets) sockets.close();
   }
 
-  #sayAlive(): void {
+  #sendHeartbeat(): void {
     this.#report({ what: 'alive', cpuSeconds: this.#deps.cpuSeconds(), frames: FRAMES_VERSION });
     for (const client of this.#clients.values()) client.reportProgress();
-    this.#deps.clock.setTimer(ALIVE_EVERY_MS, () => this.#sayAlive());
+    this.#deps.clock.setTimer(ALIVE_EVERY_MS, () => this.#sendHeartbeat());
   }
 
   #report(report: Report): void {

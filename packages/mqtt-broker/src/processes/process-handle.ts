@@ -15,9 +15,9 @@ import {
   type Order,
   type Report,
 } from './control-messages.js';
-import { Link } from './ipc-channel.js';
+import { IpcChannel } from './ipc-channel.js';
 import { FrameKind } from './ipc-frames.js';
-import { type CountedLink, LinkedTransport } from './ipc-transport.js';
+import { type CountedChannel, IpcTransport } from './ipc-transport.js';
 
 /** A process is killed after this many missed heartbeats. One is due every ALIVE_EVERY_MS. */
 const MISSED_REPORTS_MAX = 5;
@@ -40,7 +40,7 @@ export interface SharedListener {
   readonly deps: OpenListenerDeps & { readonly ticketKeys: Buffer };
 }
 
-export interface RunningProcessDeps {
+export interface ProcessHandleDeps {
   readonly start: () => StartedProcess;
   readonly clock: Clock;
   /** The logger for messages from the process itself. */
@@ -57,11 +57,11 @@ interface Waiting {
   readonly reject: (error: unknown) => void;
 }
 
-export class RunningProcess {
-  readonly #deps: RunningProcessDeps;
+export class ProcessHandle {
+  readonly #deps: ProcessHandleDeps;
   readonly #process: StartedProcess;
-  readonly #counted: CountedLink;
-  readonly #clients = new Map<number, LinkedTransport>();
+  readonly #counted: CountedChannel;
+  readonly #clients = new Map<number, IpcTransport>();
   readonly #listeners = new Map<number, SharedListener>();
   /** Commands that await a response. */
   readonly #waiting = new Map<number, Waiting>();
@@ -76,10 +76,10 @@ export class RunningProcess {
   /** The reason, if this server killed the process. */
   #killedBecause: string | undefined;
 
-  constructor(deps: RunningProcessDeps) {
+  constructor(deps: ProcessHandleDeps) {
     this.#deps = deps;
     this.#process = deps.start();
-    const link = new Link(this.#process.stream, {
+    const link = new IpcChannel(this.#process.stream, {
       later: queueMicrotask, // the broker writes to all clients in one call per iteration
       onClose: () => this.#end(),
       receiver: {
@@ -88,7 +88,7 @@ export class RunningProcess {
         onBody: (kind, client, body) => this.#onBody(kind, client, String(body)),
       },
     });
-    this.#counted = { link, underWay: 0 };
+    this.#counted = { link, inFlight: 0 };
     this.ended = this.#process.ended.then((how) => {
       this.#end();
       return this.#killedBecause ?? how;
@@ -166,7 +166,7 @@ export class RunningProcess {
   }
 
   #onOpened(client: number, { listener, ...who }: Opened): void {
-    const transport = new LinkedTransport(this.#counted, client, who);
+    const transport = new IpcTransport(this.#counted, client, who);
     this.#clients.set(client, transport);
     this.#listeners.get(listener)?.deps.accept(transport);
   }

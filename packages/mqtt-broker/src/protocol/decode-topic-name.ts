@@ -9,17 +9,17 @@ const HASH = 0x23;
 const SPACE = 0x20;
 const DEL = 0x7f;
 
-const KEPT_NAMES = 4096;
-const KEPT_NAME_BYTES_MAX = 128;
+const CACHE_SLOTS = 4096;
+const CACHED_NAME_BYTES_MAX = 128;
 
 /**
  * Cache of recent topic names, indexed by the hash of their bytes. Publishers repeat a few topics, so a lookup is
  * cheaper than creating the string, and a reused string has its hash cached for later Map lookups. A new name replaces
- * the one in its slot, which bounds memory to KEPT_NAMES × KEPT_NAME_BYTES_MAX.
+ * the one in its slot, which bounds memory to CACHE_SLOTS × CACHED_NAME_BYTES_MAX.
  */
-const kept: (string | undefined)[] = new Array<string | undefined>(KEPT_NAMES).fill(undefined);
+const cache: (string | undefined)[] = new Array<string | undefined>(CACHE_SLOTS).fill(undefined);
 
-assert((KEPT_NAMES & (KEPT_NAMES - 1)) === 0, 'a slot is the lowest bits of a hash');
+assert((CACHE_SLOTS & (CACHE_SLOTS - 1)) === 0, 'a slot is the lowest bits of a hash');
 /** The topic name of the previous packet, which usually came from the same publisher. */
 let last = '';
 
@@ -44,14 +44,14 @@ export function readTopicName(reader: PacketReader): string {
     else if (plain >= 0) plain = Math.imul(plain ^ byte, 0x01000193) & 0x7fff_ffff;
   }
   const range = { buffer, start, end };
-  if (plain < 0 || length > KEPT_NAME_BYTES_MAX) return readText(range, { what: 'the topic name', rule: 'name' });
+  if (plain < 0 || length > CACHED_NAME_BYTES_MAX) return readText(range, { what: 'the topic name', rule: 'name' });
 
-  const slot = (plain ^ (plain >>> 12)) & (KEPT_NAMES - 1);
-  const known = kept[slot];
+  const slot = (plain ^ (plain >>> 12)) & (CACHE_SLOTS - 1);
+  const known = cache[slot];
   if (known !== undefined && known.length === length && isAt(known, buffer, start)) last = known;
   else {
     last = buffer.toString('latin1', start, end);
-    kept[slot] = last;
+    cache[slot] = last;
   }
   return last;
 }

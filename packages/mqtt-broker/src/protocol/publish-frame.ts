@@ -23,7 +23,7 @@ export const INLINE_PAYLOAD_BYTES_MAX = 4096;
 export const DUP = 0x08;
 
 /** The location of a frame's head in a buffer. */
-export interface FramePlace {
+export interface FrameLocation {
   readonly source: Buffer;
   readonly start: number;
   readonly headBytes: number;
@@ -49,7 +49,7 @@ export interface PublishShape {
   readonly topicAlias?: { readonly alias: number; readonly mode: 'bind' | 'use' } | undefined;
 }
 
-export class PublishFrame implements FramePlace {
+export class PublishFrame implements FrameLocation {
   /**
    * The buffer that contains the head at `start`. Small frames share a buffer, because a Buffer object each would cost
    * more than their bytes.
@@ -63,7 +63,7 @@ export class PublishFrame implements FramePlace {
   declare readonly packetIdAt: number;
   declare readonly qos: QoS;
 
-  constructor(place: FramePlace, payload: Buffer | undefined, packetIdAt: number, qos: QoS) {
+  constructor(place: FrameLocation, payload: Buffer | undefined, packetIdAt: number, qos: QoS) {
     assert((packetIdAt === 0) === (qos === 0), 'a frame has a place for a packet id above QoS 0, and at QoS 0 none');
     this.source = place.source;
     this.start = place.start;

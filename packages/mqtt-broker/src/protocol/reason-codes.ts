@@ -95,7 +95,7 @@ export function connectReturnCode(code: ReasonCode): ConnectReturnCode {
  * Returns whether the client's packet was invalid. An MQTT 3 CONNACK has no code for that, and code 3 would blame the
  * server.
  */
-export function isFaultOfPacket(code: ReasonCode): boolean {
+export function isPacketError(code: ReasonCode): boolean {
   return code === ReasonCode.malformedPacket || code === ReasonCode.protocolError || code === ReasonCode.packetTooLarge;
 }
 
@@ -237,7 +237,7 @@ export function reasonForDisconnect(reason: ReasonCode): ReasonCode {
  * Returns whether a refusal is transient, in which case the broker closes the connection without a CONNACK, as MQTT 5,
  * 3.1.4 allows. MQTT.js and other clients treat a CONNACK error as final, but reconnect after a plain close.
  */
-export function isPassingRefusal(reason: ReasonCode): boolean {
+export function isTransientRefusal(reason: ReasonCode): boolean {
   return reason === R.serverUnavailable || reason === R.serverBusy;
 }
 

@@ -11,12 +11,12 @@
 // The suffix `,acknowledged`, as in `latest,acknowledged`, upgrades QoS 0 messages to QoS 1 if the subscription has at
 // least QoS 1. A message is then redelivered if the client exits before processing it.
 
-export type ReplayStart = ReplayPlace & {
+export type ReplayStart = ReplayPosition & {
   /** Whether QoS 0 messages are delivered at QoS 1. */
   readonly isAcknowledged?: true;
 };
 
-type ReplayPlace =
+type ReplayPosition =
   | { readonly kind: 'earliest' }
   | { readonly kind: 'latest' }
   | { readonly kind: 'time'; readonly timestampMs: number }
@@ -33,8 +33,8 @@ export const rangeOf = (start: ReplayStart): ReplayRange | undefined =>
 
 /** Returns undefined if the text is not a valid start position. */
 export function parseReplayStart(text: string): ReplayStart | undefined {
-  if (!text.endsWith(ACKNOWLEDGED)) return parsePlace(text);
-  const place = parsePlace(text.slice(0, -ACKNOWLEDGED.length));
+  if (!text.endsWith(ACKNOWLEDGED)) return parsePosition(text);
+  const place = parsePosition(text.slice(0, -ACKNOWLEDGED.length));
   return place && { ...place, isAcknowledged: true };
 }
 
@@ -53,7 +53,7 @@ export function whyImplausible(start: ReplayStart): string | undefined {
 
 const ACKNOWLEDGED = ',acknowledged';
 
-function parsePlace(text: string): ReplayPlace | undefined {
+function parsePosition(text: string): ReplayPosition | undefined {
   if (text === 'earliest' || text === 'latest') return { kind: text };
   const [, offset] = /^offset-(\d{1,24})$/.exec(text) ?? [];
   if (Number.isSafeInteger(Number(offset))) return { kind: 'offset', offset: Number(offset) };

@@ -14,7 +14,7 @@ export interface AckNumbers {
 }
 
 /** Counts and times the acknowledgements of QoS 1 and 2 messages. */
-export class AckWaits {
+export class AckLatency {
   readonly #clock: Clock;
   atOnce = 0;
   #later = 0;

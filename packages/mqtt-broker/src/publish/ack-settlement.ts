@@ -10,19 +10,19 @@
 //     id for a retransmission. Instead, the client is disconnected and resends the packet.
 
 import { assert } from '@robustmq/stdx/assert';
-import { idOfPlace, type OnceMessages } from '../cluster/message-deduplication.js';
+import { idOfPosition, type MessageDeduplicator } from '../cluster/message-deduplication.js';
 import { reasonOfFailure } from '../log/failure-reason.js';
-import { mayBeDone } from '../log/lost-append.js';
+import { mayBeApplied } from '../log/lost-append.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
-import type { AckWaits } from './ack-latency.js';
+import type { AckLatency } from './ack-latency.js';
 import type { PendingPublish } from './pending-publish.js';
 
 export class Settlement {
-  readonly #once: OnceMessages;
-  readonly #waits: AckWaits;
+  readonly #once: MessageDeduplicator;
+  readonly #waits: AckLatency;
 
   /** `once` tracks the messages that were delivered directly rather than through the log. */
-  constructor(once: OnceMessages, waits: AckWaits) {
+  constructor(once: MessageDeduplicator, waits: AckLatency) {
     this.#once = once;
     this.#waits = waits;
   }
@@ -60,7 +60,7 @@ export class Settlement {
     const next = message.qos === 2 ? settleIncoming(publication) : 'answer';
     const mayComeAgain = next === 'repeat' || (message.qos === 2 && publication.reached === 'some');
     // The message was already delivered on this broker.
-    if (mayComeAgain && publication.at !== undefined) this.#once.remember(idOfPlace(publication.at));
+    if (mayComeAgain && publication.at !== undefined) this.#once.remember(idOfPosition(publication.at));
     if (failure !== undefined) waiter?.reject(failure);
     else waiter?.resolve();
     if (acks === undefined) return;
@@ -94,5 +94,5 @@ function settleIncoming(publication: PendingPublish): 'answer' | 'repeat' {
     return 'repeat';
   }
   session.incoming.take(packetId); // nothing was stored; a negative PUBREC or a close ends the flow
-  return isDurable && mayBeDone(failure) ? 'repeat' : 'answer'; // a restart finds out if it was stored
+  return isDurable && mayBeApplied(failure) ? 'repeat' : 'answer'; // a restart finds out if it was stored
 }

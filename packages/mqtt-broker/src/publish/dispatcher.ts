@@ -5,13 +5,13 @@ import { assert } from '@robustmq/stdx/assert';
 import type { ChangedSubscriptions, Way } from '../cluster/changed-subscriptions.js';
 import type { BrokersWanting } from '../cluster/filter-table.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
-import type { FilterPlaces } from '../delivery/filter-offsets.js';
+import type { FilterOffsets } from '../delivery/filter-offsets.js';
 import type { LargeMessages } from '../delivery/large-message-backpressure.js';
 import type { MessageListener } from '../delivery/local-message.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
-import type { AwayPlaces } from '../delivery/offline-index.js';
+import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { Outbox } from '../delivery/outbox.js';
-import { isAsked, sendOrDrop, sendPublish } from '../delivery/send-publish.js';
+import { hasDeliveryChecks, sendOrDrop, sendPublish } from '../delivery/send-publish.js';
 import type { SubscriptionTerms } from '../delivery/session-delivery.js';
 import { SharedBatch } from '../delivery/shared-batch.js';
 import type { CountedTopic } from '../diagnostics/live-topics.js';
@@ -57,7 +57,7 @@ export class Audience implements CountedTopic {
   /** Peers that subscribe to the topic, or undefined if there are none. */
   readonly elsewhere: BrokersWanting | undefined;
   /** The per-filter lists in which the positions of stored messages are recorded for offline sessions. */
-  places: readonly FilterPlaces[] | undefined;
+  places: readonly FilterOffsets[] | undefined;
   batches: WideBatches | undefined;
   counted: CountedTopic['counted'];
 
@@ -99,7 +99,7 @@ export class Dispatcher {
   readonly #stats: DeliveryStats;
   readonly #shards: Pick<MessageShards, 'written' | 'streams' | 'rules'>;
   readonly #listeners: LocalListeners;
-  readonly #awayPlaces: AwayPlaces;
+  readonly #awayPlaces: OfflineIndex;
   readonly #large: LargeMessages;
   readonly #others: WantingBrokers;
   readonly #changed: ChangedSubscriptions;
@@ -112,7 +112,7 @@ export class Dispatcher {
     readonly stats: DeliveryStats;
     readonly shards: Pick<MessageShards, 'written' | 'streams' | 'rules'>;
     readonly listeners: LocalListeners;
-    readonly awayPlaces: AwayPlaces;
+    readonly awayPlaces: OfflineIndex;
     readonly large: LargeMessages;
     readonly others: WantingBrokers;
     readonly changed: ChangedSubscriptions;
@@ -197,7 +197,7 @@ export class Dispatcher {
   }
 
   /** Returns the lists in which the position of a stored message is recorded, excluding those of share groups. */
-  placesFor(match: SessionMatch): readonly FilterPlaces[] {
+  placesFor(match: SessionMatch): readonly FilterOffsets[] {
     const audience = this.audience(match);
     audience.places ??= match.subscribers.flatMap((subscribers) => placesOf(subscribers) ?? []);
     return audience.places;
@@ -290,7 +290,7 @@ export class Dispatcher {
       const port = receiver.session.openPort;
       if (port === undefined) continue;
       const plain =
-        receiver.toPublisher === receiver && receiver.subscriptionIdentifiers === undefined && !isAsked(port);
+        receiver.toPublisher === receiver && receiver.subscriptionIdentifiers === undefined && !hasDeliveryChecks(port);
       if (!plain || port.maximumPacketSize < BATCHED_FRAME_BYTES_MAX) apart.push(receiver);
       else if (port.version === 5) v5.push(port.outbox);
       else v4.push(port.outbox);

@@ -21,23 +21,23 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type Producer, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
-import type { FromElsewhere } from '../cluster/cluster-view.js';
+import type { PeerMessageOrigin } from '../cluster/cluster-view.js';
 import type { BrokersWanting } from '../cluster/filter-table.js';
-import { sendElsewhere, sendPayloadAhead } from '../cluster/forward-to-peers.js';
-import { idOfPlace, OnceMessages } from '../cluster/message-deduplication.js';
+import { forwardToPeers, sendPayloadAhead } from '../cluster/forward-to-peers.js';
+import { idOfPosition, MessageDeduplicator } from '../cluster/message-deduplication.js';
 import type { PayloadAhead } from '../cluster/payload-chunking.js';
 import type { FrameOutcome } from '../cluster/unconfirmed-frames.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { LocalMessage } from '../delivery/local-message.js';
-import { isInTime } from '../delivery/message-expiry.js';
+import { checkExpiry } from '../delivery/message-expiry.js';
 import type { QueueBudget } from '../delivery/queue-budget.js';
 import type { LiveTopics } from '../diagnostics/live-topics.js';
 import type { Backlog } from '../limits/backlog.js';
 import { CountedLines } from '../limits/counting-log.js';
-import type { HandedOut } from '../log/dispatched-offsets.js';
+import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import { FENCE_RECORD } from '../log/fence-record.js';
 import { LogFollower } from '../log/log-follower.js';
-import { refusalBehind } from '../log/lost-append.js';
+import { errorForLaterRecords } from '../log/lost-append.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { MessageReader } from '../log/message-reader.js';
 import type { MessageShards } from '../log/message-shards.js';
@@ -51,7 +51,7 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { LinkToClient } from '../session/session.js';
 import type { SessionMatch } from '../session/session-index.js';
-import { AckWaits } from './ack-latency.js';
+import { AckLatency } from './ack-latency.js';
 import { Settlement } from './ack-settlement.js';
 import type { Audience, Dispatcher } from './dispatcher.js';
 import { PendingPublish } from './pending-publish.js';
@@ -70,7 +70,7 @@ export interface PublishPathDeps {
   readonly ownership: OwnershipCheck;
   readonly shards: Pick<MessageShards, 'ids' | 'ends' | 'storages'>;
   readonly reader: MessageReader;
-  readonly handedOut: HandedOut;
+  readonly handedOut: DispatchedOffsets;
   /** Topics under live observation. */
   readonly live: LiveTopics;
   /** Called after a stored message was dispatched. */
@@ -99,7 +99,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   readonly log: ShardAppender<PendingPublish>;
   /** Decides when each message is acknowledged. */
   readonly settlement: Settlement;
-  readonly acks: AckWaits;
+  readonly acks: AckLatency;
   readonly #deps: PublishPathDeps;
   readonly #follower: LogFollower;
   /** Failed appends, counted by error code. */
@@ -110,7 +110,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
    */
   readonly #deliveredUnstored = new WeakSet<Producer>();
   /** Deduplicates messages that this broker or a peer may republish. */
-  readonly #once = new OnceMessages();
+  readonly #once = new MessageDeduplicator();
   /** Numbers of messages forwarded to peers, and of messages that await confirmation from peers. */
   sentElsewhere = 0;
   awaitsOthers = 0;
@@ -125,7 +125,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
 
   constructor(deps: PublishPathDeps) {
     this.#deps = deps;
-    this.acks = new AckWaits(deps.clock);
+    this.acks = new AckLatency(deps.clock);
     this.settlement = new Settlement(this.#once, this.acks);
     const { clock, logger, storage, shards, newBacklog, reader, handedOut } = deps;
     this.#follower = new LogFollower({
@@ -171,8 +171,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     if (live.isOn) live.count(message, audience);
     if (stats.traces.isOn) this.#traceReceivers(link, packet, match);
     if (!packet.retain && !this.#needsStorage(packet.qos, audience) && this.#mayPass(link, packet, audience))
-      this.#publishFree(link, packet, { message, match, audience });
-    else this.#publishKept(link, packet, { message, match, audience });
+      this.#publishFast(link, packet, { message, match, audience });
+    else this.#publishPending(link, packet, { message, match, audience });
     if (queueBudget.isTight) queueBudget.holdIfTight(link, message);
     const certificate = birthCertificateOf(packet);
     // storage failures are logged elsewhere
@@ -191,12 +191,12 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   /**
    * Slow path: publishes a message that must be stored, retained or confirmed by peers, or that follows such a message.
    */
-  #publishKept(link: LinkToClient, packet: PublishPacket, { message, match, audience }: Matched): void {
+  #publishPending(link: LinkToClient, packet: PublishPacket, { message, match, audience }: Matched): void {
     const mustFollow = packet.retain || !link.acks.isClear;
     if (packet.qos === 0) {
       link.acks.waitingQoS0++; // until settled, possibly at once
       this.#publish(new PendingPublish(message, { acks: link.acks }), { match, mustFollow });
-      this.#slowDown(link, audience, packet); // streams also store QoS 0
+      this.#applyBackpressure(link, audience, packet); // streams also store QoS 0
       return;
     }
     const publication = new PendingPublish(message, {
@@ -209,13 +209,13 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     link.acks.push(publication);
     this.#publish(publication, { match, mustFollow });
     if (packet.dup && packet.retain) this.#deps.retained.noteRepeat(message);
-    this.#slowDown(link, audience, packet);
+    this.#applyBackpressure(link, audience, packet);
   }
 
   /**
    * Fast path: delivers and acknowledges a message in the current event-loop iteration. Most messages take this path.
    */
-  #publishFree(link: LinkToClient, { qos, packetId }: PublishPacket, { message, match, audience }: Matched): void {
+  #publishFast(link: LinkToClient, { qos, packetId }: PublishPacket, { message, match, audience }: Matched): void {
     const { dispatcher } = this.#deps;
     assert(!message.retain, 'what is retained is kept before it is answered');
     let reason: ReasonCode = ReasonCode.success;
@@ -231,7 +231,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   #sendFleeting(message: OutgoingMessage, elsewhere: BrokersWanting): void {
-    this.sentElsewhere += sendElsewhere(message, elsewhere, nobodyWaits, UNSTORED);
+    this.sentElsewhere += forwardToPeers(message, elsewhere, nobodyWaits, UNSTORED);
   }
 
   /**
@@ -248,7 +248,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /** Applies backpressure to the publisher while the storage backlog is full. */
-  #slowDown(link: LinkToClient, { shard }: Audience, { retain }: PublishPacket): void {
+  #applyBackpressure(link: LinkToClient, { shard }: Audience, { retain }: PublishPacket): void {
     this.log.backlogOf(shard).holdIfFull(link);
     if (retain) this.#deps.retained.backlog.holdIfFull(link);
   }
@@ -296,7 +296,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   dispatchAgain(message: OutgoingMessage, place: StoredAt): Promise<PendingPublish['reached']> {
     return new Promise((settle, reject) => {
       const resolve = () => settle(publication.reached);
-      const publication = new PendingPublish(message, { waiter: { resolve, reject }, producerId: idOfPlace(place) });
+      const publication = new PendingPublish(message, { waiter: { resolve, reject }, producerId: idOfPosition(place) });
       publication.at = place;
       if (this.log.isBusy(place.shard)) this.#enqueueBehind(place.shard, publication);
       else {
@@ -320,7 +320,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const { dispatcher } = this.#deps;
     const audience = dispatcher.audience(match);
     const { shard, elsewhere } = audience;
-    const isStored = this.#needsStorage(message.qos, audience) || mustBeKnown(publication);
+    const isStored = this.#needsStorage(message.qos, audience) || needsDeduplication(publication);
     if (producer !== undefined && !isStored) this.#deliveredUnstored.add(producer);
     if (isStored) this.#store(publication, shard, producer);
     else if (mustFollow && this.log.isBusy(shard))
@@ -377,7 +377,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     assert(publication.at === undefined, 'a message lies in one place');
     const { message } = publication;
     const place = { shard, offset };
-    publication.at = mustBeKnown(publication) ? { shard, offset, publishedAtMs: message.publishedAtMs } : place;
+    publication.at = needsDeduplication(publication) ? { shard, offset, publishedAtMs: message.publishedAtMs } : place;
     this.stored++;
     this.storedBytes += message.payload.length;
     this.#dispatchLater(publication, handOut === 'now' ? 'all' : 'direct');
@@ -412,7 +412,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   onFailed(publication: PendingPublish, error: unknown): void {
     assert(publication.at === undefined, 'what is stored does not fail afterwards');
     publication.failure = error; // takes precedence: it shows if the message may be stored
-    if (publication.packetId !== 0 && publication.acks !== undefined) publication.acks.refusal ??= refusalBehind(error);
+    if (publication.packetId !== 0 && publication.acks !== undefined)
+      publication.acks.refusal ??= errorForLaterRecords(error);
     const code = error instanceof StorageError ? error.code : 'UNKNOWN';
     this.#failures.count(code, { topic: publication.message.topicName, error: errorMessage(error) });
     this.settlement.end(publication);
@@ -438,7 +439,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const { dispatcher, queueBudget, clock, stats, handedOut } = this.#deps;
     if (to === 'direct' && at !== undefined) handedOut.noteEnd({ shard: at.shard, offset: at.offset + 1 });
     // expired during the append
-    if (message.expiresAtMs !== undefined && !isInTime(message, clock.wallTime(), stats)) return;
+    if (message.expiresAtMs !== undefined && !checkExpiry(message, clock.wallTime(), stats)) return;
     this.#dispatch(publication, dispatcher.match(message.topicName), to);
     if (queueBudget.isTight && acks !== undefined) queueBudget.holdIfTight(acks.publisher, message);
   }
@@ -476,7 +477,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       this.settlement.end(publication);
     };
     const producerId = publication.producerId ?? repeatableAs(publication);
-    this.sentElsewhere += sendElsewhere(message, elsewhere, onSettled, { at: readAt(publication), producerId });
+    this.sentElsewhere += forwardToPeers(message, elsewhere, onSettled, { at: readAt(publication), producerId });
     const publisher = publication.acks?.publisher;
     if (publisher !== undefined) for (const peer of elsewhere.live) peer.holdIfBehind(publisher);
   }
@@ -492,7 +493,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
    * Delivers a message from a peer to the local subscribers that do not read it from the log. `stored` is valid only
    * during this event-loop iteration.
    */
-  onElsewhere(stored: Buffer, from: FromElsewhere): void {
+  onElsewhere(stored: Buffer, from: PeerMessageOrigin): void {
     if (this.#isRepetition(from.producerId)) return;
     const { dispatcher, clock, stats, handedOut, queueBudget } = this.#deps;
     if (from.at !== undefined) handedOut.noteEnd({ shard: from.at.shard, offset: from.at.offset + 1 });
@@ -500,7 +501,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const nowMs = sent.expiresAtMs === undefined ? 0 : clock.wallTime(); // most messages never expire
     const message = new OutgoingMessage(sent, nowMs, 'chunk');
     const match = dispatcher.match(message.topicName);
-    if (!isInTime(message, nowMs, stats)) return;
+    if (!checkExpiry(message, nowMs, stats)) return;
     if (message.retain) this.#deps.retained.noteComing(message);
     queueBudget.arriving = 'from afar';
     if (message.qos === 0) dispatcher.dispatch(message, match);
@@ -518,7 +519,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   #onRead(message: OutgoingMessage, place: StoredAt, nowMs: number): void {
     const { dispatcher, stats, retained, onHandedOut } = this.#deps;
     if (message.retain) retained.noteComing(message);
-    if (message.qos > 0 && isInTime(message, nowMs, stats))
+    if (message.qos > 0 && checkExpiry(message, nowMs, stats))
       dispatcher.dispatchBy('log', message, dispatcher.match(message.topicName), { at: place });
     onHandedOut(message, place);
   }
@@ -552,14 +553,14 @@ function readAt({ message, at }: PendingPublish): StoredAt | undefined {
  * in the log.
  */
 function repeatableAs({ at, qos, session }: PendingPublish): string | undefined {
-  return at !== undefined && qos === 2 && session?.lifetime === 'durable' ? idOfPlace(at) : undefined;
+  return at !== undefined && qos === 2 && session?.lifetime === 'durable' ? idOfPosition(at) : undefined;
 }
 
 /**
  * Returns whether the message must be stored only for deduplication. If retaining fails, the client resends the packet,
  * and connected subscribers would otherwise receive it twice.
  */
-function mustBeKnown({ message, session }: PendingPublish): boolean {
+function needsDeduplication({ message, session }: PendingPublish): boolean {
   return message.retain && message.qos === 2 && session?.lifetime === 'durable';
 }
 

@@ -8,7 +8,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { PendingAck } from '../delivery/pending-ack.js';
 import { DELAYED_SHARD } from '../delivery/session-delivery.js';
-import { NOWHERE } from '../delivery/session-log-position.js';
+import { NO_POSITION } from '../delivery/session-log-position.js';
 import { reasonOfFailure } from '../log/failure-reason.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
@@ -108,5 +108,5 @@ export class RepeatedPublish {
  * it is due, and a message that has long been deleted is complete.
  */
 function isOfMessages({ shard }: StoredAt): boolean {
-  return shard !== DELAYED_SHARD && shard !== NOWHERE.shard;
+  return shard !== DELAYED_SHARD && shard !== NO_POSITION.shard;
 }

@@ -14,7 +14,7 @@ const PORTION_EVERY_MS = 50;
 /** Pause between scans. It is cut short if the store is full. */
 const REST_MS = 60_000;
 
-export interface ExpiredSweepDeps {
+export interface ExpirySweepDeps {
   readonly clock: Clock;
   readonly trie: RetainedTrie<Buffer>;
   /** Returns the expiry time, or Infinity if the message never expires. */
@@ -23,14 +23,14 @@ export interface ExpiredSweepDeps {
 }
 
 /** Runs as long as any retained message has an expiry time. */
-export class ExpiredSweep {
-  readonly #deps: ExpiredSweepDeps;
+export class ExpirySweep {
+  readonly #deps: ExpirySweepDeps;
   #state: 'idle' | 'resting' | 'under way' | 'closed' = 'idle';
   /** Whether a message that will expire was found or added since the scan started. */
   #isNeeded = false;
   #timer: Timer | undefined;
 
-  constructor(deps: ExpiredSweepDeps) {
+  constructor(deps: ExpirySweepDeps) {
     this.#deps = deps;
   }
 

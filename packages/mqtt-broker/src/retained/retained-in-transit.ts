@@ -19,7 +19,7 @@ const COMES_WITHIN_MS = 5_000;
 /** Covers one millisecond of changes from a thousand brokers. The oldest entries are evicted. */
 const TOPICS_MAX = 65_536;
 
-export class ComingRetained {
+export class RetainedInTransit {
   readonly #clock: Clock;
   readonly #changedAtMs: (topicName: string) => number | undefined;
   /** By topic name, oldest entry first. */

@@ -42,7 +42,7 @@ const TURN_MS = 2;
 const PAGE_MESSAGES = 64;
 
 /** The remaining budget of this event-loop iteration. */
-interface Share {
+interface Budget {
   messages: number;
   bytes: number;
   visits: number;
@@ -151,7 +151,7 @@ export class RetainedReader {
 
   #turn(): void {
     const { clock, options } = this.#deps;
-    const share: Share = {
+    const share: Budget = {
       messages: options.retainedPageMessages,
       bytes: BYTES_PER_TURN,
       visits: VISITS_PER_TURN,
@@ -165,14 +165,14 @@ export class RetainedReader {
     }
   }
 
-  #isSpent({ messages, bytes, visits, endsAtMs }: Share): boolean {
+  #isSpent({ messages, bytes, visits, endsAtMs }: Budget): boolean {
     return messages <= 0 || bytes <= 0 || visits <= 0 || this.#deps.clock.now() >= endsAtMs;
   }
 
   /**
    * Sends one page, or as much of it as the budget allows. Returns `idle` if the session is done or waits for resume().
    */
-  #reading(session: Session, share: Share): 'more' | 'idle' {
+  #reading(session: Session, share: Budget): 'more' | 'idle' {
     const readings = this.#readings.get(session);
     const reading = readings?.find(({ rest }) => rest !== 'later');
     if (readings === undefined || reading === undefined) return 'idle';
@@ -219,7 +219,7 @@ export class RetainedReader {
     this.resume(session);
   }
 
-  #sendPage(session: Session, reading: Reading, share: Share): 'through' | 'blocked' {
+  #sendPage(session: Session, reading: Reading, share: Budget): 'through' | 'blocked' {
     const nowMs = this.#deps.clock.wallTime();
     while (reading.at < reading.page.length) {
       const stored = this.#stillDue(reading);

@@ -29,9 +29,9 @@ import type { QoS } from '../protocol/packets.js';
 import { isTight } from '../protocol/publish-frame.js';
 import { deleteOldest } from './delete-oldest.js';
 import { type ExpiredRemoval, ExpiredRemovals } from './expired-removals.js';
-import { ExpiredSweep } from './expiry-sweep.js';
+import { ExpirySweep } from './expiry-sweep.js';
 import { RemovalTimes, removalRecord, timeOfRemoval } from './removal-times.js';
-import { ComingRetained } from './retained-in-transit.js';
+import { RetainedInTransit } from './retained-in-transit.js';
 import { sizeOf } from './retained-size.js';
 import { type RetainedMatch, RetainedTrie } from './retained-trie.js';
 import { type FirstTopicsQuery, firstTopics } from './sorted-topic-listing.js';
@@ -81,7 +81,7 @@ export class RetainedStore {
   /** Holds encoded messages (stored-message.ts). They are decoded for each delivery, and the result is not cached. */
   readonly #trie = new RetainedTrie<Buffer>();
   readonly #shard: MirroredShard<Keep>;
-  readonly #sweep: ExpiredSweep;
+  readonly #sweep: ExpirySweep;
   readonly #shown = new Set<string>();
   readonly #removals = new RemovalTimes();
   /**
@@ -92,7 +92,7 @@ export class RetainedStore {
   /** Pending writes, by topic. */
   readonly #changes = new Map<string, Changes>();
   /** Messages from peers that local subscribers have received, but that are not in the trie yet. */
-  readonly #coming: ComingRetained;
+  readonly #coming: RetainedInTransit;
   readonly #expired: ExpiredRemovals;
   /** Resolves when the peers have stored their pending retained messages. */
   #isKeptElsewhere = () => Promise.resolve();
@@ -122,8 +122,8 @@ export class RetainedStore {
     });
     const onExpired = (expired: readonly StoredMessage[]) => this.expire(...expired);
     const expiryOf = (message: StoredMessage) => this.expiryOf(message);
-    this.#sweep = new ExpiredSweep({ clock: deps.clock, trie: this.#trie, expiryOf, onExpired });
-    this.#coming = new ComingRetained(deps.clock, (topicName) => this.changedAtMs(topicName));
+    this.#sweep = new ExpirySweep({ clock: deps.clock, trie: this.#trie, expiryOf, onExpired });
+    this.#coming = new RetainedInTransit(deps.clock, (topicName) => this.changedAtMs(topicName));
     this.#expired = new ExpiredRemovals({
       clock: deps.clock,
       mirroredTo: () => this.#shard.mirroredTo,

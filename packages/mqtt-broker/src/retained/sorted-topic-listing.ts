@@ -3,7 +3,7 @@
 
 import { at } from '@robustmq/stdx/at';
 import type { SharedPortions } from '@robustmq/stdx/portioned-loop';
-import { Foremost } from '../diagnostics/top-k.js';
+import { TopK } from '../diagnostics/top-k.js';
 import { MULTI, type RetainedNode, SINGLE } from './retained-trie.js';
 
 export interface FirstTopicsQuery<Value> {
@@ -81,7 +81,7 @@ async function sortNext<Value>(branch: Branch<Value>, wanted: string, portions: 
     return;
   }
   const last = sorted.at(-1)?.level;
-  const first = new Foremost<RetainedNode<Value>>(portion, byLevel);
+  const first = new TopK<RetainedNode<Value>>(portion, byLevel);
   let count = 0;
   await portions.visit(node.children(), (child) => {
     if (last === undefined ? from !== undefined && child.level < from : child.level <= last) return;

@@ -2,7 +2,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Presence } from './presence.js';
 import { type Receiver, receiverOf } from './receiver.js';
-import { NO_SEAT, type Subscriber, type Subscription } from './subscription.js';
+import { NO_SLOT, type Subscriber, type Subscription } from './subscription.js';
 
 /** From this many subscribers, only locally connected ones are listed, so that the others add no per-message cost. */
 export const MANY = 8;
@@ -82,10 +82,10 @@ export class FilterSubscribers<Session extends Subscriber> {
 
 /** Parallel arrays of subscribers, with constant-time updates. */
 class SubscriberLists<Session extends Subscriber> {
-  readonly #places = new Map<Session, number>();
+  readonly #indexes = new Map<Session, number>();
   readonly #subscriptions: Subscription<Session>[] = [];
   readonly #receivers: (Receiver<Session> | undefined)[] = [];
-  #seats = new Uint32Array(4);
+  #slots = new Uint32Array(4);
 
   constructor(first: Subscription<Session> | undefined) {
     if (first !== undefined) this.set(first);
@@ -96,48 +96,48 @@ class SubscriberLists<Session extends Subscriber> {
   }
 
   of(session: Session): Subscription<Session> | undefined {
-    const place = this.#places.get(session);
+    const place = this.#indexes.get(session);
     return place === undefined ? undefined : this.#subscriptions[place];
   }
 
   set(subscription: Subscription<Session>): void {
     const { session } = subscription;
-    const place = this.#places.get(session) ?? this.#subscriptions.length;
-    this.#places.set(session, place);
+    const place = this.#indexes.get(session) ?? this.#subscriptions.length;
+    this.#indexes.set(session, place);
     this.#put(place, subscription, undefined);
-    assert(this.#places.size === this.#subscriptions.length, 'a subscriber has one place in the lists');
+    assert(this.#indexes.size === this.#subscriptions.length, 'a subscriber has one place in the lists');
   }
 
   #put(place: number, subscription: Subscription<Session>, receiver: Receiver<Session> | undefined): void {
-    assert(subscription.session.seat !== NO_SEAT, 'who subscribes has a seat, by which it is known to be here');
-    if (place === this.#seats.length) {
+    assert(subscription.session.seat !== NO_SLOT, 'who subscribes has a seat, by which it is known to be here');
+    if (place === this.#slots.length) {
       const larger = new Uint32Array(place * 2);
-      larger.set(this.#seats);
-      this.#seats = larger;
+      larger.set(this.#slots);
+      this.#slots = larger;
     }
     this.#subscriptions[place] = subscription;
     this.#receivers[place] = receiver;
-    this.#seats[place] = subscription.session.seat;
+    this.#slots[place] = subscription.session.seat;
   }
 
   /** Removes a subscription by moving the last entry into its index. */
   delete(session: Session): void {
-    const place = this.#places.get(session);
+    const place = this.#indexes.get(session);
     if (place === undefined) return;
-    this.#places.delete(session);
+    this.#indexes.delete(session);
     const last = this.#subscriptions.pop();
     const receiver = this.#receivers.pop();
-    assert(this.#places.size === this.#subscriptions.length, 'who goes leaves no place behind');
+    assert(this.#indexes.size === this.#subscriptions.length, 'who goes leaves no place behind');
     if (last === undefined || last.session === session) return;
-    this.#places.set(last.session, place);
+    this.#indexes.set(last.session, place);
     this.#put(place, last, receiver);
   }
 
   receivers(presence: Presence | undefined): readonly Receiver<Session>[] {
     const found: Receiver<Session>[] = [];
-    const seats = this.#seats;
+    const seats = this.#slots;
     for (let place = 0; place < this.#subscriptions.length; place++) {
-      if (presence !== undefined && presence.seats[seats[place] ?? 0] === 0) continue;
+      if (presence !== undefined && presence.slots[seats[place] ?? 0] === 0) continue;
       const receiver = this.#receivers[place] ?? receiverOf(at(this.#subscriptions, place));
       this.#receivers[place] = receiver;
       found.push(receiver);
@@ -146,7 +146,7 @@ class SubscriberLists<Session extends Subscriber> {
   }
 
   *values(): Generator<Subscription<Session>> {
-    for (const place of this.#places.values()) yield at(this.#subscriptions, place);
+    for (const place of this.#indexes.values()) yield at(this.#subscriptions, place);
   }
 }
 

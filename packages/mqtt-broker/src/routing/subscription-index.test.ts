@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import type { QoS } from '../protocol/packets.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import { createShareStrategy, type ShareMember } from './share-strategy.js';
-import { NO_SEAT } from './subscription.js';
+import { NO_SLOT } from './subscription.js';
 import { type Subscription, SubscriptionIndex } from './subscription-index.js';
 
 class Session implements ShareMember {
@@ -12,7 +12,7 @@ class Session implements ShareMember {
   readonly canTakeMessage = true;
   readonly inflightCount = 0;
   readonly lifetime: 'transient' | 'durable' = 'transient';
-  seat = NO_SEAT;
+  seat = NO_SLOT;
   asked = 0;
   #isLocal = true;
   constructor(clientId: string) {

@@ -21,7 +21,7 @@ import { Presence } from './presence.js';
 import { mergeReceivers, type Receiver } from './receiver.js';
 import type { ShareMember, ShareStrategy } from './share-strategy.js';
 import { SharedGroup, type SharedSubscription } from './shared-group.js';
-import { NO_SEAT, type Subscriber, type Subscription } from './subscription.js';
+import { NO_SLOT, type Subscriber, type Subscription } from './subscription.js';
 import { TopicTrie } from './topic-trie.js';
 
 export type { Receiver } from './receiver.js';
@@ -144,7 +144,7 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
   /** Adds a subscription, or replaces the session's existing subscription to the same filter [MQTT-3.8.4-3]. */
   add(filter: string, subscription: Subscription<Session>): 'added' | 'replaced' {
     const { session } = subscription;
-    if (session.seat === NO_SEAT) {
+    if (session.seat === NO_SLOT) {
       session.seat = this.#presence.take();
       this.#presence.set(session.seat, session.isLocal);
     }
@@ -168,14 +168,14 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
 
   /** Records whether the session's client is connected to this broker. */
   noteLink({ seat, isLocal }: Session): void {
-    if (seat !== NO_SEAT) this.#presence.set(seat, isLocal);
+    if (seat !== NO_SLOT) this.#presence.set(seat, isLocal);
   }
 
   /** Frees the presence slot of a session that has no subscriptions left. */
   dismiss(session: Session): void {
-    if (session.seat === NO_SEAT) return;
+    if (session.seat === NO_SLOT) return;
     this.#presence.giveBack(session.seat);
-    session.seat = NO_SEAT;
+    session.seat = NO_SLOT;
   }
 
   /** Invalidates the cached receiver lists after a receiver has changed. */

@@ -4,11 +4,11 @@ import type { ShareMember } from './share-strategy.js';
 /** A session or in-process listener that can have subscriptions. */
 export interface Subscriber extends ShareMember {
   readonly lifetime: 'transient' | 'durable';
-  /** The subscriber's slot in presence.ts, or NO_SEAT while it has no subscriptions. */
+  /** The subscriber's slot in presence.ts, or NO_SLOT while it has no subscriptions. */
   seat: number;
 }
 
-export const NO_SEAT = -1;
+export const NO_SLOT = -1;
 
 /**
  * The grant that a subscription had before its QoS became 0. It applies to the offsets [`since`, `until`) of each

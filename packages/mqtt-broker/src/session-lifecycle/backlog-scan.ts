@@ -10,20 +10,20 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
-import type { FilterPlaces } from '../delivery/filter-offsets.js';
-import type { AwayPlaces } from '../delivery/offline-index.js';
+import type { FilterOffsets } from '../delivery/filter-offsets.js';
+import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { MessageReader } from '../log/message-reader.js';
 import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
 import type { Dispatcher } from '../publish/dispatcher.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 
-export interface WaitingSearchDeps {
+export interface BacklogScanDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly reader: MessageReader;
   readonly dispatcher: Dispatcher;
   readonly shares: ShareDispatcher;
-  readonly awayPlaces: AwayPlaces;
+  readonly awayPlaces: OfflineIndex;
   readonly shards: number;
   /** Called when a scan finishes or fails. Waiting sessions then proceed, or wait for the next scan. */
   readonly onOver: () => void;
@@ -34,14 +34,14 @@ const PAGE_RECORDS = 1024;
 const REST_MS = 2;
 const RETRY_MS = 1000;
 
-type Found = Map<FilterPlaces, OffsetRanges>;
+type Found = Map<FilterOffsets, OffsetRanges>;
 
-export class WaitingSearch {
-  readonly #deps: WaitingSearchDeps;
+export class BacklogScan {
+  readonly #deps: BacklogScanDeps;
   readonly #ended = new AbortController();
   #state: 'idle' | 'running' = 'idle';
 
-  constructor(deps: WaitingSearchDeps) {
+  constructor(deps: BacklogScanDeps) {
     this.#deps = deps;
   }
 
@@ -121,7 +121,7 @@ export class WaitingSearch {
   }
 }
 
-function openIn(found: Found, places: FilterPlaces): OffsetRanges {
+function openIn(found: Found, places: FilterOffsets): OffsetRanges {
   let ranges = found.get(places);
   if (ranges === undefined) {
     ranges = new OffsetRanges();

@@ -8,14 +8,14 @@
 import { MetaError } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import type { OtherBrokers } from '../cluster/cluster-view.js';
+import type { ClusterView } from '../cluster/cluster-view.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { SessionStore } from '../session/session-store.js';
 
-export interface MetaSilenceDeps {
+export interface MetaTimeoutDeps {
   readonly clock: Clock;
-  readonly others: Pick<OtherBrokers, 'isMetaSilent' | 'askMeta'>;
+  readonly others: Pick<ClusterView, 'isMetaSilent' | 'askMeta'>;
   readonly store: Pick<SessionStore, 'oldestCall' | 'endCalls' | 'writeWaitedMs'>;
 }
 
@@ -24,12 +24,12 @@ export interface MetaSilenceDeps {
  * election takes 1 to 3 s. This also sets the rate at which refused clients reconnect.
  */
 const SILENT_MS_MAX = 1_000;
-const AGAIN_MS = 250;
+const RETRY_MS = 250;
 /** Longer than an election, and half the CONNACK timeout of clients with short timeouts. */
 const BEHIND_MS_MAX = 5_000;
 
-export class MetaSilence {
-  readonly #deps: MetaSilenceDeps;
+export class MetaTimeout {
+  readonly #deps: MetaTimeoutDeps;
   /** Functions that abort the pending calls made outside the session store. */
   readonly #ends = new Set<(error: MetaError) => void>();
   /** The oldest pending call at the last check. */
@@ -37,7 +37,7 @@ export class MetaSilence {
   /** When the metadata service was first seen unresponsive, or when calls were last aborted. */
   #sinceMs = Number.POSITIVE_INFINITY;
 
-  constructor(deps: MetaSilenceDeps) {
+  constructor(deps: MetaTimeoutDeps) {
     this.#deps = deps;
   }
 
@@ -86,7 +86,7 @@ export class MetaSilence {
     const endMs = clock.now() + SILENT_MS_MAX;
     while (others.isMetaSilent) {
       if (clock.now() >= endMs) throw silent('later');
-      await pause(clock, AGAIN_MS);
+      await pause(clock, RETRY_MS);
     }
   }
 }

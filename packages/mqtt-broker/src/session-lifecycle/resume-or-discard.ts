@@ -3,14 +3,14 @@ import type { Session } from '../session/session.js';
 import type { WillPublisher } from '../will/will-publisher.js';
 
 /** Decides whether a local session is resumed or discarded when its client connects to this broker or to a peer. */
-export function fateOf(
+export function resumeOrDiscard(
   session: Session | undefined,
   client: { readonly cleanStart: boolean; readonly username: string | undefined },
   wills: Pick<WillPublisher, 'discard'>,
   refusals: LimitedLog,
 ): 'resume' | 'discard' {
-  if (client.cleanStart || isAnothers(session, client, refusals)) return 'discard';
-  if (session === undefined || !isUnheardOf(session)) return 'resume';
+  if (client.cleanStart || belongsToAnotherUser(session, client, refusals)) return 'discard';
+  if (session === undefined || !isUnknownToClient(session)) return 'resume';
   wills.discard(session); // a delayed will is cancelled on reconnect [MQTT-3.1.3-9]
   return 'discard';
 }
@@ -19,7 +19,7 @@ export function fateOf(
  * Returns whether the session belongs to another user. Only the user who created a session may resume it, so that
  * knowing a client id gives no access to its queued messages.
  */
-function isAnothers(
+function belongsToAnotherUser(
   session: Session | undefined,
   { username }: { readonly username: string | undefined },
   refusals: LimitedLog,
@@ -36,6 +36,6 @@ function isAnothers(
  * Such a client would not subscribe if it received Session Present. If the client did receive CONNACK, it has neither
  * subscribed nor published at QoS 1 or 2, so a new session loses nothing.
  */
-function isUnheardOf({ isUntold, ticket, subscriptionCount, hasIncoming, inflightCount }: Session): boolean {
+function isUnknownToClient({ isUntold, ticket, subscriptionCount, hasIncoming, inflightCount }: Session): boolean {
   return isUntold === true && ticket === 0 && subscriptionCount === 0 && !hasIncoming && inflightCount === 0;
 }

@@ -3,7 +3,7 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { AttachRequest } from '../engine-api/engine-contract.js';
-import { isFenced, isPassing } from '../session/record-writer.js';
+import { isFenced, isTransient } from '../session/record-writer.js';
 import type { Session } from '../session/session.js';
 import type { SessionRecord } from '../session/session-record.js';
 
@@ -11,7 +11,7 @@ import type { SessionRecord } from '../session/session-record.js';
  * Writes the session record with its new epoch, which fences any previous owner. Returns undefined if the session needs
  * no record. Errors: those of RecordWriter.save().
  */
-export function saveIfKept(session: Session, isWanted: (() => boolean) | undefined): Promise<void> | undefined {
+export function saveIfStored(session: Session, isWanted: (() => boolean) | undefined): Promise<void> | undefined {
   const isWorthKeeping = session.lifetime === 'durable' || session.will !== undefined || session.hasRecord;
   return isWorthKeeping ? session.writer.save(isWanted) : undefined;
 }
@@ -22,7 +22,7 @@ export function lifetimeOf({ sessionExpirySeconds }: AttachRequest): Session['li
 }
 
 /** Returns whether a record must be written before the client is admitted. */
-export function isToBeKept(request: AttachRequest): boolean {
+export function needsRecord(request: AttachRequest): boolean {
   return lifetimeOf(request) === 'durable' || request.connect.will !== undefined;
 }
 
@@ -47,7 +47,7 @@ export function isSame(
  * Deletes the session record. This must precede all other cleanup, because a peer that finds the record would resume
  * the session.
  */
-export async function forgetRecord(session: Session, refusals: LimitedLog): Promise<'nothing' | 'metadata'> {
+export async function deleteRecord(session: Session, refusals: LimitedLog): Promise<'nothing' | 'metadata'> {
   if (session.lifetime === 'transient' || !session.hasRecord) return 'nothing';
   try {
     await session.writer.remove();
@@ -55,7 +55,7 @@ export async function forgetRecord(session: Session, refusals: LimitedLog): Prom
     const fields = { clientId: session.clientId, error: errorMessage(error) };
     refusals.say(fields, 'the end of a session could not be noted: trying again');
     // If fenced, a peer owns the session and SessionRegistry.fenced() releases it.
-    if (isPassing(error) || isFenced(error)) return 'metadata';
+    if (isTransient(error) || isFenced(error)) return 'metadata';
   }
   return 'nothing';
 }

@@ -11,16 +11,16 @@ import type { CurrentRights } from '../access/permission-recheck.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { DurableDelivery, DurableDeliveryDeps } from '../delivery/durable-delivery.js';
 import type { DurableInflightDeps } from '../delivery/durable-inflight.js';
-import type { AwayPlaces } from '../delivery/offline-index.js';
+import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { QueueBudget } from '../delivery/queue-budget.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import type { HandedOut } from '../log/dispatched-offsets.js';
-import type { LogPositionsDeps, PlacesAway } from '../log/log-positions.js';
+import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
+import type { LogPositionsDeps, OfflineIndexView } from '../log/log-positions.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { MessageReader } from '../log/message-reader.js';
 import type { MessageShards } from '../log/message-shards.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { OwedRetained } from '../retained/pending-retained.js';
+import type { PendingRetained } from '../retained/pending-retained.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import { placesOfSession } from '../session/queued-offsets.js';
 import type { SessionToWrite } from '../session/record-writer.js';
@@ -28,7 +28,7 @@ import type { Session } from '../session/session.js';
 import type { SessionIndex } from '../session/session-index.js';
 import type { SessionLog } from '../session/session-log.js';
 import type { SessionStore } from '../session/session-store.js';
-import type { SessionsInHandshake } from './qos2-sessions.js';
+import type { Qos2Sessions } from './qos2-sessions.js';
 
 /** The broker components that sessions depend on. */
 export interface SessionFactoryDeps {
@@ -39,13 +39,13 @@ export interface SessionFactoryDeps {
   readonly store: SessionStore;
   readonly reader: MessageReader;
   readonly sessionLog: SessionLog;
-  readonly handshakes: SessionsInHandshake;
+  readonly handshakes: Qos2Sessions;
   readonly shards: MessageShards;
-  readonly handedOut: HandedOut;
+  readonly handedOut: DispatchedOffsets;
   readonly index: SessionIndex;
-  readonly awayPlaces: AwayPlaces;
+  readonly awayPlaces: OfflineIndex;
   readonly rights: CurrentRights;
-  readonly owedRetained: OwedRetained;
+  readonly owedRetained: PendingRetained;
   readonly cursors: CursorCommitter;
   readonly onRoom: (session: Session) => void;
   /** Called when a peer has taken ownership of the session. */
@@ -151,7 +151,7 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
     return this.#broker.shards.retired;
   }
 
-  get places(): PlacesAway {
+  get places(): OfflineIndexView {
     const { awayPlaces, index } = this.#broker;
     return awayPlaces.of((noted) => placesOfSession(this.session, index, noted));
   }

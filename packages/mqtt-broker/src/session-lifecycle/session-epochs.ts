@@ -1,17 +1,17 @@
 import type { Clock } from '@robustmq/stdx/clock';
-import type { OtherBrokers } from '../cluster/cluster-view.js';
+import type { ClusterView } from '../cluster/cluster-view.js';
 
 /**
  * Allocates the initial epochs of new sessions. Epochs increase across the sessions of a client id, although nothing is
  * stored for an ended session. This prevents a will, QoS 2 handshake or record of the new session from being confused
  * with one of the old session.
  */
-export class SessionBirths {
+export class SessionEpochs {
   readonly #clock: Clock;
   /** Shared with the peers, because a client's next session may start on another broker. */
-  readonly #tickets: OtherBrokers['tickets'];
+  readonly #tickets: ClusterView['tickets'];
 
-  constructor(clock: Clock, tickets: OtherBrokers['tickets']) {
+  constructor(clock: Clock, tickets: ClusterView['tickets']) {
     this.#clock = clock;
     this.#tickets = tickets;
   }

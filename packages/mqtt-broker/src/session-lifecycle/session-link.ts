@@ -39,8 +39,8 @@ import type { RepeatedPublish } from '../publish/qos2-retransmission.js';
 import { contentOf } from '../session/inbound-qos2.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { Subscriptions } from '../subscribe/subscriptions.js';
-import type { SessionsInHandshake } from './qos2-sessions.js';
-import type { SessionSurroundings } from './session-services.js';
+import type { Qos2Sessions } from './qos2-sessions.js';
+import type { SessionServices } from './session-services.js';
 import type { UnreleasedPackets } from './unreleased-qos2.js';
 
 export interface SessionLinkDeps {
@@ -56,8 +56,8 @@ export interface SessionLinkDeps {
   readonly delayed: DelayedPublisher;
   readonly subscriptions: Subscriptions;
   readonly unreleased: UnreleasedPackets;
-  readonly handshakes: SessionsInHandshake;
-  readonly surroundings: SessionSurroundings;
+  readonly handshakes: Qos2Sessions;
+  readonly surroundings: SessionServices;
   readonly sessions: LinkOwner;
 }
 

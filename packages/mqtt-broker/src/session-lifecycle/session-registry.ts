@@ -18,31 +18,31 @@ import type { ChurnMap } from '@robustmq/stdx/churn-map';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import { SERVES_ON_MS } from '../cluster/broker-membership.js';
-import type { OtherBrokers } from '../cluster/cluster-view.js';
+import type { ClusterView } from '../cluster/cluster-view.js';
 import type { KnowledgeOfMove } from '../cluster/filter-announcer.js';
-import type { ConnectTicket, ForeignQuestion, GiveSession } from '../cluster/session-takeover.js';
+import type { ConnectTicket, GiveSession, PeerSessionRequest } from '../cluster/session-takeover.js';
 import type { AttachOutcome, AttachRequest, DetachReason, LinkToSession } from '../engine-api/engine-contract.js';
 import { GONE_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
 import { wireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import { ClientTurns } from '../session/client-lock.js';
-import { AwayNotes, noteFor } from '../session/deferred-offline-writes.js';
-import { ExpiryTimers, leftOf, sayIfClockIsBehind, setAbsent } from '../session/expiry-timers.js';
-import { isFenced, isPassing, type SessionToWrite } from '../session/record-writer.js';
+import { ClientLock } from '../session/client-lock.js';
+import { DeferredOfflineWrites, writeDelayFor } from '../session/deferred-offline-writes.js';
+import { ExpiryTimers, remainingMs, setOfflineExpiries, warnIfClockIsBehind } from '../session/expiry-timers.js';
+import { isFenced, isTransient, type SessionToWrite } from '../session/record-writer.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import { holderFor, type SessionRecord } from '../session/session-record.js';
-import { isUnclear } from '../session/write-batcher.js';
+import { isOutcomeUnknown } from '../session/write-batcher.js';
 import { addressOf } from '../transport/transport.js';
 import type { WillPublisher } from '../will/will-publisher.js';
 import { checkIsNewest, checkIsWaiting, checkRoom } from './connect-checks.js';
 import { giveAway, sayNotGiven } from './migration/session-handover.js';
-import { fateOf } from './resume-or-discard.js';
-import { forgetRecord, isOver, isSame, lifetimeOf, type NewOwner, saveIfKept } from './session-checks.js';
-import { SessionBirths } from './session-epochs.js';
+import { resumeOrDiscard } from './resume-or-discard.js';
+import { deleteRecord, isOver, isSame, lifetimeOf, type NewOwner, saveIfStored } from './session-checks.js';
+import { SessionEpochs } from './session-epochs.js';
 import { SessionFactory } from './session-factory.js';
 import { type LinkOwner, SessionLink, type SessionLinkDeps } from './session-link.js';
-import type { SessionSurroundings, SessionSurroundingsDeps } from './session-services.js';
+import type { SessionServices, SessionServicesDeps } from './session-services.js';
 import { Takeovers } from './takeovers.js';
 
 /**
@@ -65,10 +65,10 @@ export class SessionRegistry implements LinkOwner {
   readonly factory: SessionFactory;
   /** Set after construction and before clients connect, because it depends on this registry. */
   elsewhere!: SessionsElsewhere;
-  readonly #deps: SessionSurroundingsDeps;
-  readonly #surroundings: SessionSurroundings;
+  readonly #deps: SessionServicesDeps;
+  readonly #surroundings: SessionServices;
   readonly #wills: WillPublisher;
-  readonly #others: OtherBrokers;
+  readonly #others: ClusterView;
   readonly #linkDeps: SessionLinkDeps;
   readonly #refusals: LimitedLog;
   readonly #takeovers: Takeovers;
@@ -76,9 +76,9 @@ export class SessionRegistry implements LinkOwner {
   readonly #sessions: ChurnMap<string, Session>;
   /** Sessions that a peer may still own. This broker must not run their timers. */
   readonly #arriving = new Set<Session>();
-  readonly #turns = new ClientTurns();
-  readonly #awayNotes: AwayNotes<Session>;
-  readonly #births: SessionBirths;
+  readonly #turns = new ClientLock();
+  readonly #awayNotes: DeferredOfflineWrites<Session>;
+  readonly #births: SessionEpochs;
   readonly #expiries: ExpiryTimers<Session>;
   #state: 'open' | 'closed' = 'open';
   /** Number of persistent sessions. */
@@ -87,7 +87,7 @@ export class SessionRegistry implements LinkOwner {
   onlineMost = 0;
   expired = 0;
 
-  constructor(surroundings: SessionSurroundings) {
+  constructor(surroundings: SessionServices) {
     const { deps, wills, sessions } = surroundings;
     const { messages } = deps;
     this.#deps = deps;
@@ -110,10 +110,10 @@ export class SessionRegistry implements LinkOwner {
       sessions: () => this.values(),
       onDue: (session) => this.#onExpired(session),
     });
-    this.#awayNotes = new AwayNotes(deps.clock, (session) => this.note(session));
+    this.#awayNotes = new DeferredOfflineWrites(deps.clock, (session) => this.note(session));
     this.#takeovers = new Takeovers(deps);
     this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'error' });
-    this.#births = new SessionBirths(deps.clock, this.#others.tickets);
+    this.#births = new SessionEpochs(deps.clock, this.#others.tickets);
   }
 
   get isClosed(): boolean {
@@ -176,7 +176,7 @@ export class SessionRegistry implements LinkOwner {
 
   /** Schedules a deferred write that marks the client as offline. Until then the record shows it as connected. */
   noteLater(session: Session): void {
-    if (this.#state === 'open') this.#awayNotes.add(session, noteFor(session.expirySeconds));
+    if (this.#state === 'open') this.#awayNotes.add(session, writeDelayFor(session.expirySeconds));
   }
 
   /** Registers a session loaded at startup. Its subscriptions are active, but its timers are not set yet. */
@@ -214,16 +214,16 @@ export class SessionRegistry implements LinkOwner {
   }
 
   /** Hands a session to the peer that its client has connected to (see GiveSession). Never rejects. */
-  async give(question: ForeignQuestion, hand: Parameters<GiveSession>[1]): Promise<void> {
+  async give(question: PeerSessionRequest, hand: Parameters<GiveSession>[1]): Promise<void> {
     const { clientId } = question;
     const onFailed = (error: unknown) => sayNotGiven(this.#deps.logger, clientId, error);
     await this.inTurn(clientId, () => this.#give(question, hand)).catch(onFailed);
   }
 
-  async #give(question: ForeignQuestion, hand: Parameters<GiveSession>[1]): Promise<void> {
+  async #give(question: PeerSessionRequest, hand: Parameters<GiveSession>[1]): Promise<void> {
     const { clientId, cleanStart, username, asker } = question;
     if (this.#state === 'closed') return; // the session will be adopted with all others
-    const next = fateOf(this.get(clientId), { cleanStart, username }, this.#wills, this.#refusals);
+    const next = resumeOrDiscard(this.get(clientId), { cleanStart, username }, this.#wills, this.#refusals);
     await this.#takeOver({ clientId, username, address: 'another node' });
     const session = await this.#findSession(clientId, next);
     if (session !== undefined) this.#wills.cancelDelay(session); // the client has reconnected [MQTT-3.1.3-9]
@@ -283,8 +283,8 @@ export class SessionRegistry implements LinkOwner {
   /** Sets the timers of all sessions at startup. Clients recorded as connected count as disconnected from now. */
   async startTimers(onProgress?: (text: string) => void): Promise<void> {
     const nowMs = this.#deps.clock.wallTime();
-    sayIfClockIsBehind(this.#sessions.values(), { nowMs, logger: this.#deps.logger });
-    const others = setAbsent(this.#expiries, this.#sessions.values(), nowMs);
+    warnIfClockIsBehind(this.#sessions.values(), { nowMs, logger: this.#deps.logger });
+    const others = setOfflineExpiries(this.#expiries, this.#sessions.values(), nowMs);
     for (let i = 0; i < others.length; i += STARTED_TOGETHER) {
       onProgress?.(`scheduling wills and session expiry, ${i} of ${others.length} sessions so far`);
       await Promise.all(others.slice(i, i + STARTED_TOGETHER).map((session) => this.#startTimer(session)));
@@ -344,7 +344,12 @@ export class SessionRegistry implements LinkOwner {
     const { port, connect } = request;
     const { clientId, cleanStart } = connect;
     checkIsNewest(this.#sessions.get(clientId), request);
-    const next = fateOf(this.get(clientId), { cleanStart, username: port.username }, this.#wills, this.#refusals);
+    const next = resumeOrDiscard(
+      this.get(clientId),
+      { cleanStart, username: port.username },
+      this.#wills,
+      this.#refusals,
+    );
     const isHere = this.#sessions.get(clientId)?.link !== undefined;
     if (isHere) await this.#takeOver({ clientId, username: port.username, address: addressOf(port.peer) });
     const found = this.#sessions.has(clientId) ? await this.#findSession(clientId, next) : undefined;
@@ -354,7 +359,7 @@ export class SessionRegistry implements LinkOwner {
     this.#beginConnection(session, request);
     const record = isKeptAsConnected && isSame(before, session) ? 'stays' : 'changes';
     const isWanted = isHere ? undefined : request.isWaiting; // a takeover must always be written
-    const claimed = record === 'stays' ? this.#surroundings.confirmOurs(session) : saveIfKept(session, isWanted);
+    const claimed = record === 'stays' ? this.#surroundings.confirmOurs(session) : saveIfStored(session, isWanted);
     if (claimed !== undefined) await this.#claim(claimed, session, { before, record });
     const asked = found && this.#surroundings.beforeReturn(found, port);
     if (asked !== undefined) await asked;
@@ -457,7 +462,7 @@ export class SessionRegistry implements LinkOwner {
         this.#remove(session);
         session.state = 'ended';
         // EndedRecords retries the deletion. The client gets the original error.
-        if (isUnclear(error)) this.#surroundings.endedRecords.remove(session.writer).catch(() => {});
+        if (isOutcomeUnknown(error)) this.#surroundings.endedRecords.remove(session.writer).catch(() => {});
       } else {
         const { epoch, holder } = session; // may have been written already
         const offlineSinceMs = before.offlineSinceMs ?? this.#deps.clock.wallTime();
@@ -500,7 +505,7 @@ export class SessionRegistry implements LinkOwner {
     assert(session.link === undefined, 'who is connected is not away');
     assert(session.state === 'open', 'who is away has a session that goes on');
     if (this.#arriving.has(session)) return; // a peer may own it: see SessionMoves.giveBack()
-    const leftMs = leftOf(session, offlineMs);
+    const leftMs = remainingMs(session, offlineMs);
     if (session.lifetime === 'transient' || leftMs <= 0) {
       await this.#end(session, undefined);
       return;
@@ -531,7 +536,7 @@ export class SessionRegistry implements LinkOwner {
     // [MQTT-3.1.2-8]
     const will = session.will && (await this.#wills.publish(session, () => this.#onWillGone(session)));
     const awaits =
-      will === 'waits' || session.lateWills !== undefined ? 'will' : await forgetRecord(session, this.#refusals);
+      will === 'waits' || session.lateWills !== undefined ? 'will' : await deleteRecord(session, this.#refusals);
     if (awaits === 'nothing') {
       await this.#erase(session, link);
       return;
@@ -563,7 +568,7 @@ export class SessionRegistry implements LinkOwner {
     if (session.durable !== undefined && session.hasRecord)
       await session.writer.remove().catch((error: unknown) => {
         if (isFenced(error)) this.release(session); // its cursors belong to a peer
-        if (!isPassing(error)) return; // a peer owns the record, or it is unreadable
+        if (!isTransient(error)) return; // a peer owns the record, or it is unreadable
         void this.note(session); // its will, and perhaps its connection, is gone
         throw error;
       });

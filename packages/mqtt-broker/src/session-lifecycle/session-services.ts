@@ -19,26 +19,26 @@ import type { LimitReport } from '../limits/limit-report.js';
 import type { MessageShards } from '../log/message-shards.js';
 import type { OwnershipCheck } from '../metadata/ownership-check.js';
 import type { EngineMessages } from '../pipeline/message-pipeline.js';
-import { EndedRecords } from '../session/record-cleanup.js';
+import { RecordCleanup } from '../session/record-cleanup.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { SessionLog } from '../session/session-log.js';
 import type { SessionStore } from '../session/session-store.js';
 import { FROM_NOW_ON } from '../session/subscription-record.js';
-import { BorrowedMessages } from '../shared-subscriptions/forwarded-messages.js';
-import { GroupsOfCluster } from '../shared-subscriptions/group-coordinator.js';
-import { HandedAheadNote } from '../shared-subscriptions/handover-record.js';
-import { KeptGroups } from '../shared-subscriptions/persisted-groups.js';
+import { ForwardedMessages } from '../shared-subscriptions/forwarded-messages.js';
+import { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
+import { HandoverRecord } from '../shared-subscriptions/handover-record.js';
+import { PersistedGroups } from '../shared-subscriptions/persisted-groups.js';
 import { SubscriptionRecheck } from '../subscribe/subscription-recheck.js';
 import { Subscriptions } from '../subscribe/subscriptions.js';
 import { WillPublisher } from '../will/will-publisher.js';
-import { WaitingSearch } from './backlog-scan.js';
+import { BacklogScan } from './backlog-scan.js';
 import { CatchUp } from './migration/catch-up.js';
-import { LeftBehind } from './migration/pending-writes.js';
-import { SessionsInHandshake } from './qos2-sessions.js';
+import { PendingWrites } from './migration/pending-writes.js';
+import { Qos2Sessions } from './qos2-sessions.js';
 import type { SessionLogs } from './session-logs.js';
 import { UnreleasedPackets } from './unreleased-qos2.js';
 
-export interface SessionSurroundingsDeps {
+export interface SessionServicesDeps {
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
   readonly options: ResolvedEngineOptions;
@@ -56,26 +56,26 @@ export interface SessionSurroundingsDeps {
   readonly cluster: JoinedCluster;
 }
 
-export class SessionSurroundings {
-  readonly deps: SessionSurroundingsDeps;
+export class SessionServices {
+  readonly deps: SessionServicesDeps;
   /** The sessions of this broker by client id. Only the registry adds and removes them. */
   readonly sessions = new ChurnMap<string, Session>();
-  readonly handshakes = new SessionsInHandshake();
+  readonly handshakes = new Qos2Sessions();
   readonly unreleased: UnreleasedPackets;
   /** The record of messages that share groups have dispatched ahead of their cursors. */
-  readonly ahead: HandedAheadNote;
+  readonly ahead: HandoverRecord;
   readonly catchUp: CatchUp;
-  readonly search: WaitingSearch;
-  readonly borrowed: BorrowedMessages;
-  readonly groups: GroupsOfCluster;
+  readonly search: BacklogScan;
+  readonly borrowed: ForwardedMessages;
+  readonly groups: GroupCoordinator;
   readonly exclusive: ExclusiveFilters;
   readonly subscriptions: Subscriptions;
   readonly recheck: SubscriptionRecheck;
-  readonly endedRecords: EndedRecords;
-  readonly leftBehind: LeftBehind;
+  readonly endedRecords: RecordCleanup;
+  readonly leftBehind: PendingWrites;
   readonly wills: WillPublisher;
 
-  constructor(deps: SessionSurroundingsDeps) {
+  constructor(deps: SessionServicesDeps) {
     const { options, clock, logger, messages, shards, cluster, store, meta, sessionLog } = deps;
     const { tenant } = options;
     const { others, floors } = cluster;
@@ -85,11 +85,11 @@ export class SessionSurroundings {
       sessions: () => this.handshakes.sessions(),
       starts: shards.starts,
     });
-    this.ahead = new HandedAheadNote(others.behindFence(meta), { ...options, logger });
+    this.ahead = new HandoverRecord(others.behindFence(meta), { ...options, logger });
     this.catchUp = new CatchUp({ clock, messages, endsNow: deps.logs.endsNow });
     this.search = this.#newSearch();
     const sessionOf = (clientId: string) => this.sessions.get(clientId);
-    this.borrowed = new BorrowedMessages({ clock, stats: messages.stats, floors, sessionOf });
+    this.borrowed = new ForwardedMessages({ clock, stats: messages.stats, floors, sessionOf });
     this.groups = this.#newGroups();
     this.exclusive = new ExclusiveFilters({
       meta: others.meta,
@@ -119,8 +119,8 @@ export class SessionSurroundings {
         this.onRoom(session);
       },
     });
-    this.endedRecords = new EndedRecords(clock, logger);
-    this.leftBehind = new LeftBehind(clock, logger);
+    this.endedRecords = new RecordCleanup(clock, logger);
+    this.leftBehind = new PendingWrites(clock, logger);
     this.wills = new WillPublisher({
       ...deps,
       ...messages,
@@ -130,13 +130,13 @@ export class SessionSurroundings {
     });
   }
 
-  #newSearch(): WaitingSearch {
+  #newSearch(): BacklogScan {
     const { clock, messages, shards } = this.deps;
     const searched = new PortionedLoop<DurableDelivery>(clock, {
       items: () => this.deliveries(),
       visit: (delivery) => delivery.onSearched(),
     });
-    return new WaitingSearch({
+    return new BacklogScan({
       ...this.deps,
       ...messages,
       shards: shards.ids.length,
@@ -144,16 +144,16 @@ export class SessionSurroundings {
     });
   }
 
-  #newGroups(): GroupsOfCluster {
+  #newGroups(): GroupCoordinator {
     const { options, messages, meta, cluster } = this.deps;
     const { others, floors } = cluster;
-    return new GroupsOfCluster({
+    return new GroupCoordinator({
       ...this.deps,
       ...messages,
       others,
       floors,
       borrowed: this.borrowed,
-      kept: new KeptGroups(others.behindFence(meta), options.tenant),
+      kept: new PersistedGroups(others.behindFence(meta), options.tenant),
       ahead: this.ahead,
       ends: () => messages.handedOut.ends(),
       knownEnds: () => messages.handedOut.knownEnds(),

@@ -2,7 +2,7 @@
 
 import { ChurnMap } from '@robustmq/stdx/churn-map';
 
-export class ClientTurns {
+export class ClientLock {
   readonly #last = new ChurnMap<string, Promise<unknown>>();
 
   /** Runs the step immediately if the client id is idle, and otherwise after the previous step has settled. */

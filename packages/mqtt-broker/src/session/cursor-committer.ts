@@ -59,7 +59,7 @@ export interface CursorCommitterDeps {
 }
 
 /** Concurrent commits: enough to share a group commit, few enough to leave capacity for messages. */
-const COMMITS_TOGETHER = 64;
+const COMMIT_CONCURRENCY = 64;
 /**
  * A commit costs the metadata service 3 ms of CPU plus 0.1 ms per offset. These pauses limit that to 1 to 3% of a core.
  */
@@ -72,7 +72,7 @@ const LAG_WORTH_A_COMMIT = 1_000_000;
 const LAGGING_COMMITS_MAX = 500;
 
 /** A stored consumer, as loaded at startup. */
-export interface KeptConsumer {
+export interface StoredConsumer {
   readonly consumer: string;
   /** The consumer's start offset in each message shard. */
   readonly beginnings: readonly number[];
@@ -81,7 +81,7 @@ export interface KeptConsumer {
 }
 
 /** Used until start(). */
-const NOBODY: CursorOwners = {
+const NO_OWNERS: CursorOwners = {
   groups: () => [],
   sessions: () => [],
   settledEnds: () => [],
@@ -95,7 +95,7 @@ export class CursorCommitter {
   readonly #deps: CursorCommitterDeps;
   /** Owners whose cursors have moved since the last commit, with the affected message shards. */
   readonly #moved = new Map<CursorOwner, Set<number>>();
-  #owners: CursorOwners = NOBODY;
+  #owners: CursorOwners = NO_OWNERS;
   #restTimer: Timer | undefined;
   #intervalTimer: Timer | undefined;
   #trimTimer: Timer | undefined;
@@ -129,7 +129,7 @@ export class CursorCommitter {
     this.#state = 'open';
     this.#armInterval();
     this.#armTrim();
-    this.#hasten();
+    this.#commitSoon();
   }
 
   /** Marks a cursor as moved. Called for every ack, so it must be cheap. */
@@ -139,7 +139,7 @@ export class CursorCommitter {
     const shards = this.#moved.get(owner);
     if (shards === undefined) this.#moved.set(owner, new Set([shard]));
     else shards.add(shard);
-    if (this.#pace === 'quiet') this.#hasten();
+    if (this.#pace === 'quiet') this.#commitSoon();
   }
 
   /** Returns a consumer's cursors, or its start offsets if nothing was committed. Errors: StorageError. */
@@ -152,7 +152,7 @@ export class CursorCommitter {
   }
 
   /** Like `read()` for many consumers. Results are in input order. */
-  async readAll(consumers: readonly KeptConsumer[]): Promise<readonly (readonly number[])[]> {
+  async readAll(consumers: readonly StoredConsumer[]): Promise<readonly (readonly number[])[]> {
     const found = await this.#findAll(consumers);
     const lowered = found.flatMap(({ beyond }, i) => {
       const { consumer = '', generation } = consumers[i] ?? {};
@@ -167,11 +167,11 @@ export class CursorCommitter {
    * Like `readAll()`, but never writes, because a peer may own the consumers by now. Returns undefined for each
    * consumer whose cursors would have to be lowered.
    */
-  async lookAt(consumers: readonly KeptConsumer[]): Promise<readonly (readonly number[] | undefined)[]> {
+  async lookAt(consumers: readonly StoredConsumer[]): Promise<readonly (readonly number[] | undefined)[]> {
     return (await this.#findAll(consumers)).map(({ places, beyond }) => (beyond.length > 0 ? undefined : places));
   }
 
-  async #findAll(consumers: readonly KeptConsumer[]) {
+  async #findAll(consumers: readonly StoredConsumer[]) {
     const found = await this.#deps.storage.committedOffsetsOf(consumers.map(({ consumer }) => consumer));
     assert(found.length === consumers.length, 'storage says of each consumer how far it has come');
     return consumers.map((one, i) => {
@@ -187,7 +187,7 @@ export class CursorCommitter {
     return offsets.length === 0 ? undefined : this.#placesOf({ consumer, beginnings: [] }, offsets);
   }
 
-  #placesOf({ beginnings }: KeptConsumer, offsets: readonly GroupOffset[]): readonly number[] {
+  #placesOf({ beginnings }: StoredConsumer, offsets: readonly GroupOffset[]): readonly number[] {
     const { knownEndOf, shards } = this.#deps;
     const { ids, starts } = shards;
     const places = ids.map((id, n) => {
@@ -314,19 +314,19 @@ export class CursorCommitter {
     this.#state = 'closed';
     for (const timer of [this.#restTimer, this.#intervalTimer, this.#trimTimer]) timer?.cancel();
     await Promise.all([this.#running, this.#onInterval]);
-    await this.#inCrowds([...this.#moved.keys()], (owner) => this.commit(owner));
+    await this.#inBatches([...this.#moved.keys()], (owner) => this.commit(owner));
     // QoS 0 deliveries also advance group cursors.
-    await this.#inCrowds([...this.#owners.groups()], (group) => this.commitWhole(group));
+    await this.#inBatches([...this.#owners.groups()], (group) => this.commitWhole(group));
   }
 
   /** Commits at the end of this event-loop iteration, to include all its acknowledgements, and then pauses. */
-  #hasten(): void {
+  #commitSoon(): void {
     if (this.#state !== 'open' || this.#moved.size === 0) return;
     this.#pace = 'busy';
     this.#deps.clock.setImmediate(() =>
       this.#run(async () => {
         this.#written = 0;
-        await this.#inCrowds([...this.#moved.keys()], (owner) => this.commit(owner));
+        await this.#inBatches([...this.#moved.keys()], (owner) => this.commit(owner));
         this.#rest();
       }),
     );
@@ -339,7 +339,7 @@ export class CursorCommitter {
     const restMs = Math.min(Math.max(this.#written * REST_MS_PER_OFFSET, REST_MS_MIN), cursorCommitIntervalMs);
     this.#restTimer = this.#deps.clock.setTimer(restMs, () => {
       this.#pace = 'quiet';
-      this.#hasten();
+      this.#commitSoon();
     });
   }
 
@@ -364,9 +364,9 @@ export class CursorCommitter {
     this.#running = this.#running.then(task);
   }
 
-  async #inCrowds(owners: readonly CursorOwner[], commit: (owner: CursorOwner) => Promise<void>): Promise<void> {
-    for (let i = 0; i < owners.length; i += COMMITS_TOGETHER)
-      await Promise.all(owners.slice(i, i + COMMITS_TOGETHER).map(commit));
+  async #inBatches(owners: readonly CursorOwner[], commit: (owner: CursorOwner) => Promise<void>): Promise<void> {
+    for (let i = 0; i < owners.length; i += COMMIT_CONCURRENCY)
+      await Promise.all(owners.slice(i, i + COMMIT_CONCURRENCY).map(commit));
   }
 
   /** Trims messages that no session needs, and commits lagging cursors to bound the startup scan. */
@@ -380,7 +380,7 @@ export class CursorCommitter {
     await this.#lower(lowest, { owners: lagging, onLag: () => {} });
     const onLag = (owner: CursorOwner) => lagging.length < LAGGING_COMMITS_MAX && lagging.push(owner);
     await this.#lower(lowest, { owners: this.#owners.sessions(), onLag });
-    await this.#inCrowds(lagging, (owner) => this.commitWhole(owner));
+    await this.#inBatches(lagging, (owner) => this.commitWhole(owner));
     const failed = (error: unknown, shard?: ShardId) =>
       logger.warn({ shard, error: errorMessage(error) }, 'messages that everybody has stay for now: trying again');
     let unneeded: readonly number[];

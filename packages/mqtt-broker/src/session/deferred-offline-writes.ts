@@ -13,29 +13,29 @@ import { OPERATIONS_MAX } from './write-batcher.js';
 const SOON_MS = 1000;
 /** Long enough for devices that wake up every few minutes. */
 const LATE_MS = 300_000;
-const PARTS_OF_ITS_TIME = 100;
+const EXPIRY_DIVISOR = 100;
 /** Writes per batch: the capacity of one transaction. The event loop runs between batches. */
-const TOGETHER = OPERATIONS_MAX;
+const BATCH_SIZE = OPERATIONS_MAX;
 
-export type AwayNote = 'soon' | 'late';
+export type WriteDelay = 'soon' | 'late';
 
 /** Returns how long the write may be deferred for a session with this expiry interval. */
-export function noteFor(expirySeconds: number): AwayNote {
-  return expirySeconds * 1000 >= LATE_MS * PARTS_OF_ITS_TIME ? 'late' : 'soon';
+export function writeDelayFor(expirySeconds: number): WriteDelay {
+  return expirySeconds * 1000 >= LATE_MS * EXPIRY_DIVISOR ? 'late' : 'soon';
 }
 
-export class AwayNotes<Session> {
-  readonly #notes: Readonly<Record<AwayNote, DelayedNotes<Session>>>;
+export class DeferredOfflineWrites<Session> {
+  readonly #notes: Readonly<Record<WriteDelay, DelayedWrites<Session>>>;
 
   /** `write` must not reject. */
   constructor(clock: Clock, write: (session: Session) => Promise<void>) {
     this.#notes = {
-      soon: new DelayedNotes(clock, { delayMs: SOON_MS, write }),
-      late: new DelayedNotes(clock, { delayMs: LATE_MS, write }),
+      soon: new DelayedWrites(clock, { delayMs: SOON_MS, write }),
+      late: new DelayedWrites(clock, { delayMs: LATE_MS, write }),
     };
   }
 
-  add(session: Session, note: AwayNote): void {
+  add(session: Session, note: WriteDelay): void {
     this.#notes[note].add(session);
   }
 
@@ -57,7 +57,7 @@ export class AwayNotes<Session> {
   }
 }
 
-class DelayedNotes<Session> {
+class DelayedWrites<Session> {
   readonly #clock: Clock;
   readonly #delayMs: number;
   readonly #write: (session: Session) => Promise<void>;
@@ -111,7 +111,7 @@ class DelayedNotes<Session> {
   #take(untilMs: number): Session[] {
     const some: Session[] = [];
     for (const [session, dueMs] of this.#due) {
-      if (dueMs > untilMs || some.length === TOGETHER) break;
+      if (dueMs > untilMs || some.length === BATCH_SIZE) break;
       some.push(session);
     }
     for (const session of some) this.#due.delete(session);

@@ -47,7 +47,7 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
     // An integer of up to 24 days needs no heap allocation.
     session.expiresAtMs = Math.ceil(this.#clock.now() + leftMs);
     this.#arm(session);
-    this.#nextReview ??= this.#clock.setTimer(LAST_MS, () => this.#lookAtAll());
+    this.#nextReview ??= this.#clock.setTimer(LAST_MS, () => this.#scanAll());
   }
 
   /** Stops setting timers. The caller must cancel the existing session timers. */
@@ -56,8 +56,8 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
     this.#nextReview?.cancel();
   }
 
-  #lookAtAll(): void {
-    this.#nextReview = this.#clock.setTimer(LAST_MS, () => this.#lookAtAll());
+  #scanAll(): void {
+    this.#nextReview = this.#clock.setTimer(LAST_MS, () => this.#scanAll());
     this.#review.begin();
   }
 
@@ -76,7 +76,7 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
 }
 
 /** Returns the milliseconds until a session expires whose client has been offline for `offlineMs`. */
-export function leftOf({ expirySeconds }: Session, offlineMs: number): number {
+export function remainingMs({ expirySeconds }: Session, offlineMs: number): number {
   return expirySeconds === SESSION_NEVER_EXPIRES ? Number.POSITIVE_INFINITY : expirySeconds * 1000 - offlineMs;
 }
 
@@ -84,7 +84,11 @@ export function leftOf({ expirySeconds }: Session, offlineMs: number): number {
  * Sets, at startup, the expiry of each session that was already offline and has no will, which is the common case.
  * Returns all other sessions.
  */
-export function setAbsent(timers: ExpiryTimers<Session>, sessions: Iterable<Session>, nowMs: number): Session[] {
+export function setOfflineExpiries(
+  timers: ExpiryTimers<Session>,
+  sessions: Iterable<Session>,
+  nowMs: number,
+): Session[] {
   const others: Session[] = [];
   for (const session of sessions) {
     const leftMs = leftToAbsent(session, nowMs);
@@ -98,11 +102,11 @@ function leftToAbsent(session: Session, nowMs: number): number {
   const { lifetime, offlineSinceMs, will, lateWills } = session;
   const isAbsent = offlineSinceMs !== undefined && will === undefined && lateWills === undefined;
   if (lifetime === 'transient' || !isAbsent) return 0;
-  return Math.max(0, leftOf(session, Math.max(0, nowMs - offlineSinceMs))); // the clock may have moved back
+  return Math.max(0, remainingMs(session, Math.max(0, nowMs - offlineSinceMs))); // the clock may have moved back
 }
 
 /** Warns at startup if a stored disconnect time is in the future, which means that the clock is behind. */
-export function sayIfClockIsBehind(
+export function warnIfClockIsBehind(
   sessions: Iterable<Session>,
   { nowMs, logger }: { readonly nowMs: number; readonly logger: Logger },
 ): void {

@@ -21,11 +21,11 @@ export async function loadSessions(
 ): Promise<StoredSession[]> {
   const loaded: StoredSession[] = [];
   for await (const page of store.load(onProgress)) for (const session of page) loaded.push(session);
-  const lowering = loaded.flatMap((session, i) => (namesLost(session, ends) ? [{ session, i }] : []));
+  const lowering = loaded.flatMap((session, i) => (refersToLostMessages(session, ends) ? [{ session, i }] : []));
   let lowered = 0;
   await Promise.all(
     lowering.map(async ({ session, i }) => {
-      loaded[i] = await lower(store, { session, ends });
+      loaded[i] = await capOffsets(store, { session, ends });
       onProgress?.(`resetting cursors beyond the end of the log, ${++lowered} of ${lowering.length} sessions so far`);
     }),
   );
@@ -36,7 +36,7 @@ export async function loadSessions(
  * Resets all offsets in the message shards from this number on, because those shards are about to be replaced. Errors:
  * MetaError.
  */
-export async function forgetPlacesFrom(
+export async function resetOffsetsFrom(
   shard: number,
   store: SessionStore,
   onProgress?: (text: string) => void,
@@ -45,7 +45,7 @@ export async function forgetPlacesFrom(
   await loadSessions(store, ends, onProgress);
 }
 
-export function namesLost({ record, subscriptions }: StoredSession, ends: readonly number[]): boolean {
+export function refersToLostMessages({ record, subscriptions }: StoredSession, ends: readonly number[]): boolean {
   if (record.beginnings.some((offset, shard) => isBeyond({ shard, offset }, ends))) return true;
   for (const { since, earlier = [] } of subscriptions)
     for (const places of [since, ...earlier.map(({ until }) => until)])
@@ -54,7 +54,7 @@ export function namesLost({ record, subscriptions }: StoredSession, ends: readon
 }
 
 /** Stores the session with its offsets capped at `ends`. Errors: SESSION_FENCED, MetaError. */
-export async function lower(
+export async function capOffsets(
   store: Pick<SessionStore, 'write'>,
   { session, ends }: { readonly session: StoredSession; readonly ends: readonly number[] },
 ): Promise<StoredSession> {

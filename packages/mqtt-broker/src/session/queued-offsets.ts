@@ -1,7 +1,7 @@
 // Associates each topic filter with the offsets of the messages queued for its persistent sessions.
 
 import { assert } from '@robustmq/stdx/assert';
-import { FilterPlaces } from '../delivery/filter-offsets.js';
+import { FilterOffsets } from '../delivery/filter-offsets.js';
 import type { FilterSubscribers } from '../routing/filter-subscribers.js';
 import type { Session } from './session.js';
 import type { SessionIndex } from './session-index.js';
@@ -10,7 +10,7 @@ import type { SessionIndex } from './session-index.js';
 const STEP_SESSIONS = 256;
 
 /** The offsets of the messages queued for a filter's persistent sessions. */
-class SubscriberPlaces extends FilterPlaces {
+class SubscriberPlaces extends FilterOffsets {
   readonly #subscribers: FilterSubscribers<Session>;
 
   constructor(subscribers: FilterSubscribers<Session>) {
@@ -36,10 +36,10 @@ class SubscriberPlaces extends FilterPlaces {
 }
 
 /** Returns a filter's queued offsets, or undefined if no persistent session subscribes to it at QoS 1 or 2. */
-export function placesOf(subscribers: FilterSubscribers<Session>): FilterPlaces | undefined {
+export function placesOf(subscribers: FilterSubscribers<Session>): FilterOffsets | undefined {
   if (subscribers.kept === 0) return undefined;
   subscribers.attachment ??= new SubscriberPlaces(subscribers);
-  assert(subscribers.attachment instanceof FilterPlaces, 'nobody else attaches anything to those who have a filter');
+  assert(subscribers.attachment instanceof FilterOffsets, 'nobody else attaches anything to those who have a filter');
   return subscribers.attachment;
 }
 
@@ -50,8 +50,8 @@ export function placesOf(subscribers: FilterSubscribers<Session>): FilterPlaces 
 export function* placesOfSession(
   session: Session,
   index: Pick<SessionIndex, 'subscribersOf'>,
-  noted: ReadonlySet<FilterPlaces>,
-): Generator<FilterPlaces> {
+  noted: ReadonlySet<FilterOffsets>,
+): Generator<FilterOffsets> {
   const { subscriptions } = session;
   if (noted.size < subscriptions.size) {
     for (const places of noted) if (places instanceof SubscriberPlaces && places.isNotedFor(session)) yield places;
@@ -61,6 +61,6 @@ export function* placesOfSession(
     // Shared subscriptions and replays have their own readers.
     if (record.qos === 0 || target.kind === 'shared' || target.kind === 'replay') continue;
     const attachment = index.subscribersOf(target.filter)?.attachment;
-    if (attachment instanceof FilterPlaces) yield attachment;
+    if (attachment instanceof FilterOffsets) yield attachment;
   }
 }

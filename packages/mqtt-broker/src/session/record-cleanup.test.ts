@@ -2,14 +2,14 @@ import { expect, it } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { EndedRecords } from './record-cleanup.js';
+import { RecordCleanup } from './record-cleanup.js';
 import type { RecordWriter } from './record-writer.js';
 
 it('EndedRecords holds so many that cannot be removed and no more, and says so', async () => {
   const clock = new ManualClock();
   const lines: unknown[] = [];
   const logger: Logger = { ...nullLogger, warn: (fields: unknown) => void lines.push(fields) };
-  const records = new EndedRecords(clock, logger);
+  const records = new RecordCleanup(clock, logger);
   let tried = 0;
   const error = new MetaError('DEADLINE', 'a test said so');
   const remove = () => {

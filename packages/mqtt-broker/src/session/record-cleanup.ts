@@ -8,17 +8,17 @@
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
-import { isPassing, type RecordWriter } from './record-writer.js';
+import { isTransient, type RecordWriter } from './record-writer.js';
 
 /** The session store limits how many deletions run concurrently. */
 const RETRY_MS = 5000;
 /** Bounds the retry queue during a metadata outage. Further records remain until the next start. */
-const LEFT_MAX = 100_000;
+const PENDING_MAX = 100_000;
 
-export class EndedRecords {
+export class RecordCleanup {
   readonly #clock: Clock;
   readonly #givenUp: LimitedLog;
-  readonly #left = new Set<RecordWriter>();
+  readonly #pending = new Set<RecordWriter>();
   #retry: Timer | 'closed' | undefined;
 
   constructor(clock: Clock, logger: Logger) {
@@ -28,11 +28,11 @@ export class EndedRecords {
 
   /** Deletes the record, and schedules a retry after a transient error. Errors: those of RecordWriter. */
   async remove(writer: RecordWriter): Promise<void> {
-    this.#left.delete(writer);
+    this.#pending.delete(writer);
     try {
       await writer.remove();
     } catch (error) {
-      if (isPassing(error)) this.#removeLater(writer);
+      if (isTransient(error)) this.#removeLater(writer);
       throw error;
     }
   }
@@ -44,17 +44,17 @@ export class EndedRecords {
   }
 
   #removeLater(writer: RecordWriter): void {
-    if (this.#left.size >= LEFT_MAX) {
+    if (this.#pending.size >= PENDING_MAX) {
       this.#givenUp.say(
-        { bound: LEFT_MAX },
+        { bound: PENDING_MAX },
         'the metadata takes no changes: records of sessions that ended stay, and the next start publishes their wills',
       );
       return;
     }
-    this.#left.add(writer);
+    this.#pending.add(writer);
     this.#retry ??= this.#clock.setTimer(RETRY_MS, () => {
       this.#retry = undefined;
-      for (const left of [...this.#left]) this.remove(left).catch(() => {}); // the first failure was reported
+      for (const left of [...this.#pending]) this.remove(left).catch(() => {}); // the first failure was reported
     });
   }
 }

@@ -27,7 +27,7 @@ const RETRY_MS = 5000;
  * Retry delay after a write was dropped because the client disconnected. Usually the client reconnects sooner, and its
  * CONNECT writes the record.
  */
-const COMES_AGAIN_MS = 15_000;
+const RECONNECT_WAIT_MS = 15_000;
 
 /** Attempts to replace the record of an ended session. It may appear absent, then present, then deleted. */
 const REPLACING_ATTEMPTS = 3;
@@ -56,13 +56,13 @@ export interface RecordWriterDeps {
 }
 
 /** What the writer needs to know about the stored record. */
-export interface KeptRecord {
+export interface StoredRecord {
   readonly revision: number | 'unknown';
   readonly subscriptionsAre: StoredSession['subscriptionsAre'];
 }
 
 /** A peer that held the session briefly and released it. */
-interface LetGo {
+interface ReleasingPeer {
   readonly broker: number;
   /**
    * The session epoch that the peer received. A record with a higher epoch means that the peer acquired the session
@@ -82,7 +82,7 @@ export class RecordWriter {
    */
   #before: number | 'any' = 'any';
   /** The last peer that received and released the session. Its record may be overwritten. */
-  #hasLetGo: LetGo | undefined;
+  #releasedBy: ReleasingPeer | undefined;
   /** `tried` means that this writer may have deleted the record. */
   #removal: 'none' | 'tried' = 'none';
   /** The last pending operation, or undefined if the writer is idle. */
@@ -97,7 +97,7 @@ export class RecordWriter {
   #state: 'open' | 'removed' = 'open';
 
   /** `stored` is undefined if the session has no record. */
-  constructor(deps: RecordWriterDeps, session: SessionToWrite, stored: KeptRecord | undefined) {
+  constructor(deps: RecordWriterDeps, session: SessionToWrite, stored: StoredRecord | undefined) {
     this.#deps = deps;
     this.#session = session;
     this.#revision = stored?.revision ?? NO_REVISION;
@@ -114,8 +114,8 @@ export class RecordWriter {
   }
 
   /** Called after a peer briefly held the session. Forces a read before the next write. */
-  doubt(hasLetGo: LetGo): void {
-    this.#hasLetGo = hasLetGo;
+  doubt(hasLetGo: ReleasingPeer): void {
+    this.#releasedBy = hasLetGo;
     this.#revision = 'unknown';
     this.#before = 'any';
   }
@@ -149,7 +149,7 @@ export class RecordWriter {
     });
     this.#next = next;
     this.#follow(next, (error) => {
-      if (isPassing(error)) this.#retryLater(isUnsent(error) ? COMES_AGAIN_MS : RETRY_MS);
+      if (isTransient(error)) this.#retryLater(isUnsent(error) ? RECONNECT_WAIT_MS : RETRY_MS);
     });
     return next;
   }
@@ -165,7 +165,7 @@ export class RecordWriter {
       await this.#change(async (revision) => {
         const current = session.record();
         const isNew = revision === NO_REVISION;
-        if (isNew && this.#removal === 'tried' && isAmongOthers(current))
+        if (isNew && this.#removal === 'tried' && isClustered(current))
           throw new MqttError(
             'SESSION_FENCED',
             `the session of client "${session.clientId}" has ended, here or at another node`,
@@ -267,7 +267,7 @@ export class RecordWriter {
       this.#revision = 'unknown'; // until the outcome is known
       const attempts = known === 'unknown' ? DOUBTFUL_ATTEMPTS : 1;
       this.#revision = await this.#attempt(revision, change, revision === NO_REVISION ? REPLACING_ATTEMPTS : attempts);
-      this.#hasLetGo = undefined; // the peer's pending writes now fail
+      this.#releasedBy = undefined; // the peer's pending writes now fail
     } catch (error) {
       if (isUnsent(error)) this.#revision = known;
       if (isFenced(error)) {
@@ -298,8 +298,8 @@ export class RecordWriter {
     }
     const { epoch, holder } = session.record();
     const owner = kept.record.holder?.broker;
-    const isAnothers = isAmongOthers(session.record()) && owner !== holder?.broker;
-    const letGo = this.#hasLetGo;
+    const isAnothers = isClustered(session.record()) && owner !== holder?.broker;
+    const letGo = this.#releasedBy;
     const hasGoneOn = letGo !== undefined && (letGo.broker !== owner || letGo.epoch < kept.record.epoch);
     const isUnexpected = letGo === undefined && this.#before !== 'any' && this.#before !== kept.revision;
     const isNewer = hasGoneOn || kept.record.epoch === epoch || isUnexpected;
@@ -310,7 +310,7 @@ export class RecordWriter {
 }
 
 /** Returns whether the session is in a cluster, where a peer may have acquired and ended it meanwhile. */
-function isAmongOthers({ holder }: SessionRecord): boolean {
+function isClustered({ holder }: SessionRecord): boolean {
   return holder !== undefined && holder.broker !== BEFORE;
 }
 
@@ -319,6 +319,6 @@ export function isFenced(error: unknown): boolean {
 }
 
 /** Returns whether the error is transient, so that a retry may succeed. */
-export function isPassing(error: unknown): boolean {
+export function isTransient(error: unknown): boolean {
   return error instanceof CodedError && !isFenced(error) && error.next !== 'never';
 }

@@ -30,7 +30,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { ByteReader, UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { writeU64 } from '@robustmq/stdx/u64';
-import type { KeptKind, KeptMessage } from '../delivery/qos2-snapshot-entry.js';
+import type { QoS2SnapshotEntry, QoS2Stage } from '../delivery/qos2-snapshot-entry.js';
 import type { StoredAt } from '../log/message-position.js';
 import { MqttError } from '../protocol/errors.js';
 
@@ -56,7 +56,7 @@ export interface SessionState {
   readonly kind: 'state';
   readonly clientId: string;
   readonly epoch: number;
-  readonly kept: readonly KeptMessage[];
+  readonly kept: readonly QoS2SnapshotEntry[];
 }
 
 export interface SnapshotStart {
@@ -71,7 +71,7 @@ export type SessionLogEntry = SessionStep | SessionState | SnapshotStart;
 const STEP_HEAD_BYTES = 25;
 const STEP_CODES: Readonly<Record<StepKind, number>> = { sent: 1, received: 2, completed: 3, released: 4 };
 const STEP_KINDS: readonly (StepKind | undefined)[] = [undefined, 'sent', 'received', 'completed', 'released'];
-const KEPT_KINDS: readonly (KeptKind | undefined)[] = [undefined, 'sent', 'released', 'done', 'inbound'];
+const KEPT_KINDS: readonly (QoS2Stage | undefined)[] = [undefined, 'sent', 'released', 'done', 'inbound'];
 const SNAPSHOT = 5;
 const STATE = 6;
 
@@ -137,7 +137,7 @@ export function decodeSessionLogEntry(bytes: Buffer): SessionLogEntry {
 function decodeState(reader: ByteReader): SessionState {
   const epoch = reader.u64();
   const clientId = reader.string();
-  const kept: KeptMessage[] = [];
+  const kept: QoS2SnapshotEntry[] = [];
   for (let left = reader.u32(); left > 0; left--) {
     const kind = KEPT_KINDS[reader.u8()];
     if (kind === undefined) throw corrupt('an unknown kind of message');

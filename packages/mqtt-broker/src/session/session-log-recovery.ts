@@ -5,9 +5,9 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import type { RestoredDelivery } from '../delivery/durable-inflight.js';
-import type { KeptMessage } from '../delivery/qos2-snapshot-entry.js';
+import type { QoS2SnapshotEntry } from '../delivery/qos2-snapshot-entry.js';
 import { DELAYED_SHARD } from '../delivery/session-delivery.js';
-import { NOWHERE, placeOf } from '../delivery/session-log-position.js';
+import { fromLoggedPosition, NO_POSITION } from '../delivery/session-log-position.js';
 import { offsetOfPublished } from '../log/delayed-publish-marker.js';
 import type { StoredAt } from '../log/message-position.js';
 import { OffsetSets } from '../log/offset-sets.js';
@@ -132,10 +132,10 @@ class Recovery {
     for (const { outbound, done, inbound } of this.#sessions.values()) {
       // The client may still hold the packet id, so it stays reserved.
       for (const [packetId, delivery] of outbound)
-        if (this.#isLost(placeOf(delivery.at).at)) outbound.set(packetId, { ...delivery, at: NOWHERE });
+        if (this.#isLost(fromLoggedPosition(delivery.at).at)) outbound.set(packetId, { ...delivery, at: NO_POSITION });
       for (const [packetId, at] of inbound)
         if (this.#isRemoved(at))
-          inbound.set(packetId, NOWHERE); // delivered to all, but not yet released
+          inbound.set(packetId, NO_POSITION); // delivered to all, but not yet released
         else if (this.#isLost(at)) inbound.delete(packetId); // a retransmission counts as new
       let kept = 0;
       for (const at of done) if (!this.#isLost(at)) done[kept++] = at;
@@ -154,7 +154,7 @@ class Recovery {
 
   /** Returns whether the message was deleted with its shard (retired-shards.ts). */
   #isRemoved({ shard }: StoredAt): boolean {
-    if (shard < this.#deps.messageShards.length || shard >= NOWHERE.shard) return false;
+    if (shard < this.#deps.messageShards.length || shard >= NO_POSITION.shard) return false;
     this.#places = 'lowered'; // a new stream may reuse the shard number
     return true;
   }
@@ -193,11 +193,11 @@ class Recovery {
       case 'received':
         outbound.delete(packetId); // move to the end: PUBRELs are resent in PUBREC order
         outbound.set(packetId, { packetId, at, stage: 'released' });
-        if (placeOf(at).source === 'own') done.push(at);
+        if (fromLoggedPosition(at).source === 'own') done.push(at);
         break;
       case 'completed':
         if (sameAt(outbound.get(packetId)?.at, at)) outbound.delete(packetId);
-        if (placeOf(at).source === 'own') done.push(at);
+        if (fromLoggedPosition(at).source === 'own') done.push(at);
         break;
       case 'released':
         if (sameAt(inbound.get(packetId), at)) inbound.delete(packetId);
@@ -244,7 +244,7 @@ class Recovery {
 }
 
 /** Converts the in-flight messages of a session handed over by a peer. */
-export function recoveredFrom(kept: readonly KeptMessage[]): RecoveredSession {
+export function recoveredFrom(kept: readonly QoS2SnapshotEntry[]): RecoveredSession {
   const session = nothingUnderWay();
   applyState(session, { kept });
   return session;

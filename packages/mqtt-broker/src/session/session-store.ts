@@ -46,7 +46,7 @@ import {
   type SubscriptionRecord,
   type WrittenSubscription,
 } from './subscription-record.js';
-import { bytesOf, GatheredWrites, OPERATION_BYTES_MAX, OPERATIONS_MAX, type SessionWrite } from './write-batcher.js';
+import { bytesOf, OPERATION_BYTES_MAX, OPERATIONS_MAX, type SessionWrite, WriteBatcher } from './write-batcher.js';
 
 /** Keys per range read. */
 const LOAD_PAGE = 1000;
@@ -60,7 +60,7 @@ const { keyBytesMax: KEY_BYTES_MAX } = DEFAULT_REQUEST_LIMITS;
  * Limit on in-flight calls: half the metadata service's per-client limit. The rest is for other users of the same
  * client.
  */
-const UNDER_WAY_MAX = 512;
+const IN_FLIGHT_MAX = 512;
 /** The radix of subscription numbers in keys. Three digits fit after the longest client id. */
 const RADIX = 36;
 
@@ -108,7 +108,7 @@ interface Turn {
 }
 
 /** An in-flight metadata call. */
-interface CallUnderWay {
+interface InFlightCall {
   end(error: unknown): void;
   limit: Timer | undefined;
 }
@@ -147,12 +147,12 @@ export class SessionStore {
   readonly #prefix: string;
   readonly #subscriptionsPrefix: string;
   readonly #lossesPrefix: string;
-  readonly #writes: GatheredWrites;
+  readonly #writes: WriteBatcher;
   /** Bounded by the number of sessions, because each session has at most one pending call. */
   readonly #waiting = new BoundedQueue<Turn>(Number.MAX_SAFE_INTEGER);
-  readonly #calls = new Set<CallUnderWay>();
+  readonly #calls = new Set<InFlightCall>();
   #hurry: { readonly clock: Clock; readonly onSilence: () => void } | undefined;
-  #underWay = 0;
+  #inFlight = 0;
   #state: 'open' | 'given up' = 'open';
 
   constructor(meta: MetaClient, tenant: string, deps: SessionStoreDeps) {
@@ -161,8 +161,8 @@ export class SessionStore {
     this.#prefix = sessionsPrefix(tenant);
     this.#subscriptionsPrefix = `mqtt/${tenant}/subs/`;
     this.#lossesPrefix = lossesPrefix(tenant);
-    const transact = (transaction: Transaction) => this.#inTurn(() => meta.transact(transaction));
-    this.#writes = new GatheredWrites(deps.clock, transact, isGone);
+    const transact = (transaction: Transaction) => this.#limited(() => meta.transact(transaction));
+    this.#writes = new WriteBatcher(deps.clock, transact, isGone);
   }
 
   /**
@@ -190,7 +190,7 @@ export class SessionStore {
           page.push(session);
         } else {
           leave(clientId, beside);
-          await this.#setAside(clientId, kv, session);
+          await this.#quarantine(clientId, kv, session);
         }
       }
       yield page;
@@ -251,12 +251,12 @@ export class SessionStore {
       yield kvs;
       const last = kvs.at(-1);
       if (last === undefined || kvs.length < limit) return;
-      if (between !== undefined && isBehind(last.key, prefix + between.last)) return;
+      if (between !== undefined && sortsAfter(last.key, prefix + between.last)) return;
       after = last.key;
     }
   }
 
-  async #setAside(clientId: string, { key, value, modRevision }: KeyValue, why: string): Promise<void> {
+  async #quarantine(clientId: string, { key, value, modRevision }: KeyValue, why: string): Promise<void> {
     const { clock, logger } = this.#deps;
     const nowMs = clock.wallTime();
     const aside = this.#lossesPrefix + lossKey({ kind: 'session', clientId, why, atMs: nowMs });
@@ -273,7 +273,7 @@ export class SessionStore {
   /** Reads a session with its subscriptions. An unreadable session is quarantined, as at startup. Errors: MetaError. */
   async readWhole(clientId: string): Promise<StoredSession | undefined> {
     const own = `${this.#subscriptionsPrefix}${clientId}/`;
-    const [kv, { kvs: beside, revision }] = await this.#inTurn(() =>
+    const [kv, { kvs: beside, revision }] = await this.#limited(() =>
       Promise.all([this.#meta.get(this.#prefix + clientId), this.#readAll(own)]),
     );
     if (kv === undefined) return undefined;
@@ -290,7 +290,7 @@ export class SessionStore {
       // of the current or a newer session
       for (const one of subscriptions.keys())
         if ('why' in one || one.born >= session.record.born) subscriptions.delete(one);
-    } else await this.#setAside(clientId, kv, session);
+    } else await this.#quarantine(clientId, kv, session);
     await this.#removeUnchanged([...subscriptions.values()]);
     return typeof session === 'object' ? session : undefined;
   }
@@ -367,11 +367,11 @@ export class SessionStore {
 
   /** Reads a client's session record. An unreadable record is quarantined, as at startup. */
   async read(clientId: string): Promise<Pick<StoredSession, 'record' | 'revision'> | undefined> {
-    const found = await this.#inTurn(() => this.#meta.get(this.#prefix + clientId));
+    const found = await this.#limited(() => this.#meta.get(this.#prefix + clientId));
     if (found === undefined) return undefined;
     const session = readSession(clientId, found, NO_SUBSCRIPTIONS);
     if (typeof session === 'object') return session;
-    await this.#setAside(clientId, found, session);
+    await this.#quarantine(clientId, found, session);
     return undefined;
   }
 
@@ -396,7 +396,7 @@ export class SessionStore {
     if (record !== undefined) operations.push({ put: { key, value: encodeSessionRecord(record) } });
     assert(operations.length > 0, 'a write changes something: it learns nothing of another owner otherwise');
     let written = revision;
-    for (const [i, then] of inParts(operations).entries()) {
+    for (const [i, then] of inChunks(operations).entries()) {
       const isWanted = i === 0 ? changes.isWanted : undefined; // a started write is always completed
       written = await this.#replace(clientId, { then, isWanted }, revision);
     }
@@ -410,7 +410,7 @@ export class SessionStore {
   async remove(clientId: string, subscriptions: Iterable<number>, revision: number): Promise<void> {
     const operations: Operation[] = [{ delete: { key: this.#prefix + clientId } }];
     for (const number of subscriptions) operations.push({ delete: { key: this.#subscriptionKey(clientId, number) } });
-    const [first = [], ...others] = inParts(operations);
+    const [first = [], ...others] = inChunks(operations);
     await this.#replace(clientId, { then: first }, revision);
     // A new session may already use the same keys. The deletes then have no effect, and the next start removes the
     // leftovers.
@@ -433,7 +433,7 @@ export class SessionStore {
     for (const call of this.#calls) this.#limit(call);
   }
 
-  #limit(call: CallUnderWay): void {
+  #limit(call: InFlightCall): void {
     assert(call.limit === undefined, 'a call to the metadata has one limit');
     call.limit = this.#hurry?.clock.setTimer(ANSWER_MS, () => this.#giveUp());
   }
@@ -477,8 +477,8 @@ export class SessionStore {
   }
 
   /** Limits concurrent calls, because the metadata service rejects the excess. Further calls wait in FIFO order. */
-  async #inTurn<T>(call: () => Promise<T>): Promise<T> {
-    if (this.#underWay < UNDER_WAY_MAX) this.#underWay++;
+  async #limited<T>(call: () => Promise<T>): Promise<T> {
+    if (this.#inFlight < IN_FLIGHT_MAX) this.#inFlight++;
     else await new Promise<void>((begin, refuse) => this.#waiting.push({ begin, refuse }));
     try {
       return await this.#untilGivenUp(call);
@@ -487,9 +487,9 @@ export class SessionStore {
       throw error;
     } finally {
       const next = this.#waiting.shift();
-      assert(this.#underWay > 0, 'a call ends once');
-      assert(next === undefined || this.#underWay === UNDER_WAY_MAX, 'a call waits only while there is no room');
-      if (next === undefined) this.#underWay--;
+      assert(this.#inFlight > 0, 'a call ends once');
+      assert(next === undefined || this.#inFlight === IN_FLIGHT_MAX, 'a call waits only while there is no room');
+      if (next === undefined) this.#inFlight--;
       else next.begin(); // pass the slot on
     }
   }
@@ -497,7 +497,7 @@ export class SessionStore {
   #untilGivenUp<T>(call: () => Promise<T>): Promise<T> {
     if (this.#state === 'given up') return Promise.reject(givenUp());
     return new Promise((resolve, reject) => {
-      const underWay: CallUnderWay = { end: reject, limit: undefined };
+      const underWay: InFlightCall = { end: reject, limit: undefined };
       this.#calls.add(underWay);
       if (this.#hurry !== undefined) this.#limit(underWay);
       call()
@@ -568,12 +568,12 @@ function rangeOf(parts: readonly string[]): KeysBetween {
 }
 
 /** Returns whether the key sorts after all keys with this prefix. */
-function isBehind(key: string, beginning: string): boolean {
+function sortsAfter(key: string, beginning: string): boolean {
   return !key.startsWith(beginning) && Buffer.compare(Buffer.from(key), Buffer.from(beginning)) > 0;
 }
 
 /** Splits operations into chunks that each fit one transaction. */
-function inParts(operations: readonly Operation[]): Operation[][] {
+function inChunks(operations: readonly Operation[]): Operation[][] {
   const parts: Operation[][] = [];
   let bytes = 0;
   for (const operation of operations) {

@@ -18,7 +18,7 @@ import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { type SubscriptionTarget, topicMatches } from '../protocol/topic-filter.js';
 import type { FilterSubscribers } from '../routing/filter-subscribers.js';
-import { NO_SEAT, type Subscription } from '../routing/subscription.js';
+import { NO_SLOT, type Subscription } from '../routing/subscription.js';
 import { IncomingPackets } from './inbound-qos2.js';
 import type { RecordWriter } from './record-writer.js';
 import type { SessionHolder, SessionRecord, WillRecord } from './session-record.js';
@@ -114,7 +114,7 @@ export class Session implements GroupMember {
   link: LinkToClient | undefined;
   /** Whether an earlier connection was sent more than its network link could carry (send-pace.ts). */
   hasSlowLink = false;
-  seat = NO_SEAT;
+  seat = NO_SLOT;
   state: 'open' | 'ended' = 'open';
   /** The user who owns the session, or undefined if it is anonymous. */
   username: string | undefined;

@@ -27,7 +27,7 @@ export const OPERATION_BYTES_MAX = 512 * 1024;
 assert(OPERATIONS_MAX < DEFAULT_REQUEST_LIMITS.operationsMax, 'the metadata takes the condition of the broker, too');
 assert(3 * OPERATION_BYTES_MAX <= DEFAULT_REQUEST_LIMITS.requestBytesMax, 'keys and conditions have room beside it');
 /** Limit on in-flight transactions. Further writes are batched meanwhile. */
-const UNDER_WAY_MAX = 1;
+const IN_FLIGHT_MAX = 1;
 
 export interface SessionWrite {
   /** Two writes of one client id never share a transaction, because both conditions would hold. */
@@ -51,16 +51,16 @@ interface Waiting extends SessionWrite {
 type Outcome = Pick<TransactionResult, 'succeeded' | 'revision'>;
 
 /** Sends the session record writes of one broker. */
-export class GatheredWrites {
+export class WriteBatcher {
   readonly #clock: Clock;
   readonly #transact: (transaction: Transaction) => Promise<TransactionResult>;
   /** Returns whether an error means that the metadata service is unavailable, so that queued writes should fail too. */
   readonly #isGone: (error: unknown) => boolean;
   /** Bounded by the number of sessions, because each session has at most one pending write. */
   readonly #waiting = new BoundedQueue<Waiting>(Number.MAX_SAFE_INTEGER);
-  #underWay = 0;
+  #inFlight = 0;
   /** When the oldest write of the in-flight transaction was submitted. */
-  #underWaySinceMs = 0;
+  #inFlightSinceMs = 0;
   #state: 'idle' | 'gathering' = 'idle';
 
   constructor(
@@ -75,7 +75,7 @@ export class GatheredWrites {
 
   /** How long the oldest write of the in-flight transaction has waited, or 0 if there is none. */
   get waitedMs(): number {
-    return this.#underWay === 0 ? 0 : this.#clock.now() - this.#underWaySinceMs;
+    return this.#inFlight === 0 ? 0 : this.#clock.now() - this.#inFlightSinceMs;
   }
 
   write(write: SessionWrite): Promise<Outcome> {
@@ -83,7 +83,7 @@ export class GatheredWrites {
     assert(write.then.length > 0, 'a write changes something');
     return new Promise((resolve, reject) => {
       this.#waiting.push({ sinceMs: this.#clock.now(), bytes: bytesOf(write.then), resolve, reject, ...write });
-      if (this.#state === 'gathering' || this.#underWay >= UNDER_WAY_MAX) return;
+      if (this.#state === 'gathering' || this.#inFlight >= IN_FLIGHT_MAX) return;
       this.#state = 'gathering';
       queueMicrotask(() => {
         this.#state = 'idle';
@@ -93,21 +93,21 @@ export class GatheredWrites {
   }
 
   #send(): void {
-    while (this.#underWay < UNDER_WAY_MAX) {
-      const group = this.#takeGroup();
+    while (this.#inFlight < IN_FLIGHT_MAX) {
+      const group = this.#takeBatch();
       if (group.length === 0) return;
-      this.#underWay++;
-      this.#underWaySinceMs = at(group, 0).sinceMs;
+      this.#inFlight++;
+      this.#inFlightSinceMs = at(group, 0).sinceMs;
       void this.#run(group).finally(() => {
-        this.#underWay--;
-        assert(this.#underWay >= 0, 'a transaction ends once');
+        this.#inFlight--;
+        assert(this.#inFlight >= 0, 'a transaction ends once');
         this.#send();
       });
     }
   }
 
   /** Dequeues the next batch, which is empty if no queued write is still needed. */
-  #takeGroup(): Waiting[] {
+  #takeBatch(): Waiting[] {
     const group: Waiting[] = [];
     const clientIds = new Set<string>();
     let operations = 0;
@@ -141,7 +141,8 @@ export class GatheredWrites {
       else await this.#runEach(group);
     } catch (error) {
       if (this.#isGone(error)) this.#refuseWaiting(error);
-      if (isUnclear(error) || this.#isGone(error) || group.length === 1) for (const { reject } of group) reject(error);
+      if (isOutcomeUnknown(error) || this.#isGone(error) || group.length === 1)
+        for (const { reject } of group) reject(error);
       else await this.#runEach(group);
     }
   }
@@ -171,6 +172,6 @@ export function bytesOf(operations: readonly Operation[]): number {
 }
 
 /** Returns whether the failed write may have been applied, or may still be. */
-export function isUnclear(error: unknown): boolean {
+export function isOutcomeUnknown(error: unknown): boolean {
   return !(error instanceof CodedError) || error.next === 'unknown';
 }

@@ -13,7 +13,7 @@ export interface HandedAheadOffsets {
   readonly left: readonly (readonly number[])[];
 }
 
-export class HandedAhead {
+export class DeliveredOffsets {
   readonly #to: readonly number[];
   readonly #left: readonly ReadonlySet<number>[];
 
@@ -38,4 +38,4 @@ export class HandedAhead {
   }
 }
 
-export const NOTHING_AHEAD = new HandedAhead({ to: [], left: [] });
+export const NOTHING_AHEAD = new DeliveredOffsets({ to: [], left: [] });

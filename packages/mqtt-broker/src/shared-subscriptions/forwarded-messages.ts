@@ -9,22 +9,22 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { FrameType } from '../cluster/broker-frames.js';
 import { decodeLent, encodeOutcome, type LoanOutcome } from '../cluster/group-frames.js';
-import type { LogFloors } from '../cluster/low-watermarks.js';
-import type { PeerBroker } from '../cluster/peer-connection.js';
+import type { LowWatermarks } from '../cluster/low-watermarks.js';
+import type { PeerConnection } from '../cluster/peer-connection.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { DurableDelivery } from '../delivery/durable-delivery.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
-import { isInTime } from '../delivery/message-expiry.js';
+import { checkExpiry } from '../delivery/message-expiry.js';
 import type { Assignment, AssignmentOwner } from '../delivery/session-delivery.js';
 import { StoredMessage } from '../log/stored-message.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
 import type { Session } from '../session/session.js';
 
-export interface BorrowedMessagesDeps {
+export interface ForwardedMessagesDeps {
   readonly clock: Clock;
   readonly stats: DeliveryStats;
-  readonly floors: Pick<LogFloors, 'lowerTo'>;
+  readonly floors: Pick<LowWatermarks, 'lowerTo'>;
   readonly sessionOf: (clientId: string) => Session | undefined;
 }
 
@@ -36,18 +36,18 @@ interface Borrowed {
 const NOBODY: AssignmentOwner = { settled: () => {}, returned: () => {} };
 const AGAIN_MS = 500;
 
-export class BorrowedMessages {
-  readonly #deps: BorrowedMessagesDeps;
+export class ForwardedMessages {
+  readonly #deps: ForwardedMessagesDeps;
   /** Messages that wait for space in the send window, by session. */
   readonly #waiting = new Map<Session, Borrowed[]>();
   readonly #ended = new AbortController();
 
-  constructor(deps: BorrowedMessagesDeps) {
+  constructor(deps: ForwardedMessagesDeps) {
     this.#deps = deps;
   }
 
   /** Errors: RangeError, CORRUPT_STORED_MESSAGE. */
-  onLent(content: Buffer, from: PeerBroker): void {
+  onLent(content: Buffer, from: PeerConnection): void {
     const { clock, stats, sessionOf } = this.#deps;
     const { number, clientId, terms, at, stored } = decodeLent(content);
     const nowMs = clock.wallTime();
@@ -102,7 +102,7 @@ export class BorrowedMessages {
   #give(session: Session, { assignment, answer }: Borrowed): 'taken' | 'refused' {
     const { clock, stats } = this.#deps;
     const { message } = assignment;
-    if (!isInTime(message, clock.wallTime(), stats, session.clientId)) answer('done');
+    if (!checkExpiry(message, clock.wallTime(), stats, session.clientId)) answer('done');
     else if (session.groupTermsFor(message) === undefined)
       answer('returned'); // the client has left the group
     else if (session.link?.port.mayRead?.(message.topicName) === false) answer('declined');

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { FrameType } from '../cluster/broker-frames.js';
 import { decodeNews } from '../cluster/group-frames.js';
-import { GroupsOfCluster } from './group-coordinator.js';
+import { GroupCoordinator } from './group-coordinator.js';
 
 it('A member stays that is back before its last session here has withdrawn from the group', async () => {
   const told: string[] = [];
@@ -9,7 +9,7 @@ it('A member stays that is back before its last session here has withdrawn from 
     if (type === FrameType.member) told.push(decodeNews(content).is);
   };
   const others = { epoch: 2, firstListed: 1, listed: [], peerOf: () => ({ send }) };
-  const groups = new GroupsOfCluster({
+  const groups = new GroupCoordinator({
     clock: { now: () => 0 },
     options: { inflightMax: 1 },
     shares: { handsOut: 'elsewhere' },

@@ -21,7 +21,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
 import { StorageError } from '@robustmq/storage-adapter';
 import { type BrokerFrame, FrameType } from '../cluster/broker-frames.js';
-import type { OtherBrokers } from '../cluster/cluster-view.js';
+import type { ClusterView } from '../cluster/cluster-view.js';
 import {
   decodeMembership,
   decodeNews,
@@ -31,34 +31,34 @@ import {
   type GroupMembership,
   type GroupNews,
 } from '../cluster/group-frames.js';
-import type { LogFloors } from '../cluster/low-watermarks.js';
-import { HEARD_MS, type PeerBroker } from '../cluster/peer-connection.js';
-import type { AwayPlaces } from '../delivery/offline-index.js';
+import type { LowWatermarks } from '../cluster/low-watermarks.js';
+import { type PeerConnection, REACHABLE_MS } from '../cluster/peer-connection.js';
+import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { SharedSubscription } from '../routing/shared-group.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
 import type { SessionIndex } from '../session/session-index.js';
-import type { BorrowedMessages } from './forwarded-messages.js';
-import type { HandedAheadNote } from './handover-record.js';
-import type { KeptGroups } from './persisted-groups.js';
-import { MembersElsewhere } from './remote-members.js';
+import type { ForwardedMessages } from './forwarded-messages.js';
+import type { HandoverRecord } from './handover-record.js';
+import type { PersistedGroups } from './persisted-groups.js';
+import { RemoteMembers } from './remote-members.js';
 import { consumerOfGroup, type ShareBacklog } from './share-backlog.js';
 import type { ShareDispatcher } from './share-dispatcher.js';
 import type { GroupName } from './share-groups.js';
 
-export interface GroupsOfClusterDeps {
+export interface GroupCoordinatorDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly options: { readonly tenant: string; readonly inflightMax: number; readonly queuedBytesMax: number };
-  readonly others: OtherBrokers;
-  readonly floors: LogFloors;
+  readonly others: ClusterView;
+  readonly floors: LowWatermarks;
   readonly index: SessionIndex;
   readonly shares: ShareDispatcher;
   readonly cursors: CursorCommitter;
-  readonly kept: KeptGroups;
-  readonly ahead: HandedAheadNote;
-  readonly awayPlaces: AwayPlaces;
-  readonly borrowed: BorrowedMessages;
+  readonly kept: PersistedGroups;
+  readonly ahead: HandoverRecord;
+  readonly awayPlaces: OfflineIndex;
+  readonly borrowed: ForwardedMessages;
   /** Returns the offset up to which this broker has dispatched, by message shard. */
   readonly ends: () => readonly number[];
   /** Returns the highest log end known to this broker, by message shard. */
@@ -85,11 +85,11 @@ const UNACKNOWLEDGED_MS_MAX = 1_000;
 /** Maximum cursors deleted per review(). The rest are deleted in later reviews. */
 const DELETED_TOGETHER = 256;
 
-export class GroupsOfCluster {
-  readonly #deps: GroupsOfClusterDeps;
+export class GroupCoordinator {
+  readonly #deps: GroupCoordinatorDeps;
   readonly #own = new Map<string, OwnMember>();
   /** Remote members, by the epoch of their broker. */
-  readonly #elsewhere = new Map<number, MembersElsewhere>();
+  readonly #elsewhere = new Map<number, RemoteMembers>();
   /** Groups whose cursor is being read or written. */
   readonly #taking = new Map<string, Promise<void>>();
   /** Groups that became empty since the last review and still have a stored cursor, by consumer name. */
@@ -109,7 +109,7 @@ export class GroupsOfCluster {
   /** Number of remote members' subscriptions in the index. */
   foreign = 0;
 
-  constructor(deps: GroupsOfClusterDeps) {
+  constructor(deps: GroupCoordinatorDeps) {
     this.#deps = deps;
     deps.shares.handsOut = 'elsewhere';
   }
@@ -128,7 +128,7 @@ export class GroupsOfCluster {
     if (this.#handsOut === undefined || this.#ended.signal.aborted) return Promise.resolve();
     return new Promise<void>((resolve, reject) => {
       if (age === 'new') member.refuse = reject;
-      if (this.#handsOut === this.#deps.others.epoch) this.#keepPlace(name, age).then(resolve, reject);
+      if (this.#handsOut === this.#deps.others.epoch) this.#ensureCursor(name, age).then(resolve, reject);
       else {
         member.waiters.push(resolve);
         this.#tellOf(member, age);
@@ -200,7 +200,7 @@ export class GroupsOfCluster {
   review(): void {
     const { clock, index, others, shares } = this.#deps;
     for (const backlog of shares.backlogs()) this.#dropCursor(backlog);
-    if (clock.now() - this.#reviewedMs < HEARD_MS) return; // gives peers time to report members
+    if (clock.now() - this.#reviewedMs < REACHABLE_MS) return; // gives peers time to report members
     this.#reviewedMs = clock.now();
     const before = this.#emptiedBefore;
     // A joining broker may adopt the sessions of a standalone broker.
@@ -220,7 +220,7 @@ export class GroupsOfCluster {
         continue;
       }
       deleted++;
-      this.#deletePlace(consumer, name);
+      this.#deleteCursor(consumer, name);
     }
   }
 
@@ -244,7 +244,7 @@ export class GroupsOfCluster {
   }
 
   /** Errors: PROTOCOL_ERROR, TypeError, SyntaxError, RangeError. */
-  onFrame({ type, content }: BrokerFrame, from: PeerBroker): void {
+  onFrame({ type, content }: BrokerFrame, from: PeerConnection): void {
     if (type === FrameType.lent || type === FrameType.lentFleeting) this.#deps.borrowed.onLent(content, from);
     else if (type === FrameType.counted) this.#onCounted(decodeMembership(content));
     else if (type === FrameType.member) this.#onNews(decodeNews(content), from);
@@ -308,7 +308,7 @@ export class GroupsOfCluster {
     shares.handsOut = 'here';
     this.#begin();
     for (const { membership, waiters } of this.#own.values())
-      void this.#keepPlace(membership, 'known').then(() => {
+      void this.#ensureCursor(membership, 'known').then(() => {
         for (const resolve of waiters.splice(0)) resolve();
       });
   }
@@ -321,15 +321,15 @@ export class GroupsOfCluster {
   }
 
   /** Ensures that the group has a stored cursor, if it needs one. Never rejects. */
-  async #keepPlace(name: GroupName, age: 'new' | 'known'): Promise<void> {
+  async #ensureCursor(name: GroupName, age: 'new' | 'known'): Promise<void> {
     this.#uncounted++;
-    await this.#findPlace(name, age);
+    await this.#resolveCursor(name, age);
     this.#uncounted--;
     assert(this.#uncounted >= 0, 'a member is counted once');
   }
 
   /** Determines the group's cursor and stores it. A failed write is retried. */
-  async #findPlace(name: GroupName, age: 'new' | 'known'): Promise<void> {
+  async #resolveCursor(name: GroupName, age: 'new' | 'known'): Promise<void> {
     const { index, shares, cursors, knownEnds } = this.#deps;
     if (shares.handsOut === 'elsewhere') await this.#begun;
     const group = index.groupOf(name);
@@ -340,14 +340,14 @@ export class GroupsOfCluster {
     const earlier = this.#taking.get(consumer);
     if (earlier !== undefined) {
       await earlier;
-      await this.#findPlace(name, age); // that may have been an earlier group with this name
+      await this.#resolveCursor(name, age); // that may have been an earlier group with this name
       return;
     }
     if (cursors.committedOf(backlog) !== undefined) return;
     // A group that has only queued in memory so far needs no earlier messages from the log.
     const isNew = backlog.isDurable || !shares.storesAll || (age === 'new' && this.isSettled);
     if (isNew && !backlog.isDurable) backlog.becomeDurable(knownEnds());
-    const taking = (isNew ? this.#commitPlace(backlog) : this.#takePlace(backlog, age)).finally(() =>
+    const taking = (isNew ? this.#commitCursor(backlog) : this.#loadCursor(backlog, age)).finally(() =>
       this.#taking.delete(consumer),
     );
     this.#taking.set(consumer, taking);
@@ -355,7 +355,7 @@ export class GroupsOfCluster {
   }
 
   /** Resumes the group from its stored cursor, if it has one. */
-  async #takePlace({ consumer, name }: ShareBacklog, age: 'new' | 'known'): Promise<void> {
+  async #loadCursor({ consumer, name }: ShareBacklog, age: 'new' | 'known'): Promise<void> {
     const { clock, logger, index, shares, cursors, floors, awayPlaces, ends, knownEnds, ahead, onTaken } = this.#deps;
     const { signal } = this.#ended;
     const since = age === 'new' ? knownEnds() : ends();
@@ -368,7 +368,7 @@ export class GroupsOfCluster {
         const backlog = shares.backlogOf(group);
         awayPlaces.addUnexplored(ends().map((to, shard) => ({ shard, offset: places[shard] ?? to, to })));
         backlog.becomeDurable(places, ahead.of(name, ends()));
-        await this.#commitPlace(backlog);
+        await this.#commitCursor(backlog);
         shares.wake(backlog);
         onTaken();
         return;
@@ -382,7 +382,7 @@ export class GroupsOfCluster {
    * Resolves when the cursor is stored, the group no longer needs one, or this broker stops. Each failed attempt
    * rejects the new local members. New remote members time out instead.
    */
-  async #commitPlace(backlog: ShareBacklog): Promise<void> {
+  async #commitCursor(backlog: ShareBacklog): Promise<void> {
     const { clock, logger, shares, cursors, kept } = this.#deps;
     const { signal } = this.#ended;
     for (;;) {
@@ -405,14 +405,14 @@ export class GroupsOfCluster {
     const { index, shares } = this.#deps;
     if (index.groupOf(name) !== undefined) return;
     const backlog = shares.forget(name);
-    if (backlog?.isDurable) void this.#leavePlace(backlog);
+    if (backlog?.isDurable) void this.#releaseCursor(backlog);
   }
 
   /**
    * Commits the cursor of a group that has no known member left. The cursor is not deleted yet, because the last member
    * may have migrated to a peer that has not reported it.
    */
-  async #leavePlace(backlog: ShareBacklog): Promise<void> {
+  async #releaseCursor(backlog: ShareBacklog): Promise<void> {
     const { cursors, kept } = this.#deps;
     kept.add(backlog.name).catch(() => {}); // best effort; earlier versions did not record every group
     await cursors.commitWhole(backlog);
@@ -427,11 +427,11 @@ export class GroupsOfCluster {
     if (!backlog.isDurable || shares.needsCursor(group) || backlog.isBehind || this.#taking.has(consumer)) return;
     backlog.becomeTransient();
     cursors.release(backlog);
-    this.#deletePlace(consumer, name);
+    this.#deleteCursor(consumer, name);
   }
 
   /** Deletes a group's cursor. Members that join meanwhile wait for the deletion. */
-  #deletePlace(consumer: string, name: GroupName): void {
+  #deleteCursor(consumer: string, name: GroupName): void {
     const { logger, cursors, kept } = this.#deps;
     const deleting = cursors
       .remove(consumer)
@@ -445,9 +445,9 @@ export class GroupsOfCluster {
     this.#taking.set(consumer, deleting);
   }
 
-  #onNews(news: GroupNews, from: PeerBroker): void {
+  #onNews(news: GroupNews, from: PeerConnection): void {
     const { options, index, shares } = this.#deps;
-    const members = this.#elsewhere.get(from.epoch) ?? new MembersElsewhere(from, options.queuedBytesMax);
+    const members = this.#elsewhere.get(from.epoch) ?? new RemoteMembers(from, options.queuedBytesMax);
     this.#elsewhere.set(from.epoch, members);
     if (news.is === 'all') members.state = 'known';
     else if (news.is === 'room') {
@@ -464,7 +464,7 @@ export class GroupsOfCluster {
       const subscription = { session: member, qos, retainAsPublished, subscriptionIdentifier };
       if (index.addShared({ group, filter }, subscription) === 'added') this.foreign++;
       assert(this.foreign <= index.sharedSize, 'members elsewhere are some of all');
-      void this.#keepPlace(news, age).then(() => {
+      void this.#ensureCursor(news, age).then(() => {
         if (shares.handsOut === 'elsewhere') return;
         if (this.#ended.signal.aborted && !this.#hasPlace(news)) return; // left to the next coordinator
         from.send(FrameType.counted, encodeMembership(news));
@@ -482,7 +482,7 @@ export class GroupsOfCluster {
     return group !== undefined && cursors.committedOf(shares.backlogOf(group)) !== undefined;
   }
 
-  #remove(members: MembersElsewhere, membership: GroupMembership): void {
+  #remove(members: RemoteMembers, membership: GroupMembership): void {
     const { group, filter, clientId } = membership;
     const member = members.get(clientId);
     if (member === undefined || !this.#deps.index.removeShared({ group, filter }, member)) return;
@@ -493,7 +493,7 @@ export class GroupsOfCluster {
     this.#forgetIfEmpty(membership);
   }
 
-  #withdraw(members: MembersElsewhere, whose: 'transient' | 'all'): void {
+  #withdraw(members: RemoteMembers, whose: 'transient' | 'all'): void {
     for (const membership of members.memberships(whose)) this.#remove(members, membership);
   }
 

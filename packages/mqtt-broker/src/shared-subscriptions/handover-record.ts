@@ -10,14 +10,14 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { list, object, wholeNumber } from '../session/json-field-validators.js';
-import { HandedAhead, type HandedAheadOffsets, NOTHING_AHEAD } from './delivered-offsets.js';
+import { DeliveredOffsets, type HandedAheadOffsets, NOTHING_AHEAD } from './delivered-offsets.js';
 import type { ShareBacklog } from './share-backlog.js';
 import type { GroupName } from './share-groups.js';
 
 /** A metadata request is limited to 1.5 MiB. Groups that do not fit in the record get duplicates. */
 const BYTES_MAX = MiB;
 
-export class HandedAheadNote {
+export class HandoverRecord {
   readonly #meta: MetaClient;
   readonly #logger: Logger;
   readonly #key: string;
@@ -42,10 +42,10 @@ export class HandedAheadNote {
    * Returns a group's delivered offsets. They are capped at the current log `ends`, because a shard may have been
    * recreated since.
    */
-  of(name: GroupName, ends: readonly number[]): HandedAhead {
+  of(name: GroupName, ends: readonly number[]): DeliveredOffsets {
     const found = this.#found.get(keyOf(name));
     if (found === undefined) return NOTHING_AHEAD;
-    return new HandedAhead({ ...found, to: found.to.map((offset, shard) => Math.min(offset, ends[shard] ?? 0)) });
+    return new DeliveredOffsets({ ...found, to: found.to.map((offset, shard) => Math.min(offset, ends[shard] ?? 0)) });
   }
 
   /** Writes the record. Call after dispatching has stopped. Never rejects. */

@@ -7,10 +7,10 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { filterInKey } from '../cluster/exclusive-filters.js';
-import { entriesBelow } from '../metadata/read-prefix.js';
+import { readPrefix } from '../metadata/read-prefix.js';
 import type { GroupName } from './share-groups.js';
 
-export class KeptGroups {
+export class PersistedGroups {
   readonly #meta: MetaClient;
   readonly #prefix: string;
   readonly #noted = new Set<string>();
@@ -22,7 +22,7 @@ export class KeptGroups {
 
   /** Reads the names of all recorded groups. Errors: MetaError. */
   async read(): Promise<readonly GroupName[]> {
-    const { entries } = await entriesBelow(this.#meta, this.#prefix);
+    const { entries } = await readPrefix(this.#meta, this.#prefix);
     for (const name of entries.keys()) this.#noted.add(this.#prefix + name);
     return Array.from(entries.values(), (name) => {
       const [group = '', ...levels] = name.toString('utf8').split('/'); // group names contain no slash

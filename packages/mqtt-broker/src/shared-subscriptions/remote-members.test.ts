@@ -10,12 +10,12 @@ import {
   encodeOutcome,
   type GroupNews,
 } from '../cluster/group-frames.js';
-import type { PeerBroker } from '../cluster/peer-connection.js';
+import type { PeerConnection } from '../cluster/peer-connection.js';
 import type { Assignment } from '../delivery/session-delivery.js';
 import { StoredMessage } from '../log/stored-message.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
-import { MembersElsewhere } from './remote-members.js';
+import { RemoteMembers } from './remote-members.js';
 
 const MEMBER = { clientId: 'über', group: 'g', filter: 'a/#' };
 
@@ -49,7 +49,7 @@ it('lends a client no more than it takes, and has back what its broker does not 
     isHeard: true,
     send: (type: number, content: Buffer) => type === FrameType.lent && sent.push(content),
     sendFleeting: (frame: Buffer) => fleeting.push(frame),
-  } as unknown as PeerBroker; // a partial stub
+  } as unknown as PeerConnection; // a partial stub
   const events: string[] = [];
   const offer = (payload: string, qos: QoS = 1): Assignment => ({
     message: new OutgoingMessage(
@@ -69,7 +69,7 @@ it('lends a client no more than it takes, and has back what its broker does not 
     onDetach: 'return',
   });
 
-  const broker = new MembersElsewhere(peer, 1000);
+  const broker = new RemoteMembers(peer, 1000);
   const member = broker.open('c', 'durable');
   expect(member.take(offer('early'))).toBe('refused'); // offline
   member.connected(2);

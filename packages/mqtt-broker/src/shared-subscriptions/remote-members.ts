@@ -9,13 +9,13 @@
 import { assert } from '@robustmq/stdx/assert';
 import { encodeFrame, FrameType } from '../cluster/broker-frames.js';
 import { encodeLent, type GroupMembership, type LoanOutcome } from '../cluster/group-frames.js';
-import type { PeerBroker } from '../cluster/peer-connection.js';
+import type { PeerConnection } from '../cluster/peer-connection.js';
 import type { GroupMember } from '../delivery/group-member.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
 import type { Assignment } from '../delivery/session-delivery.js';
 
 interface Loan {
-  readonly member: MemberElsewhere;
+  readonly member: RemoteMember;
   readonly assignment: Assignment;
 }
 
@@ -23,17 +23,17 @@ const NUMBER_MAX = 0xffff_ffff;
 /** Maximum number of unauthorized topics cached per client, so that their messages are not offered again. */
 const DECLINED_MAX = 1000;
 
-export class MembersElsewhere {
-  readonly #peer: PeerBroker;
+export class RemoteMembers {
+  readonly #peer: PeerConnection;
   /** Maximum bytes lent to one client at a time. */
   readonly bytesMax: number;
-  readonly #members = new Map<string, MemberElsewhere>();
+  readonly #members = new Map<string, RemoteMember>();
   readonly #loans = new Map<number, Loan>();
   #lastNumber = 0;
   /** `known`: the peer has sent its complete initial member snapshot. */
   state: 'telling' | 'known' | 'ended' = 'telling';
 
-  constructor(peer: PeerBroker, bytesMax: number) {
+  constructor(peer: PeerConnection, bytesMax: number) {
     this.#peer = peer;
     this.bytesMax = bytesMax;
   }
@@ -42,14 +42,14 @@ export class MembersElsewhere {
     return this.#peer.isHeard;
   }
 
-  get(clientId: string): MemberElsewhere | undefined {
+  get(clientId: string): RemoteMember | undefined {
     return this.#members.get(clientId);
   }
 
-  open(clientId: string, lifetime: GroupMember['lifetime']): MemberElsewhere {
+  open(clientId: string, lifetime: GroupMember['lifetime']): RemoteMember {
     const known = this.#members.get(clientId);
     if (known?.lifetime === lifetime) return known;
-    const member = new MemberElsewhere(this, clientId, lifetime);
+    const member = new RemoteMember(this, clientId, lifetime);
     this.#members.set(clientId, member);
     return member;
   }
@@ -63,13 +63,13 @@ export class MembersElsewhere {
   }
 
   /** Removes the member if it no longer belongs to any group. */
-  forget(member: MemberElsewhere): void {
+  forget(member: RemoteMember): void {
     const { clientId, groups } = member;
     assert(this.#members.get(clientId) === member, 'an older member does not take away a newer one');
     if (groups.size === 0) this.#members.delete(clientId);
   }
 
-  lend(member: MemberElsewhere, assignment: Assignment): void {
+  lend(member: RemoteMember, assignment: Assignment): void {
     assert(this.state !== 'ended', 'nothing is lent to a broker that has ended');
     const { message, terms, at } = assignment;
     const { clientId } = member;
@@ -91,7 +91,7 @@ export class MembersElsewhere {
   }
 
   /** Ends a loan and returns its member, which can now accept another message. */
-  onOutcome(number: number, outcome: LoanOutcome): MemberElsewhere | undefined {
+  onOutcome(number: number, outcome: LoanOutcome): RemoteMember | undefined {
     const loan = this.#loans.get(number);
     if (loan === undefined) return undefined; // lent by an earlier coordinator
     this.#loans.delete(number);
@@ -121,8 +121,8 @@ export class MembersElsewhere {
   }
 }
 
-export class MemberElsewhere implements GroupMember {
-  readonly #broker: MembersElsewhere;
+export class RemoteMember implements GroupMember {
+  readonly #broker: RemoteMembers;
   readonly clientId: string;
   readonly lifetime: GroupMember['lifetime'];
   readonly isLocal = false;
@@ -134,7 +134,7 @@ export class MemberElsewhere implements GroupMember {
   heldBytes = 0;
   #declined: Set<string> | undefined;
 
-  constructor(broker: MembersElsewhere, clientId: string, lifetime: GroupMember['lifetime']) {
+  constructor(broker: RemoteMembers, clientId: string, lifetime: GroupMember['lifetime']) {
     this.#broker = broker;
     this.clientId = clientId;
     this.lifetime = lifetime;

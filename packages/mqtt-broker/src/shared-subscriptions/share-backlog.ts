@@ -11,9 +11,9 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
-import { FilterPlaces } from '../delivery/filter-offsets.js';
+import { FilterOffsets } from '../delivery/filter-offsets.js';
 import type { GroupMember } from '../delivery/group-member.js';
-import type { AwayPlaces } from '../delivery/offline-index.js';
+import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { AssignmentOwner } from '../delivery/session-delivery.js';
 import { SubscriberQueue, type SubscriberQueueDeps, shareName } from '../delivery/subscriber-queue.js';
 import type { CursorOwner } from '../log/cursor-owner.js';
@@ -35,11 +35,11 @@ export interface WaitingMessage {
 export interface ShareBacklogDeps extends SubscriberQueueDeps {
   readonly options: SubscriberQueueDeps['options'] & { readonly tenant: string };
   readonly log: Omit<LogPositionsDeps, 'places'>;
-  readonly awayPlaces: AwayPlaces;
+  readonly awayPlaces: OfflineIndex;
 }
 
 /** Records the positions of the group's messages while all members are offline. */
-class GroupPlaces extends FilterPlaces {
+class GroupPlaces extends FilterOffsets {
   readonly #backlog: ShareBacklog;
 
   constructor(backlog: ShareBacklog) {
@@ -76,7 +76,7 @@ export class ShareBacklog implements CursorOwner {
   reader: ShardReader | undefined;
   /** Receives the outcomes of the messages assigned to members. */
   owner: AssignmentOwner | undefined;
-  readonly places: FilterPlaces = new GroupPlaces(this);
+  readonly places: FilterOffsets = new GroupPlaces(this);
 
   constructor(group: SharedGroup<GroupMember>, deps: ShareBacklogDeps) {
     this.consumer = consumerOfGroup(deps.options.tenant, group);
@@ -154,7 +154,7 @@ export class ShareBacklog implements CursorOwner {
 
   putOff(at: StoredAt): void {
     assert(this.#positions !== undefined, 'what is put off lies in the log');
-    this.#positions.putOff(at);
+    this.#positions.markUnread(at);
   }
 
   /** Whether the log has unread messages for the group. */

@@ -10,8 +10,8 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { GroupMember } from '../delivery/group-member.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
-import { isInTime } from '../delivery/message-expiry.js';
-import type { AwayPlaces } from '../delivery/offline-index.js';
+import { checkExpiry } from '../delivery/message-expiry.js';
+import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { Assignment, AssignmentOwner, SubscriptionTerms } from '../delivery/session-delivery.js';
 import { type SubscriberQueueDeps, shareName } from '../delivery/subscriber-queue.js';
 import type { LogPositionsDeps, UnreadRange } from '../log/log-positions.js';
@@ -29,7 +29,7 @@ export interface ShareDispatcherDeps extends SubscriberQueueDeps {
   readonly clock: Clock;
   readonly reader: MessageReader;
   readonly log: Omit<LogPositionsDeps, 'places'>;
-  readonly awayPlaces: AwayPlaces;
+  readonly awayPlaces: OfflineIndex;
   readonly cursors: CursorCommitter;
   /** Returns the groups to which the member belongs. */
   readonly groupsOf: (member: GroupMember) => ReadonlySet<SharedGroup<GroupMember>> | undefined;
@@ -234,7 +234,7 @@ export class ShareDispatcher {
       offer: (message, at, nowMs) => {
         const isWanted = message.qos > 0 && topicMatches(backlog.name.filter, message.topicName);
         if (!isWanted || backlog.hadBefore(at)) return 'taken';
-        if (!isInTime(message, nowMs, this.#deps.stats, backlog.shareName)) return 'taken';
+        if (!checkExpiry(message, nowMs, this.#deps.stats, backlog.shareName)) return 'taken';
         return this.#handOut(backlog, { message, at });
       },
       moveTo: (at) => backlog.moveTo(at),
@@ -275,7 +275,7 @@ export class ShareDispatcher {
   }
 
   #isInTime({ message }: WaitingMessage, { shareName: group }: ShareBacklog): boolean {
-    return isInTime(message, this.#deps.clock.wallTime(), this.#deps.stats, group);
+    return checkExpiry(message, this.#deps.clock.wallTime(), this.#deps.stats, group);
   }
 }
 

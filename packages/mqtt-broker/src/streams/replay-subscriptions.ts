@@ -21,10 +21,10 @@ import { type ShardId, type ShardStorage, StorageError } from '@robustmq/storage
 import { isBridge } from '../access/bridge-client-id.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
-import { isInTime } from '../delivery/message-expiry.js';
-import { earliest, oldestAt } from '../delivery/oldest-queued-message.js';
+import { checkExpiry } from '../delivery/message-expiry.js';
+import { earliest, oldestPublishTime } from '../delivery/oldest-queued-message.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
-import { numberedMessage } from '../delivery/stream-offset-property.js';
+import { withStreamOffset } from '../delivery/stream-offset-property.js';
 import { findReplayStart } from '../log/find-replay-start.js';
 import type { UnreadRange } from '../log/log-positions.js';
 import type { StoredAt } from '../log/message-position.js';
@@ -131,7 +131,7 @@ export class ReplaySubscriptions {
     const { record, filter, start } = request;
     const known = this.#bySession.get(session)?.get(record.topicFilter);
     if (known !== undefined && how === 'resume') {
-      await this.#goOn(known, record);
+      await this.#continue(known, record);
       return;
     }
     const shard = this.shardOf(session, request, record) ?? this.#deps.streams.coveringOrThrow(filter).shard;
@@ -152,11 +152,11 @@ export class ReplaySubscriptions {
     } finally {
       if (how === 'resume') this.#pump(replay); // the client may have connected by now
     }
-    if (how === 'anew') await this.#keepPlace(replay, known);
+    if (how === 'anew') await this.#storeCursor(replay, known);
   }
 
   /** Continues the replay that belongs to this record. Errors: StorageError. */
-  async #goOn(known: Replay, record: SubscriptionRecord): Promise<void> {
+  async #continue(known: Replay, record: SubscriptionRecord): Promise<void> {
     let before = known.before;
     while (before !== undefined && before.record !== record) before = before.before;
     if (before === undefined) {
@@ -168,14 +168,14 @@ export class ReplaySubscriptions {
     this.#drop(known);
     this.#enter(before);
     this.#pump(before);
-    await this.#keepPlace(before, known);
+    await this.#storeCursor(before, known);
   }
 
   /**
    * Stores a replay's cursor before SUBACK, because the start position could not be recovered after a restart
    * otherwise. `last` is the replay that owned the cursor before. Errors: StorageError.
    */
-  async #keepPlace(replay: Replay, last: Replay | undefined): Promise<void> {
+  async #storeCursor(replay: Replay, last: Replay | undefined): Promise<void> {
     const { cursors } = this.#deps;
     if (last !== undefined) await cursors.commit(last); // finish its pending commit first
     if (replay.session.lifetime !== 'durable' || replay.state !== 'open') return;
@@ -205,7 +205,7 @@ export class ReplaySubscriptions {
       if (position === undefined || offset >= endOf(shard)) return undefined;
       const termsFor = (message: OutgoingMessage, { offset }: StoredAt) =>
         replay.wants(message, offset) ? replay.terms : undefined;
-      return oldestAt([{ shard, offset }], { reader, termsFor }, consumer);
+      return oldestPublishTime([{ shard, offset }], { reader, termsFor }, consumer);
     });
     return earliest(await Promise.all(found));
   }
@@ -387,7 +387,7 @@ export class ReplaySubscriptions {
       next: () => this.#next(replay),
       endOfRange: ({ offset }) => (replay.position === offset ? this.#next(replay)?.to : undefined),
       offer: (message, { offset }, nowMs) => {
-        if (!replay.wants(message, offset) || !isInTime(message, nowMs, this.#deps.stats)) return 'taken';
+        if (!replay.wants(message, offset) || !checkExpiry(message, nowMs, this.#deps.stats)) return 'taken';
         return this.#offer(replay, message, offset);
       },
       moveTo: ({ offset }) => replay.moveTo(offset),
@@ -431,7 +431,7 @@ export class ReplaySubscriptions {
    */
   #numbered(message: OutgoingMessage, offset: number): OutgoingMessage {
     if (this.#lastNumbered?.of === message) return this.#lastNumbered.numbered;
-    const numbered = numberedMessage(message, offset, this.#deps.clock.wallTime());
+    const numbered = withStreamOffset(message, offset, this.#deps.clock.wallTime());
     this.#lastNumbered = { of: message, numbered };
     return numbered;
   }

@@ -8,7 +8,7 @@ import { isFailure, type ReasonCode } from '../protocol/reason-codes.js';
 import type { LinkToClient } from '../session/session.js';
 
 /** Sends an MQTT 3.1 SUBACK. It has no failure code, so it reports a QoS even for a rejected filter (§3.8). */
-export function answerOld(
+export function sendMqtt31Suback(
   { port, profile }: LinkToClient,
   { packetId, subscriptions }: SubscribePacket,
   codes: readonly ReasonCode[],
@@ -21,7 +21,7 @@ export function answerOld(
   if (suback) port.outbox.write(suback);
 }
 
-export function answerUnsubscribe(
+export function sendUnsuback(
   { port, profile }: LinkToClient,
   { packetId }: UnsubscribePacket,
   reasonCodes: readonly ReasonCode[],
@@ -34,7 +34,7 @@ export function answerUnsubscribe(
 const SUBACK_MS_MAX = 25_000;
 
 /** Waits for the steps that a SUBACK depends on. Rejects if a step fails, or on timeout. */
-export function inTime(clock: Clock, steps: readonly Promise<void>[]): Promise<unknown> {
+export function withSubackTimeout(clock: Clock, steps: readonly Promise<void>[]): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const timer = clock.setTimer(SUBACK_MS_MAX, () =>
       reject(new Error(`storage or another broker has not confirmed it within ${SUBACK_MS_MAX / 1000} s`)),

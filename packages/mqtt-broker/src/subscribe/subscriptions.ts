@@ -13,7 +13,7 @@ import { inPortions } from '@robustmq/stdx/portioned-loop';
 import { isBridge } from '../access/bridge-client-id.js';
 import type { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { ExclusiveFilters } from '../cluster/exclusive-filters.js';
-import type { KnowledgeOfMove, ToldFilters } from '../cluster/filter-announcer.js';
+import type { FilterAnnouncer, KnowledgeOfMove } from '../cluster/filter-announcer.js';
 import type { FilterKind } from '../cluster/filter-table.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
@@ -32,13 +32,13 @@ import type { RetainedStore } from '../retained/retained-store.js';
 import type { HeldSubscription, LinkToClient, Session } from '../session/session.js';
 import type { SessionIndex } from '../session/session-index.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
-import type { GroupsOfCluster } from '../shared-subscriptions/group-coordinator.js';
+import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import { besideOwn, type IdentifiedRequest } from './auto-subscribe-request.js';
 import { heldLike, isExclusive } from './exclusive-prefix.js';
 import { earlierOf } from './qos-downgrade.js';
 import type { RetainedOnSubscribe } from './retained-on-subscribe.js';
-import { answerOld, answerUnsubscribe, inTime } from './subscribe-acks.js';
+import { sendMqtt31Suback, sendUnsuback, withSubackTimeout } from './subscribe-acks.js';
 
 export interface SubscriptionsDeps {
   readonly options: ResolvedEngineOptions;
@@ -51,10 +51,10 @@ export interface SubscriptionsDeps {
   readonly retainedOnSubscribe: RetainedOnSubscribe;
   /** Returns the start offsets of a new subscription: the log ends of the message shards in which the session lags. */
   readonly sinceFor: (session: Session) => ReadonlyMap<number, number>;
-  readonly shareGroups: Pick<GroupsOfCluster, 'came' | 'joined' | 'left'>;
+  readonly shareGroups: Pick<GroupCoordinator, 'came' | 'joined' | 'left'>;
   readonly replays: ReplaySubscriptions;
   /** Announces this broker's filters to its peers. */
-  readonly told: ToldFilters;
+  readonly told: FilterAnnouncer;
   readonly changed: ChangedSubscriptions;
   /** The cluster-wide ownership of exclusive filters. */
   readonly exclusive: ExclusiveFilters;
@@ -104,7 +104,7 @@ export class Subscriptions {
   /** The local session that holds each exclusive filter. */
   readonly #exclusive = new Map<string, Session>();
   /** Maps each subscription that could not be stored to its predecessor, so that a later rollback skips it. */
-  readonly #notKept = new WeakMap<SubscriptionRecord, HeldSubscription | undefined>();
+  readonly #notStored = new WeakMap<SubscriptionRecord, HeldSubscription | undefined>();
 
   constructor(deps: SubscriptionsDeps) {
     this.#deps = deps;
@@ -123,13 +123,13 @@ export class Subscriptions {
     }
     this.#deps.onGranting(link.port);
     const { codes, granted, reasonString } = this.#grantAll(session, packet, refusals);
-    const kept = granted.length === 0 || (await this.#keep(session, 'a subscription', granted)) === 'kept';
-    if (!kept) for (const one of granted.reverse()) await this.#takeBack(session, one);
+    const kept = granted.length === 0 || (await this.#persist(session, 'a subscription', granted)) === 'kept';
+    if (!kept) for (const one of granted.reverse()) await this.#rollBack(session, one);
     const reasonCodes = kept ? codes : codes.map((code) => (code < 0x80 ? ReasonCode.unspecifiedError : code));
     if (packet.packetId === NO_PACKET) {
       if (reasonCodes.some(isFailure)) this.#reportUnasked(session, packet, reasonCodes);
     } else if (link.port.version === 3) {
-      if (kept) answerOld(link, packet, reasonCodes);
+      if (kept) sendMqtt31Suback(link, packet, reasonCodes);
       else link.port.disconnect(ReasonCode.unspecifiedError); // MQTT 3.1 has no failure code
     } else {
       const properties = reasonString === undefined ? undefined : { reasonString };
@@ -187,14 +187,14 @@ export class Subscriptions {
     );
     // A crash before this write restores the subscription, but the client has no UNSUBACK and retries. The write
     // includes earlier changes that could not be stored.
-    const kept = (await this.#keep(session, 'the end of a subscription')) === 'kept';
+    const kept = (await this.#persist(session, 'the end of a subscription')) === 'kept';
     const codes = kept ? reasonCodes : reasonCodes.map(() => ReasonCode.unspecifiedError);
     if (packet.topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
     if (!kept && link.port.version !== 5) {
       link.port.disconnect(ReasonCode.unspecifiedError); // no failure code in MQTT 3
       return;
     }
-    if (packet.packetId !== NO_PACKET) answerUnsubscribe(link, packet, codes);
+    if (packet.packetId !== NO_PACKET) sendUnsuback(link, packet, codes);
     link.port.observer?.onUnsubscribed(packet.topicFilters);
   }
 
@@ -224,7 +224,7 @@ export class Subscriptions {
         dropped.push(subscription.number);
         continue;
       }
-      enforced.push(this.#enforce(session, { target, record: subscription, replay: 'resume' }));
+      enforced.push(this.#activate(session, { target, record: subscription, replay: 'resume' }));
     }
     // Wait for all of them, because callers rely on every filter having been announced.
     for (const outcome of await Promise.allSettled(enforced)) if (outcome.status === 'rejected') throw outcome.reason;
@@ -363,7 +363,7 @@ export class Subscriptions {
     const hasRetained = this.#getsRetained(target, { retainHandling, isNew: before === undefined });
     const record = this.#recordOf(session, request, { target, known: before?.record, ends, hasRetained });
     const replay = retainHandling === 0 || before === undefined ? 'anew' : 'resume';
-    const kept = this.#enforce(session, { target, record, replay });
+    const kept = this.#activate(session, { target, record, replay });
     kept.catch(() => {}); // reported by #keep()
     return { kept, before, record, target, retained: hasRetained ? 'begin' : 'none' };
   }
@@ -466,7 +466,7 @@ export class Subscriptions {
   }
 
   /** Activates a subscription immediately. Resolves when its state outside the session record is stored. */
-  async #enforce(session: Session, { target, record, replay }: Enforced): Promise<void> {
+  async #activate(session: Session, { target, record, replay }: Enforced): Promise<void> {
     assert(session.state === 'open', 'a session that has ended subscribes to nothing');
     const before = heldLike(session, record.topicFilter, target);
     const kindBefore = before && this.#kindOf(session, before);
@@ -540,10 +540,10 @@ export class Subscriptions {
    * Rolls back to the previous subscription because the new one could not be stored. Does nothing if the new one has
    * since been removed or replaced.
    */
-  async #takeBack(session: Session, { record: taken, before: replaced }: Granted): Promise<void> {
+  async #rollBack(session: Session, { record: taken, before: replaced }: Granted): Promise<void> {
     let before = replaced;
-    while (before !== undefined && this.#notKept.has(before.record)) before = this.#notKept.get(before.record);
-    this.#notKept.set(taken, before);
+    while (before !== undefined && this.#notStored.has(before.record)) before = this.#notStored.get(before.record);
+    this.#notStored.set(taken, before);
     if (session.subscriptions.get(taken.topicFilter)?.record !== taken) return;
     const fields = { clientId: session.clientId, topicFilter: before?.record.topicFilter };
     const isLost = before?.target.kind === 'exclusive' && this.#isAnothers(before.target.filter, session);
@@ -554,9 +554,9 @@ export class Subscriptions {
     }
     const { record, target } = before;
     try {
-      const enforced = this.#enforce(session, { ...before, replay: 'resume' });
+      const enforced = this.#activate(session, { ...before, replay: 'resume' });
       if (target.kind === 'exclusive') void this.#takeAgain(session, record.topicFilter, target.filter);
-      await inTime(this.#deps.clock, [enforced]);
+      await withSubackTimeout(this.#deps.clock, [enforced]);
       const held = session.subscriptions.get(record.topicFilter);
       // The replacement may have stopped the retained messages.
       if (held?.record.retained === 'owed') this.#deps.retainedReader.begin(session, held);
@@ -575,14 +575,14 @@ export class Subscriptions {
     return session.lifetime === 'durable' && isRead ? 'kept' : 'live';
   }
 
-  async #keep(
+  async #persist(
     session: Session,
     what: 'a subscription' | 'the end of a subscription',
     granted: readonly Granted[] = [],
   ): Promise<'kept' | 'failed'> {
     try {
       if (session.lifetime === 'durable') await session.writer.saveSubscriptions();
-      await inTime(
+      await withSubackTimeout(
         this.#deps.clock,
         granted.map(({ kept }) => kept),
       );

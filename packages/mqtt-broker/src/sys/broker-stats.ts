@@ -1,16 +1,16 @@
 import type { ConnectionCounters } from '../connection/connection-deps.js';
 import type { ReadTurn } from '../connection/read-scheduler.js';
-import type { WriteTurn } from '../delivery/flush-scheduler.js';
-import type { PacketMemory } from '../delivery/inbound-memory.js';
+import type { FlushScheduler } from '../delivery/flush-scheduler.js';
+import type { InboundMemory } from '../delivery/inbound-memory.js';
 import type { EngineStats } from '../engine-api/engine-contract.js';
 import type { LimitReport } from '../limits/limit-report.js';
 import type { ProtocolChecks } from '../limits/protocol-checks.js';
 
 export interface BrokerNumbers {
   readonly counters: ConnectionCounters;
-  readonly turn: WriteTurn;
+  readonly turn: FlushScheduler;
   readonly reads: ReadTurn;
-  readonly packets: PacketMemory;
+  readonly packets: InboundMemory;
   readonly connections: () => number;
   readonly connectionsRejected: () => number;
   readonly limits: LimitReport;

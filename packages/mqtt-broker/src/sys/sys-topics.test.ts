@@ -3,14 +3,18 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { Readings } from '../cluster/peer-sys-stats.js';
 import { newConnectionCounters } from '../connection/connection-deps.js';
-import { WriteTurn } from '../delivery/flush-scheduler.js';
+import { FlushScheduler } from '../delivery/flush-scheduler.js';
 import type { EngineStats } from '../engine-api/engine-contract.js';
 import type { BrokerNumbers } from './broker-stats.js';
 import { SysTopics, type SysTopicsDeps } from './sys-topics.js';
 
 function sysTopics(clock: ManualClock, engine: SysTopicsDeps['engine']): SysTopics {
   const stats = () => ({ sessions: 2, sessionsOnline: 2, messagesDelivered: 0, messagesDropped: {} }) as EngineStats;
-  const numbers = { counters: newConnectionCounters(), turn: new WriteTurn(clock), engine: stats } as BrokerNumbers;
+  const numbers = {
+    counters: newConnectionCounters(),
+    turn: new FlushScheduler(clock),
+    engine: stats,
+  } as BrokerNumbers;
   return new SysTopics({ numbers, clock, engine, logger: nullLogger, version: '1', intervalMs: 10_000 });
 }
 

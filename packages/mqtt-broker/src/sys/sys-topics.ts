@@ -5,13 +5,13 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { Readings, ToldReadings } from '../cluster/peer-sys-stats.js';
+import type { PeerSysStats, Readings } from '../cluster/peer-sys-stats.js';
 import type { SessionEngine } from '../engine-api/engine-contract.js';
 import type { BrokerNumbers } from './broker-stats.js';
 import { addUp } from './cluster-stats.js';
 import { LoadAverages } from './load-averages.js';
 
-type ClusterReadings = Pick<ToldReadings, 'node' | 'tell' | 'ofOthers'>;
+type ClusterReadings = Pick<PeerSysStats, 'node' | 'tell' | 'ofOthers'>;
 
 export interface SysTopicsDeps {
   readonly numbers: BrokerNumbers;

@@ -2,10 +2,10 @@
 // framing of both ends, and frames arrive in chunks of any length.
 
 import { Duplex } from 'node:stream';
-import { HeldClient } from '../processes/client-relay.js';
-import { Link, type LinkOptions } from '../processes/ipc-channel.js';
+import { ClientRelay } from '../processes/client-relay.js';
+import { IpcChannel, type IpcChannelOptions } from '../processes/ipc-channel.js';
 import { FrameKind } from '../processes/ipc-frames.js';
-import { LinkedTransport } from '../processes/ipc-transport.js';
+import { IpcTransport } from '../processes/ipc-transport.js';
 import type { ClientTransport } from '../transport/transport.js';
 
 export interface HeldElsewhereOptions {
@@ -23,7 +23,7 @@ export function heldElsewhere(
   { later, pieceBytes = () => Number.POSITIVE_INFINITY }: HeldElsewhereOptions,
 ): ClientTransport {
   const [near, far] = streams(later, pieceBytes);
-  const receiver: LinkOptions['receiver'] = {
+  const receiver: IpcChannelOptions['receiver'] = {
     onBytes: (_, bytes) => linked.onBytes(bytes),
     onValue: (kind, _, value) => linked.onValue(kind, value),
     onBody: (kind, _, body) => {
@@ -32,9 +32,9 @@ export function heldElsewhere(
     },
   };
   const onClose = () => {};
-  const server = new Link(near, { later, onClose, receiver });
-  const linked = new LinkedTransport({ link: server, underWay: 0 }, NUMBER, client);
-  const process = new Link(far, {
+  const server = new IpcChannel(near, { later, onClose, receiver });
+  const linked = new IpcTransport({ link: server, inFlight: 0 }, NUMBER, client);
+  const process = new IpcChannel(far, {
     ...{ later, onClose },
     receiver: {
       onBytes: (_, bytes) => held.write(bytes),
@@ -43,7 +43,7 @@ export function heldElsewhere(
       onBody: (kind) => held.onOrder(kind, 0),
     },
   });
-  const held = new HeldClient(client, { link: process, number: NUMBER, onGone: () => {} });
+  const held = new ClientRelay(client, { link: process, number: NUMBER, onGone: () => {} });
   client.open(held);
   return linked;
 }

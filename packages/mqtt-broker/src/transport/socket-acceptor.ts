@@ -39,7 +39,7 @@ export class SocketAcceptor {
   readonly server: Server;
   /** A server for an optional second address. */
   readonly second: Server;
-  readonly #behind: Server;
+  readonly #inner: Server;
   readonly #options: SocketAcceptorOptions;
   /** The client addresses from PROXY headers. */
   readonly #peers = new WeakMap<Socket, PeerAddress>();
@@ -49,7 +49,7 @@ export class SocketAcceptor {
   /** `behind` is the inner TCP, TLS or HTTP server, which must not be listening. */
   constructor(behind: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: 'yes' | 'no' }) {
     assert(!behind.listening, 'clients come to a server through its acceptor, which counts them');
-    this.#behind = behind;
+    this.#inner = behind;
     this.#options = options;
     const { sockets, trusted } = options;
     behind.emit('listening'); // starts an HTTP server's request timeouts
@@ -64,7 +64,7 @@ export class SocketAcceptor {
       }
       if (sockets.admit(socket, address) === 'full') return;
       if (trusted.has(address)) this.#readHeader(socket);
-      else this.#behind.emit('connection', socket);
+      else this.#inner.emit('connection', socket);
     };
     this.second = createServer({ allowHalfOpen, noDelay: true }, take);
     this.server = createServer({ allowHalfOpen }, (socket) => {
@@ -72,7 +72,7 @@ export class SocketAcceptor {
       take(socket);
     });
     this.server.on('listening', () => {
-      this.#inheritsNoDelay = setForAll(this.server);
+      this.#inheritsNoDelay = setInheritedNoDelay(this.server);
       acceptQuickly(this.server);
     });
   }
@@ -136,7 +136,7 @@ export class SocketAcceptor {
     this.#peers.set(socket, certificate === undefined ? peer : { ...peer, certificate });
     this.#headerBytes.set(socket, length);
     if (rest.length > 0) socket.unshift(rest);
-    this.#behind.emit('connection', socket);
+    this.#inner.emit('connection', socket);
   }
 
   #refuse(socket: Socket, why: string): void {
@@ -165,7 +165,7 @@ export function peerBehind(proxy: PeerAddress, source: Source | 'local' | 'unkno
  * option, which saves a system call per client. Node exposes the call only for sockets, but servers have the same
  * handle type.
  */
-function setForAll(server: Server): boolean {
+function setInheritedNoDelay(server: Server): boolean {
   const handle: unknown = Reflect.get(server, '_handle');
   if (process.platform !== 'linux' || typeof handle !== 'object' || handle === null) return false;
   const setNoDelay: unknown = Reflect.get(handle, 'setNoDelay');

@@ -6,7 +6,7 @@ import { peerCertificateOf } from './peer-certificate.js';
 import { pskIdentityOf } from './pre-shared-keys.js';
 import type { SocketAcceptor } from './socket-acceptor.js';
 import { StreamTransport } from './stream-transport.js';
-import { sayFailed, sayUntrusted } from './tls-handshake-errors.js';
+import { logHandshakeFailure, logUntrusted } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
 
 /** Binds and listens, with TLS if `credentials` is set. Errors: ADDRESS_IN_USE. */
@@ -49,12 +49,12 @@ function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients, isSilent: (soc
     const peer = withCertificate(peerOf(socket), socket);
     if (peer !== undefined) accept(new StreamTransport(socket, 'tls', peer));
     else {
-      sayUntrusted(refusals, { socket, peer: peerOf(socket) });
+      logUntrusted(refusals, { socket, peer: peerOf(socket) });
       socket.destroy();
     }
   });
   server.on('tlsClientError', (error, socket) => {
-    sayFailed(refusals, { error, socket, peer: peerOf(socket), isSilent: isSilent(socket) });
+    logHandshakeFailure(refusals, { error, socket, peer: peerOf(socket), isSilent: isSilent(socket) });
     socket.destroy(); // Node leaves the socket open after a handshake timeout
   });
   credentials.watch((standard) => server.setSecureContext(standard));

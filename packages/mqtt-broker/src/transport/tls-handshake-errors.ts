@@ -18,25 +18,25 @@ interface FailedClient extends TlsClient {
 }
 
 /** Logs a client that was refused because its certificate is untrusted. */
-export function sayUntrusted(refusals: RefusalLog, { socket, peer: { address } }: TlsClient): void {
-  const error = distrustOf(socket);
+export function logUntrusted(refusals: RefusalLog, { socket, peer: { address } }: TlsClient): void {
+  const error = verificationErrorOf(socket);
   refusals.say({ address, error }, `a client was refused: ${whyDistrusted(error)}`);
 }
 
 /** Logs a server's `tlsClientError` event. */
-export function sayFailed(refusals: RefusalLog, { error, socket, peer, isSilent }: FailedClient): void {
+export function logHandshakeFailure(refusals: RefusalLog, { error, socket, peer, isSilent }: FailedClient): void {
   if (isSilent && error.code === 'ECONNRESET') return; // a health check
   const { address } = peer;
   // If a required certificate is untrusted, Node closes the connection and reports a reset.
-  const isUntrusted = distrustOf(socket) !== undefined;
+  const isUntrusted = verificationErrorOf(socket) !== undefined;
   const reason = pskFailureOf(socket, error.code) ?? FAILURES[error.code ?? ''];
-  if (isUntrusted) sayUntrusted(refusals, { socket, peer });
+  if (isUntrusted) logUntrusted(refusals, { socket, peer });
   else if (reason === undefined) refusals.say({ address, error: error.message }, 'a TLS handshake failed');
   else refusals.say({ address, error: error.code }, reason);
 }
 
 /** Returns OpenSSL's verification error for the client certificate, or undefined if it is valid or was not checked. */
-function distrustOf(socket: Socket): string | undefined {
+function verificationErrorOf(socket: Socket): string | undefined {
   const error: unknown = socket instanceof TLSSocket && !socket.authorized ? socket.authorizationError : undefined;
   return error instanceof Error ? error.message : typeof error === 'string' ? error : undefined;
 }

@@ -5,7 +5,7 @@ import { connectTimedOut } from '../limits/refusal-log.js';
 import { foreignProtocolOf } from '../protocol/detect-protocol.js';
 import type { Accept, ListenDeps, Listener, OpenListenerDeps } from './listener.js';
 import { boundHost, boundPort, closed, hostOfUrl, listenAt } from './tcp-listener.js';
-import { sayFailed } from './tls-handshake-errors.js';
+import { logHandshakeFailure } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
 import { type UpgradeOptions, upgradesTo } from './websocket-upgrade.js';
 
@@ -50,7 +50,7 @@ export async function listenWebSocket(options: WebSocketListenerOptions, accept:
     socket.destroy();
   });
   server.on('tlsClientError', (error: Error, socket: Socket) =>
-    sayFailed(refusals, { error, socket, peer: peerOf(socket), isSilent: acceptor.isSilent(socket) }),
+    logHandshakeFailure(refusals, { error, socket, peer: peerOf(socket), isSilent: acceptor.isSilent(socket) }),
   );
   server.on('upgrade', (request, stream, head) => take({ request, stream, head }, peerOf(request.socket)));
   try {

@@ -28,9 +28,9 @@ const PING_BYTES_MAX = 131;
 const PONG_PENDING_BYTES_MAX = 256 * 1024;
 
 /** The interval of the idle check. A ping is sent at most two intervals after the last message. */
-const LOOK_EVERY_MS = 25_000;
+const IDLE_CHECK_MS = 25_000;
 const PROXY_SILENCE_MS_MAX = 60_000;
-assert(2 * LOOK_EVERY_MS < PROXY_SILENCE_MS_MAX, 'the broker pings each client before a proxy closes its connection');
+assert(2 * IDLE_CHECK_MS < PROXY_SILENCE_MS_MAX, 'the broker pings each client before a proxy closes its connection');
 /**
  * Linux closes a connection whose data is unacknowledged for 15 minutes (tcp_retries2). With a longer keep alive than
  * this, a ping to a sleeping client would end the connection before MQTT does.
@@ -56,9 +56,9 @@ export class WebSocketTransport implements ClientTransport {
   readonly #carrier: WebSocketCarrier;
   #receiver: TransportReceiver | undefined;
   #failure: string | undefined;
-  #strangerBytes = 0;
+  #unauthenticatedBytes = 0;
   /** Pings the client if nothing has been sent since this timer last fired. */
-  #look: Timer | undefined;
+  #idleTimer: Timer | undefined;
   #isSilent = true;
   /** Estimated bytes received of the current message. */
   #gatheredBytes = 0;
@@ -73,8 +73,8 @@ export class WebSocketTransport implements ClientTransport {
       this.#receiver?.onGathering?.(this.#gatheredBytes);
   };
   readonly #count = (chunk: Buffer): void => {
-    this.#strangerBytes += chunk.length;
-    if (this.#strangerBytes > this.#carrier.strangerBytesMax)
+    this.#unauthenticatedBytes += chunk.length;
+    if (this.#unauthenticatedBytes > this.#carrier.strangerBytesMax)
       this.#tooLarge('more than a CONNECT came before it was let in');
   };
 
@@ -127,7 +127,7 @@ export class WebSocketTransport implements ClientTransport {
     });
     socket.on('close', (code) => {
       this.#receiver = undefined;
-      this.#look?.cancel();
+      this.#idleTimer?.cancel();
       receiver.onClose(this.#failure ?? `the WebSocket was closed with ${code}`);
     });
   }
@@ -136,7 +136,7 @@ export class WebSocketTransport implements ClientTransport {
     this.#stopCounting();
     this.#carrier.stream.on('data', this.#gather);
     startProbing(this.#carrier.stream, probeSeconds);
-    if (this.#carrier.mayBeProxied || keepAliveSeconds <= PINGED_KEEP_ALIVE_SECONDS_MAX) this.#lookLater();
+    if (this.#carrier.mayBeProxied || keepAliveSeconds <= PINGED_KEEP_ALIVE_SECONDS_MAX) this.#scheduleIdleCheck();
   }
 
   write(bytes: Buffer): void {
@@ -171,12 +171,12 @@ export class WebSocketTransport implements ClientTransport {
     if (this.#socket.bufferedAmount <= PONG_PENDING_BYTES_MAX) this.#socket.pong(payload, undefined, this.#sent);
   }
 
-  #lookLater(): void {
-    this.#look = this.#carrier.clock.setTimer(LOOK_EVERY_MS, () => {
+  #scheduleIdleCheck(): void {
+    this.#idleTimer = this.#carrier.clock.setTimer(IDLE_CHECK_MS, () => {
       // Pending output keeps a proxy's connection alive just as a ping would.
       if (this.#isSilent && this.#socket.bufferedAmount === 0) this.#socket.ping();
       this.#isSilent = true;
-      this.#lookLater();
+      this.#scheduleIdleCheck();
     });
   }
 

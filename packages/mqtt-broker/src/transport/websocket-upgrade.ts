@@ -8,7 +8,7 @@ import { WebSocketServer } from 'ws';
 import { forwardedClient } from './forwarded-client.js';
 import type { Accept, OpenListenerDeps } from './listener.js';
 import { withCertificate } from './tcp-listener.js';
-import { sayUntrusted } from './tls-handshake-errors.js';
+import { logUntrusted } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
 import type { TrustedAddresses } from './trusted-addresses.js';
 import { type WebSocketCarrier, WebSocketTransport } from './websocket-transport.js';
@@ -90,7 +90,7 @@ export function upgradesTo(
       : client;
     const peer = isTls ? withCertificate(named, socket) : named;
     if (peer === undefined) {
-      sayUntrusted(refusals, { socket, peer: named });
+      logUntrusted(refusals, { socket, peer: named });
       refuse(stream, UNTRUSTED);
       return;
     }

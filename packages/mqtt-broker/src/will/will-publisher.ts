@@ -56,8 +56,8 @@ const LATE_WILLS_MAX = 8;
  * Long enough for a disk write. A slower append may take arbitrarily long, as may a will that is queued after such an
  * append.
  */
-const PATIENCE_MS = 250;
-assert(PATIENCE_MS < RETRY_MS, 'nobody waits for a will that is tried again');
+const BLOCKING_MS_MAX = 250;
+assert(BLOCKING_MS_MAX < RETRY_MS, 'nobody waits for a will that is tried again');
 
 /**
  * `gone`: published, abandoned, or there was no will. `waits`: not appended yet, so the session still holds the will.
@@ -105,7 +105,7 @@ export class WillPublisher {
     const dueMs = clock.now() + delayMs - elapsedMs;
     const publish = () => {
       session.willTimer = undefined;
-      void tellWhenGone(this.publish(session, onGone), onGone);
+      void notifyWhenDone(this.publish(session, onGone), onGone);
     };
     session.willTimer = clock.setTimer(dueMs - clock.now(), () => {
       if (isLate(clock, dueMs)) session.willTimer = clock.setTimer(READING_MS, publish);
@@ -156,7 +156,7 @@ export class WillPublisher {
   resumeLate(session: Session, onGone: () => void): void {
     for (const record of session.lateWills ?? []) {
       assert(record !== session.will, 'a late will is of an earlier connection');
-      if (!this.#fates.has(record)) void tellWhenGone(this.#begin({ session, record, sinceMs: 0, onGone }), onGone);
+      if (!this.#fates.has(record)) void notifyWhenDone(this.#begin({ session, record, sinceMs: 0, onGone }), onGone);
     }
   }
 
@@ -181,16 +181,16 @@ export class WillPublisher {
     // The producer id is unique to this will and the same for all attempts.
     const id = `mqtt/${this.#deps.tenant}/will/${clientId}/${born}/${record.epoch}`;
     const due = { ...given, producer: { id, epoch: 0, sequence: 0 } };
-    return this.#mayPublish(due) ? await this.#inTime(due) : this.#settle(due);
+    return this.#mayPublish(due) ? await this.#sendWithTimeout(due) : this.#settle(due);
   }
 
   /** Resolves after the first attempt or after PATIENCE_MS, so that a will cannot block its client's reconnect. */
-  #inTime(due: DueWill): Promise<WillFate> {
+  #sendWithTimeout(due: DueWill): Promise<WillFate> {
     const attempt = this.#send(due, RETRIES_MAX);
     return new Promise((resolve) => {
-      const timer = this.#deps.clock.setTimer(PATIENCE_MS, () => {
+      const timer = this.#deps.clock.setTimer(BLOCKING_MS_MAX, () => {
         resolve('waits');
-        void tellWhenGone(attempt, due.onGone);
+        void notifyWhenDone(attempt, due.onGone);
       });
       void attempt.then((fate) => {
         timer.cancel();
@@ -236,7 +236,7 @@ export class WillPublisher {
     if (this.#state === 'closed') return;
     const timer = this.#deps.clock.setTimer(RETRY_MS, () => {
       this.#retries.delete(timer);
-      void tellWhenGone(this.#send(due, retries), due.onGone);
+      void notifyWhenDone(this.#send(due, retries), due.onGone);
     });
     this.#retries.add(timer);
   }
@@ -273,6 +273,6 @@ function ownWill(will: Will): Will {
   };
 }
 
-async function tellWhenGone(attempt: Promise<WillFate>, onGone: () => void): Promise<void> {
+async function notifyWhenDone(attempt: Promise<WillFate>, onGone: () => void): Promise<void> {
   if ((await attempt) === 'gone') onGone();
 }

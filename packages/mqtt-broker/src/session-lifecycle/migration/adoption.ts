@@ -13,9 +13,9 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
-import type { OtherBrokers } from '../../cluster/cluster-view.js';
-import type { LogFloors } from '../../cluster/low-watermarks.js';
-import { lower, namesLost } from '../../session/load-sessions.js';
+import type { ClusterView } from '../../cluster/cluster-view.js';
+import type { LowWatermarks } from '../../cluster/low-watermarks.js';
+import { capOffsets, refersToLostMessages } from '../../session/load-sessions.js';
 import { isFenced } from '../../session/record-writer.js';
 import type { Session } from '../../session/session.js';
 import { BEFORE, type SessionHolder } from '../../session/session-record.js';
@@ -24,20 +24,20 @@ import type { SessionLogs } from '../session-logs.js';
 import type { SessionRegistry } from '../session-registry.js';
 import type { CatchUp } from './catch-up.js';
 import type { LeftState, SessionMoves } from './session-moves.js';
-import { PreparedSessions, type PreparedSessionsDeps } from './session-prefetch.js';
+import { SessionPrefetch, type SessionPrefetchDeps } from './session-prefetch.js';
 
 export interface AdoptionDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly others: OtherBrokers;
+  readonly others: ClusterView;
   readonly registry: Pick<SessionRegistry, 'inTurn' | 'get'>;
   readonly moves: SessionMoves;
   readonly catchUp: CatchUp;
   readonly store: Pick<SessionStore, 'heldBy' | 'read' | 'readWhole' | 'readMany' | 'write'>;
-  readonly cursors: PreparedSessionsDeps['cursors'];
-  readonly consumerOf: PreparedSessionsDeps['consumerOf'];
+  readonly cursors: SessionPrefetchDeps['cursors'];
+  readonly consumerOf: SessionPrefetchDeps['consumerOf'];
   readonly logs: Pick<SessionLogs, 'recover' | 'remove' | 'endsNow'>;
-  readonly floors: Pick<LogFloors, 'of' | 'forget'>;
+  readonly floors: Pick<LowWatermarks, 'of' | 'forget'>;
   /** Called after sessions were adopted, because they may have queued messages. */
   readonly onAdopted: () => void;
   /** Called after a session was adopted because its client connected to this broker. */
@@ -47,23 +47,23 @@ export interface AdoptionDeps {
 }
 
 /** Sessions adopted concurrently: enough to keep storage and the metadata service busy. */
-const TOGETHER = 64;
+const CONCURRENCY = 64;
 /** A client reconnects about a second after losing its connection. A large fleet takes longer. */
-const COMING_BACK_MS = 2000;
-const COMING_BACK_MS_MAX = 15_000;
-const LOOK_MS = 250;
+const GRACE_MS = 2000;
+const GRACE_MS_MAX = 15_000;
+const POLL_MS = 250;
 /** Short at first, because brokers that start together finish their shares quickly and clients are waiting. */
-const AGAIN_MS = { first: 50, longest: 500 };
+const RETRY_MS = { first: 50, longest: 500 };
 /** How long each broker adopts only its own share. */
 const OWN_MS = 1300;
 /** Number of sessions from the peers' shares that are sampled before all records are scanned again. */
-const LOOKED_AT = 16;
+const SAMPLE_SIZE = 16;
 
 /** A snapshot of the state that a stopped broker left. */
 interface Left extends LeftState {
   /** The stopped broker's sessions, by client id. */
   readonly held: ReadonlyMap<string, HeldSession>;
-  readonly prepared: PreparedSessions;
+  readonly prepared: SessionPrefetch;
   /** The log end offsets of the message shards after the broker stopped. A higher offset refers to a lost message. */
   readonly ends: readonly number[];
   /** When this broker last adopted a session of the stopped broker. */
@@ -139,7 +139,7 @@ export class Adoption {
     assert(epoch !== this.#deps.others.epoch, 'a broker takes no session over from itself');
     if (!this.#isLeftBy(stored.record.holder, epoch)) return undefined;
     const left = await this.#leftBy(epoch);
-    const session = namesLost(stored, left.ends)
+    const session = refersToLostMessages(stored, left.ends)
       ? await this.#takeLowered(stored, left)
       : await this.#deps.moves.adopt(stored, left, places);
     if (session === undefined) return undefined;
@@ -152,7 +152,7 @@ export class Adoption {
   /** Adopts a session that refers to messages that storage lost while no broker was running (load-sessions.ts). */
   async #takeLowered(session: StoredSession, left: Left): Promise<Session | undefined> {
     const { store, moves } = this.#deps;
-    const lowered = await lower(store, { session, ends: left.ends }).catch((error: unknown) => {
+    const lowered = await capOffsets(store, { session, ends: left.ends }).catch((error: unknown) => {
       if (!isFenced(error)) throw error; // fenced: a peer adopted it first
     });
     return lowered ? await moves.adopt(lowered, left) : undefined;
@@ -192,7 +192,7 @@ export class Adoption {
           'sessions of a broker that has ended could not be taken over: trying again',
         );
       }
-      await pause(clock, AGAIN_MS.longest, signal);
+      await pause(clock, RETRY_MS.longest, signal);
     }
   }
 
@@ -204,7 +204,7 @@ export class Adoption {
     const othersFromMs = clock.now() + OWN_MS;
     while (!signal.aborted && clock.now() < othersFromMs) {
       if (!(await this.#isAnyLeft(others, epoch))) return;
-      await pause(clock, LOOK_MS, signal);
+      await pause(clock, POLL_MS, signal);
     }
     await this.#takePart(epoch, others, 'all');
   }
@@ -217,8 +217,8 @@ export class Adoption {
     const { clock } = this.#deps;
     const left = await this.#leftBy(epoch);
     if (clientsOf(left, 'connected').length === 0) return;
-    const isComing = () => this.#mayWait(beganMs) && clock.now() - left.takenMs < COMING_BACK_MS;
-    while (!this.#ended.signal.aborted && isComing()) await pause(clock, LOOK_MS, this.#ended.signal);
+    const isComing = () => this.#mayWait(beganMs) && clock.now() - left.takenMs < GRACE_MS;
+    while (!this.#ended.signal.aborted && isComing()) await pause(clock, POLL_MS, this.#ended.signal);
   }
 
   /**
@@ -227,7 +227,7 @@ export class Adoption {
    */
   #mayWait(beganMs: number): boolean {
     const { clock, others } = this.#deps;
-    return clock.now() - beganMs < COMING_BACK_MS_MAX && others.listed.every(({ state }) => state !== 'joining');
+    return clock.now() - beganMs < GRACE_MS_MAX && others.listed.every(({ state }) => state !== 'joining');
   }
 
   /** Adopts the remaining sessions, starting with this broker's share. */
@@ -247,7 +247,7 @@ export class Adoption {
         if (found.length === 0) return;
         others = await this.#takePart(epoch, found, part);
       }
-      await pause(clock, Math.min(AGAIN_MS.first * 2 ** round, AGAIN_MS.longest), signal);
+      await pause(clock, Math.min(RETRY_MS.first * 2 ** round, RETRY_MS.longest), signal);
     }
   }
 
@@ -275,7 +275,7 @@ export class Adoption {
 
   /** Returns whether the stopped broker still owns sessions, judging by the first few client ids. */
   async #isAnyLeft(clientIds: readonly string[], epoch: number): Promise<boolean> {
-    const kept = await Promise.all(clientIds.slice(0, LOOKED_AT).map((clientId) => this.#deps.store.read(clientId)));
+    const kept = await Promise.all(clientIds.slice(0, SAMPLE_SIZE).map((clientId) => this.#deps.store.read(clientId)));
     return kept.some((one) => one !== undefined && this.#isLeftBy(one.record.holder, epoch));
   }
 
@@ -288,8 +288,8 @@ export class Adoption {
     const { signal } = this.#ended;
     const { prepared } = await this.#leftBy(epoch);
     prepared.expect(mine);
-    for (let i = 0; i < mine.length && !signal.aborted; i += TOGETHER) {
-      const some = mine.slice(i, i + TOGETHER);
+    for (let i = 0; i < mine.length && !signal.aborted; i += CONCURRENCY) {
+      const some = mine.slice(i, i + CONCURRENCY);
       await Promise.all(some.map((clientId) => registry.inTurn(clientId, () => this.#takeAbsent(clientId, epoch))));
     }
     this.#deps.onAdopted();
@@ -319,7 +319,7 @@ export class Adoption {
     const held = await this.#heldBy(epoch, this.#deps.onProgress);
     this.#clients.set(epoch, held); // can only shrink: the stopped broker writes nothing
     const lostAtMs = others.ended.find((life) => life.epoch === epoch)?.lostAtMs;
-    const prepared = new PreparedSessions(this.#deps, ({ record }) => this.#isLeftBy(record.holder, epoch));
+    const prepared = new SessionPrefetch(this.#deps, ({ record }) => this.#isLeftBy(record.holder, epoch));
     const left = { lostAtMs, recovered: new Map(), floor: [], ends: [], held, prepared, takenMs: clock.now() };
     if (held.size === 0) return left;
     const [{ sessions }, floor, ends] = await Promise.all([

@@ -7,17 +7,17 @@ import { waitAtMost } from '@robustmq/stdx/pause';
  * Longer than a shard's writer failover. Bounded, so that storage that only this broker cannot reach does not lock a
  * client out.
  */
-export const LEFT_BEHIND_MS_MAX = 5_000;
+export const PENDING_WRITES_MS_MAX = 5_000;
 
 /**
  * Tracks the pending writes of disconnected clients, including wills. Messages that such a client publishes on another
  * broker must be stored after these writes.
  */
-export class LeftBehind {
+export class PendingWrites {
   readonly #clock: Clock;
   readonly #failures: LimitedLog;
   /** By client id. `all` resolves when all writes of the client have succeeded or failed permanently. */
-  readonly #underWay = new Map<string, { readonly all: Promise<void>; readonly sinceMs: number }>();
+  readonly #pending = new Map<string, { readonly all: Promise<void>; readonly sinceMs: number }>();
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
@@ -25,11 +25,11 @@ export class LeftBehind {
   }
 
   add(clientId: string, stored: Promise<unknown>): void {
-    const before = this.#underWay.get(clientId);
+    const before = this.#pending.get(clientId);
     const all = Promise.allSettled([before?.all, stored]).then(() => {
-      if (this.#underWay.get(clientId)?.all === all) this.#underWay.delete(clientId);
+      if (this.#pending.get(clientId)?.all === all) this.#pending.delete(clientId);
     });
-    this.#underWay.set(clientId, { all, sinceMs: before?.sinceMs ?? this.#clock.now() });
+    this.#pending.set(clientId, { all, sinceMs: before?.sinceMs ?? this.#clock.now() });
   }
 
   /**
@@ -37,12 +37,12 @@ export class LeftBehind {
    * deadline.
    */
   async settled(clientId: string): Promise<void> {
-    const left = this.#underWay.get(clientId);
+    const left = this.#pending.get(clientId);
     if (left === undefined) return;
-    const restMs = left.sinceMs + LEFT_BEHIND_MS_MAX - this.#clock.now();
+    const restMs = left.sinceMs + PENDING_WRITES_MS_MAX - this.#clock.now();
     if (restMs > 0 && (await waitAtMost(this.#clock, restMs, left.all)) === 'done') return;
     this.#failures.say(
-      { clientId, waitedMs: LEFT_BEHIND_MS_MAX },
+      { clientId, waitedMs: PENDING_WRITES_MS_MAX },
       'a client goes to another node before its last messages are stored: they may come behind its next ones',
     );
   }

@@ -4,31 +4,31 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { LEASE_MS } from '../../cluster/broker-membership.js';
-import type { OtherBrokers } from '../../cluster/cluster-view.js';
-import { ANSWER_MS_MAX, type ConnectTicket, type SessionQuestion } from '../../cluster/session-takeover.js';
+import type { ClusterView } from '../../cluster/cluster-view.js';
+import { ANSWER_MS_MAX, type ConnectTicket, type SessionRequest } from '../../cluster/session-takeover.js';
 import type { AttachOutcome, AttachRequest } from '../../engine-api/engine-contract.js';
 import { CONNECTION_OPTIONS } from '../../limits/option-tables.js';
-import type { HandedOut } from '../../log/dispatched-offsets.js';
+import type { DispatchedOffsets } from '../../log/dispatched-offsets.js';
 import { MqttError } from '../../protocol/errors.js';
 import { isFenced } from '../../session/record-writer.js';
 import type { Session } from '../../session/session.js';
 import { BEFORE } from '../../session/session-record.js';
 import { NO_REVISION, type SessionStore } from '../../session/session-store.js';
-import type { MetaSilence } from '../meta-timeout.js';
-import { isOver, isToBeKept } from '../session-checks.js';
+import type { MetaTimeout } from '../meta-timeout.js';
+import { isOver, needsRecord } from '../session-checks.js';
 import type { SessionRegistry, SessionsElsewhere } from '../session-registry.js';
 import type { Adoption } from './adoption.js';
 import type { SessionMoves } from './session-moves.js';
 
 export interface SessionFetcherDeps {
   readonly clock: Clock;
-  readonly others: OtherBrokers;
+  readonly others: ClusterView;
   readonly registry: SessionRegistry;
   readonly moves: SessionMoves;
   readonly adoption: Adoption;
   readonly store: Pick<SessionStore, 'read'>;
-  readonly handedOut: Pick<HandedOut, 'noteEnd'>;
-  readonly silence: MetaSilence;
+  readonly handedOut: Pick<DispatchedOffsets, 'noteEnd'>;
+  readonly silence: MetaTimeout;
 }
 
 /** The session record as read by an earlier attempt that could not acquire the session. */
@@ -68,7 +68,7 @@ export class SessionFetcher implements SessionsElsewhere {
     const { registry, silence } = this.#deps;
     const { clientId } = request.connect;
     // before any takeover
-    if (isToBeKept(request) && !registry.isKeptAsConnected(clientId)) await silence.untilWritable();
+    if (needsRecord(request) && !registry.isKeptAsConnected(clientId)) await silence.untilWritable();
     const known = registry.get(clientId);
     // If the end of a session could not be stored, a peer may have resumed that session.
     if (known !== undefined && isOver(known)) await registry.discard(known);
@@ -110,7 +110,7 @@ export class SessionFetcher implements SessionsElsewhere {
    * Closes the client's connection on any peer, and activates the session here if it is resumed. The caller must call
    * `settle` once it knows whether the client was attached. Errors: SESSION_ELSEWHERE, MetaError.
    */
-  async #fetch(question: SessionQuestion, ticket: ConnectTicket): Promise<Fetched> {
+  async #fetch(question: SessionRequest, ticket: ConnectTicket): Promise<Fetched> {
     const { clock, others, moves, adoption, handedOut } = this.#deps;
     const { clientId } = question;
     const endMs = clock.now() + PATIENCE_MS;

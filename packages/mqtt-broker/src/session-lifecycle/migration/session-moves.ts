@@ -11,24 +11,24 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import type { LogFloors } from '../../cluster/low-watermarks.js';
+import type { LowWatermarks } from '../../cluster/low-watermarks.js';
 import { ANSWER_MS_MAX, type AskedSession } from '../../cluster/session-takeover.js';
 import type { MovedSession } from '../../cluster/session-transfer-format.js';
 import type { EngineMessages } from '../../pipeline/message-pipeline.js';
 import { owed } from '../../retained/pending-retained.js';
 import type { CursorCommitter } from '../../session/cursor-committer.js';
-import { isFenced, isPassing } from '../../session/record-writer.js';
+import { isFenced, isTransient } from '../../session/record-writer.js';
 import type { Session } from '../../session/session.js';
 import type { SessionLog } from '../../session/session-log.js';
 import { type RecoveredSession, recoveredFrom } from '../../session/session-log-recovery.js';
 import type { StoredSession } from '../../session/session-store.js';
 import type { Subscriptions } from '../../subscribe/subscriptions.js';
-import type { MetaSilence } from '../meta-timeout.js';
+import type { MetaTimeout } from '../meta-timeout.js';
 import type { FoundPlaces, KeptSession, SessionFactory } from '../session-factory.js';
 import type { SessionRegistry } from '../session-registry.js';
 import { stateOf } from '../unreleased-qos2.js';
 import { type CatchUp, SETTLED_MS_MAX } from './catch-up.js';
-import { LEFT_BEHIND_MS_MAX } from './pending-writes.js';
+import { PENDING_WRITES_MS_MAX } from './pending-writes.js';
 
 export interface SessionMovesDeps {
   readonly clock: Clock;
@@ -38,8 +38,8 @@ export interface SessionMovesDeps {
   readonly messages: EngineMessages;
   readonly cursors: CursorCommitter;
   readonly sessionLog: SessionLog;
-  readonly floors: LogFloors;
-  readonly silence: MetaSilence;
+  readonly floors: LowWatermarks;
+  readonly silence: MetaTimeout;
   readonly catchUp: CatchUp;
 }
 
@@ -53,7 +53,7 @@ export interface LeftState {
 
 const CLAIM_AGAIN_MS = 500;
 assert(
-  LEFT_BEHIND_MS_MAX + SETTLED_MS_MAX < ANSWER_MS_MAX,
+  PENDING_WRITES_MS_MAX + SETTLED_MS_MAX < ANSWER_MS_MAX,
   'who asks for a session waits until its messages are settled',
 );
 
@@ -187,10 +187,10 @@ export class SessionMoves {
       if (session.will !== will) await registry.note(session);
       return 'taken';
     } catch (error) {
-      if (isPassing(error) && !registry.isClosed) return 'unknown';
+      if (isTransient(error) && !registry.isClosed) return 'unknown';
       // After a transient error this broker is shutting down, and the record may name it. Retain the messages until a
       // peer adopts the session.
-      if (!isPassing(error)) registry.release(session);
+      if (!isTransient(error)) registry.release(session);
       return 'returned';
     }
   }
@@ -223,7 +223,7 @@ export class SessionMoves {
         await writer.save();
         return;
       } catch (error) {
-        if (!isPassing(error) || registry.isClosed) throw error;
+        if (!isTransient(error) || registry.isClosed) throw error;
         await pause(clock, CLAIM_AGAIN_MS);
       }
     }

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import type { SessionRecord } from '../../session/session-record.js';
 import type { StoredSession } from '../../session/session-store.js';
-import { PreparedSessions } from './session-prefetch.js';
+import { SessionPrefetch } from './session-prefetch.js';
 
 const DEAD = { broker: 1, since: 1 };
 
@@ -24,7 +24,7 @@ it('Sessions are read ahead that nobody has taken, and whose places stand as the
     return consumers.map(({ consumer }) => (consumer === 'of beyond' ? undefined : [4]));
   };
   const deps = { store: { readMany: async () => all }, cursors: { lookAt }, consumerOf: (id: string) => `of ${id}` };
-  const prepared = new PreparedSessions(deps, ({ record: { holder } }) => holder === DEAD);
+  const prepared = new SessionPrefetch(deps, ({ record: { holder } }) => holder === DEAD);
   const clientIds = all.map(({ clientId }) => clientId);
   prepared.expect(clientIds);
   const taken = await Promise.all(clientIds.map((clientId) => prepared.take(clientId)));

@@ -8,19 +8,19 @@ import { assert } from '@robustmq/stdx/assert';
 import type { CursorCommitter } from '../../session/cursor-committer.js';
 import type { SessionStore, StoredSession } from '../../session/session-store.js';
 
-export interface PreparedSession {
+export interface PrefetchedSession {
   readonly stored: StoredSession;
   /** The session's cursor in each message shard. */
   readonly places: readonly number[];
 }
 
-export interface PreparedSessionsDeps {
+export interface SessionPrefetchDeps {
   readonly store: Pick<SessionStore, 'readMany'>;
   readonly cursors: Pick<CursorCommitter, 'lookAt'>;
   readonly consumerOf: (clientId: string) => string;
 }
 
-const TOGETHER = 500;
+const BATCH_SIZE = 500;
 /** Limit on prefetched sessions, about 60 MB. Further sessions are read when their clients connect. */
 const SESSIONS_MAX = 100_000;
 
@@ -32,16 +32,16 @@ interface Page {
 }
 
 /** The prefetched sessions of one stopped broker. */
-export class PreparedSessions {
-  readonly #deps: PreparedSessionsDeps;
+export class SessionPrefetch {
+  readonly #deps: SessionPrefetchDeps;
   readonly #isLeft: (stored: StoredSession) => boolean;
   readonly #pages = new Map<string, Page>();
-  readonly #sessions = new Map<string, PreparedSession>();
+  readonly #sessions = new Map<string, PrefetchedSession>();
   /** Number of sessions being read. */
   #underWay = 0;
 
   /** `isLeft` returns whether a session has not been adopted yet. */
-  constructor(deps: PreparedSessionsDeps, isLeft: (stored: StoredSession) => boolean) {
+  constructor(deps: SessionPrefetchDeps, isLeft: (stored: StoredSession) => boolean) {
     this.#deps = deps;
     this.#isLeft = isLeft;
   }
@@ -49,8 +49,8 @@ export class PreparedSessions {
   /** Registers sessions for prefetching. `clientIds` must be in metadata key order. */
   expect(clientIds: readonly string[]): void {
     const missing = clientIds.filter((clientId) => !this.#pages.has(clientId) && !this.#sessions.has(clientId));
-    for (let i = 0; i < missing.length; i += TOGETHER) {
-      const page = { clientIds: missing.slice(i, i + TOGETHER) };
+    for (let i = 0; i < missing.length; i += BATCH_SIZE) {
+      const page = { clientIds: missing.slice(i, i + BATCH_SIZE) };
       for (const clientId of page.clientIds) this.#pages.set(clientId, page);
     }
   }
@@ -67,7 +67,7 @@ export class PreparedSessions {
    * Returns a prefetched session and removes it from the cache, so a caller that fails to adopt it must read the
    * current record. Returns undefined if the session must be read individually.
    */
-  async take(clientId: string): Promise<PreparedSession | undefined> {
+  async take(clientId: string): Promise<PrefetchedSession | undefined> {
     const page = this.#pages.get(clientId);
     if (page !== undefined) await this.#read(page);
     const session = this.#sessions.get(clientId);
