@@ -2,7 +2,6 @@
 
 import {
   connectMetaRole,
-  keepsMessages,
   metaHint,
   type Node,
   reportReady,
@@ -12,6 +11,7 @@ import {
   startHttp,
   startJournalRole,
   startRegistration,
+  storesMessages,
 } from '@robustmq/roles';
 
 export async function serve(node: Node): Promise<void> {
@@ -20,7 +20,7 @@ export async function serve(node: Node): Promise<void> {
   await steps.step(STEPS.http, {}, () => startHttp(node));
   const meta = await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => connectMetaRole(node, signal));
   const journal = await steps.step(STEPS.journal, {}, async (signal) =>
-    (await keepsMessages(node, meta.client, signal)) ? startJournalRole(node, meta, rpc, 'goes on') : undefined,
+    (await storesMessages(node, meta.client, signal)) ? startJournalRole(node, meta, rpc, 'goes on') : undefined,
   );
   const registration = await steps.step(STEPS.registration, {}, (signal) =>
     startRegistration(node, meta.client, { signal, journal }),

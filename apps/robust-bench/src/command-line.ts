@@ -1,7 +1,7 @@
 // Parses the command line into a benchmark plan.
 
 import { RuntimeError } from '@robustmq/node-runtime';
-import { type Command, command, type FlagTypes, type Program, readCommand } from '@robustmq/roles/program';
+import { type Command, command, type FlagTypes, type Program, parseCommand } from '@robustmq/roles/program';
 import { IDLE_DEFAULTS, type IdlePlan, LOAD_DEFAULTS, type LoadPlan, type Target } from './load-plan.js';
 import { SCENARIOS } from './scenarios.js';
 
@@ -29,7 +29,7 @@ const UNTIL_STOPPED_SECONDS = 30 * 86_400;
 
 /** Returns undefined after printing --help or --version. Throws USAGE. */
 export async function parseCommandLine(argv: readonly string[], context: CliContext): Promise<Request | undefined> {
-  return (await readCommand(programOf(context), argv))?.();
+  return (await parseCommand(programOf(context), argv))?.();
 }
 
 export function programOf(context: CliContext): Program<Request> {

@@ -6,6 +6,7 @@ import {
   metaHint,
   type Node,
   reportReady,
+  runsRole,
   STEPS,
   serveClients,
   startGrpc,
@@ -13,7 +14,6 @@ import {
   startJournalRole,
   startMetaRole,
   startRegistration,
-  takesPart,
 } from '@robustmq/roles';
 
 export async function serve(node: Node): Promise<void> {
@@ -25,12 +25,12 @@ export async function serve(node: Node): Promise<void> {
 
   //   2. Recover the Raft log, find the peers and elect a leader, or connect to the metadata nodes. (There is no step
   //      3.)
-  const meta = takesPart(node, 'meta')
+  const meta = runsRole(node, 'meta')
     ? await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => startMetaRole(node, rpc, signal))
     : await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => connectMetaRole(node, signal));
 
   //   4. Recover the journal from disk and serve it to the other nodes.
-  const journal = takesPart(node, 'journal')
+  const journal = runsRole(node, 'journal')
     ? await steps.step(STEPS.journal, {}, () => startJournalRole(node, meta, rpc))
     : undefined;
 
@@ -41,7 +41,7 @@ export async function serve(node: Node): Promise<void> {
 
   //   6. Join the other brokers, or wait on standby while the other roles keep running. The broker recovers its
   //      sessions and then opens its listeners.
-  if (takesPart(node, 'broker')) await serveClients(node, { meta, registration, journal });
+  if (runsRole(node, 'broker')) await serveClients(node, { meta, registration, journal });
 
   //   7. Report readiness to the cluster and print the startup banner.
   await steps.step(STEPS.ready, {}, () => reportReady(node, registration));

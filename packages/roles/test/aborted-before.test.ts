@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events';
 import { expect, it } from '@jest/globals';
-import { closesWhenRecalled } from '../src/node/node.js';
+import { closeOnRecovery } from '../src/node/node.js';
 import { closeWhenLost } from '../src/start/claimed-broker.js';
 
 const aborted = AbortSignal.abort(new Error('it happened before'));
@@ -18,16 +18,16 @@ it('closes a broker whose claim was lost while it started, and is not surprised 
 
 it('closes once what a node opened after it was recalled', async () => {
   let closed = 0;
-  const close = closesWhenRecalled({ recalled: aborted }, async () => void closed++);
+  const close = closeOnRecovery({ recoveryRequested: aborted }, async () => void closed++);
   expect(closed).toBe(1);
   await close();
   expect(closed).toBe(1);
 });
 
 it('holds nothing of what was closed before the node is recalled', async () => {
-  const recalled = new AbortController().signal;
-  const close = closesWhenRecalled({ recalled }, async () => {});
-  expect(getEventListeners(recalled, 'abort')).toHaveLength(1);
+  const recoveryRequested = new AbortController().signal;
+  const close = closeOnRecovery({ recoveryRequested }, async () => {});
+  expect(getEventListeners(recoveryRequested, 'abort')).toHaveLength(1);
   await close();
-  expect(getEventListeners(recalled, 'abort')).toEqual([]);
+  expect(getEventListeners(recoveryRequested, 'abort')).toEqual([]);
 });

@@ -10,7 +10,7 @@ import { ReasonCode } from '@robustmq/mqtt-broker';
 import { TestBroker } from '@robustmq/mqtt-broker/testing';
 import { type Config, Health, loadConfig, type RpcServer, startRpcServer } from '@robustmq/node-runtime';
 import { ACCESS_GROUPS, accessCommands } from '../src/cli/access-command-line.js';
-import { readCommand } from '../src/cli-parser/program.js';
+import { parseCommand } from '../src/cli-parser/program.js';
 
 const SECRET = 'correct horse battery staple';
 
@@ -51,7 +51,7 @@ async function type(line: readonly string[], input: string | Buffer = ''): Promi
     ...{ name: 'test', about: '', version: '0', groups: ACCESS_GROUPS, examples: [] },
     commands: accessCommands((work) => (flags) => work(config, flags, terminal)),
   };
-  await (await readCommand(program, line))?.();
+  await (await parseCommand(program, line))?.();
   return lines;
 }
 

@@ -7,8 +7,8 @@ import { PassThrough } from 'node:stream';
 import { expect, it } from '@jest/globals';
 import { nodeDisk } from '@robustmq/wal';
 import { recoverCluster } from '../src/cli/recovery/recover-command.js';
-import { carryOutRecovery } from '../src/recovery/apply-recovery.js';
-import { orderPath, readOrder, writeOrder } from '../src/recovery/recovery-request.js';
+import { applyRecovery } from '../src/recovery/apply-recovery.js';
+import { readRequest, requestPath, writeRequest } from '../src/recovery/recovery-request.js';
 import { StoppedCluster } from './stopped-cluster.js';
 
 const disk = nodeDisk();
@@ -18,18 +18,18 @@ it('is refused while a node that it gives up answers, and carried out when none 
   const { config } = cluster.loaded(1);
   const { data_path: path } = config;
   const address = cluster.addressOf(2);
-  await writeOrder(disk, path, { lost: [2], addresses: new Map([[2, address]]) });
+  await writeRequest(disk, path, { lost: [2], addresses: new Map([[2, address]]) });
 
   const back = createServer().listen(cluster.addresses.get(2));
   await once(back, 'listening');
-  await expect(carryOutRecovery(config, { disk })).rejects.toThrow(
-    `node 2 answers at ${address}, and ${orderPath(path)} tells this node to go on without 2. Nothing was changed`,
+  await expect(applyRecovery(config, { disk })).rejects.toThrow(
+    `node 2 answers at ${address}, and ${requestPath(path)} tells this node to go on without 2. Nothing was changed`,
   );
-  expect(await readOrder(disk, path)).toMatchObject({ lost: [2] });
+  expect(await readRequest(disk, path)).toMatchObject({ lost: [2] });
   back.close();
   await once(back, 'close');
-  expect(await carryOutRecovery(config, { disk })).toBeDefined();
-  expect(await readOrder(disk, path)).toBeUndefined();
+  expect(await applyRecovery(config, { disk })).toBeDefined();
+  expect(await readRequest(disk, path)).toBeUndefined();
 }, 60_000);
 
 it('releases the claims of the lost node, so that the survivor does not wait for its disk', async () => {
@@ -37,16 +37,16 @@ it('releases the claims of the lost node, so that the survivor does not wait for
   const { config } = cluster.loaded(1);
   const holder = Buffer.from(JSON.stringify({ node: 2, dataDirectoryId: 'disk-2' }));
   await cluster.whileRunning(1, ({ client }) => client.put('mqtt/broker-disk', holder));
-  await writeOrder(disk, config.data_path, { lost: [2], addresses: new Map() });
-  await carryOutRecovery(config, { disk });
+  await writeRequest(disk, config.data_path, { lost: [2], addresses: new Map() });
+  await applyRecovery(config, { disk });
   expect(await cluster.whileRunning(1, ({ client }) => client.get('mqtt/broker-disk'))).toBeUndefined();
 }, 60_000);
 
 it('of an earlier version has no addresses, and is valid', async () => {
   await using cluster = await StoppedCluster.of(1);
   const { data_path: path } = cluster.loaded(1).config;
-  await writeFile(orderPath(path), '{ "format": 1, "lost": [2, 3] }\n');
-  expect(await readOrder(disk, path)).toEqual({ lost: [2, 3], addresses: new Map() });
+  await writeFile(requestPath(path), '{ "format": 1, "lost": [2, 3] }\n');
+  expect(await readRequest(disk, path)).toEqual({ lost: [2, 3], addresses: new Map() });
 }, 60_000);
 
 it('is not given on the second of two nodes that are left, once the first went on', async () => {

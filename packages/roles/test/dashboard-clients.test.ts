@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os';
 import { expect, it } from '@jest/globals';
-import { whyInWords } from '../src/cli/diagnostic-commands.js';
+import { formatDiagnosis } from '../src/cli/diagnostic-commands.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
 const KEPT = { properties: { sessionExpiryInterval: 3600 }, cleanStart: false } as const;
@@ -117,7 +117,7 @@ it('why names the reason, and what to do', async () => {
   expect((await api.ask('/why', { body: { does: 'get' } })).body.fields).toEqual([
     { field: 'topic', say: 'name the topic' },
   ]);
-  expect(whyInWords(denied).slice(0, 4)).toEqual([
+  expect(formatDiagnosis(denied).slice(0, 4)).toEqual([
     'sensor may not publish to x/y.',
     '',
     'What would happen now',

@@ -1,39 +1,39 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { Cluster } from '../src/http-api/cluster-queries.js';
+import { ClusterQueries } from '../src/http-api/cluster-queries.js';
 import { findEvents } from '../src/http-api/routes/client-routes.js';
-import type { AllNodes, AskedNodes } from '../src/node/cluster-fan-out.js';
+import type { ClusterFanOut, QueryTargets } from '../src/node/cluster-fan-out.js';
 
 /** Node 2 times out on the questions for which `isSlow` holds. Its answers are not validated. */
 function clusterWith(isSlow: (question: string) => boolean, answer: object = {}) {
   const clock = new ManualClock();
   const asked: string[] = [];
-  const ask = async (question: string, _input: unknown, { without }: AskedNodes) => {
+  const ask = async (question: string, _input: unknown, { without }: QueryTargets) => {
     if (without.includes(2)) return { answers: [], missing: [] };
     asked.push(question);
     if (!isSlow(question)) return { answers: [{ ...answer, node: 2 }], missing: [] };
     clock.advance('2s');
     return { answers: [], missing: [{ node: 2, reason: 'no answer within 2000 ms' }] };
   };
-  const cluster = new Cluster(clock, () => ({ ask, here: 2 }) as unknown as AllNodes); // a cluster needs no more of it
+  const cluster = new ClusterQueries(clock, () => ({ ask, here: 2 }) as unknown as ClusterFanOut); // a cluster needs no more of it
   return { clock, asked, cluster };
 }
 
 it('a node that takes long over a list of clients is asked everything else', async () => {
   const { clock, asked, cluster } = clusterWith((question) => question === 'clients');
-  const clients = () => cluster.ask('clients', { matching: '', limit: 1 });
+  const clients = () => cluster.query('clients', { matching: '', limit: 1 });
   expect((await clients()).missing).toHaveLength(1);
   await clock.advanceAndSettle(1);
   expect((await clients()).missing).toHaveLength(1);
-  expect((await cluster.ask('events', { limit: 1 })).missing).toEqual([]);
+  expect((await cluster.query('events', { limit: 1 })).missing).toEqual([]);
   expect(asked).toEqual(['clients', 'node', 'events']);
 });
 
 it('a request of several questions waits for a silent node once, and names it in each answer', async () => {
   const { asked, cluster } = clusterWith(() => true);
-  expect((await cluster.ask('client', { id: 'a' })).missing).toHaveLength(1);
-  expect((await cluster.ask('judge', { client: 'a', topic: 't' })).missing).toHaveLength(1);
-  expect((await cluster.ask('events', { limit: 1 })).missing).toHaveLength(1);
+  expect((await cluster.query('client', { id: 'a' })).missing).toHaveLength(1);
+  expect((await cluster.query('judge', { client: 'a', topic: 't' })).missing).toHaveLength(1);
+  expect((await cluster.query('events', { limit: 1 })).missing).toHaveLength(1);
   expect(asked).toEqual(['client', 'node']); // nobody waits for the second
 });
 

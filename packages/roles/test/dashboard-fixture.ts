@@ -8,10 +8,10 @@ import { z } from 'zod';
 import { serveDashboard } from '../src/http-api/dashboard.js';
 import { newCode } from '../src/http-api/logins.js';
 import { History } from '../src/http-api/metrics-history.js';
-import { ownNode } from '../src/http-api/query-handlers.js';
-import { closedRoutes } from '../src/http-api/routes/protected-routes.js';
+import { createQueryHandler } from '../src/http-api/query-handlers.js';
+import { protectedRoutes } from '../src/http-api/routes/protected-routes.js';
 import type { BridgeReport } from '../src/node/bridge-report.js';
-import type { AllNodes, AskedNodes } from '../src/node/cluster-fan-out.js';
+import type { ClusterFanOut, QueryTargets } from '../src/node/cluster-fan-out.js';
 import type { Node } from '../src/node/node.js';
 
 export interface FixtureOptions {
@@ -82,9 +82,9 @@ export class DashboardFixture implements AsyncDisposable {
         const { sessions } = running.broker.stats;
         return { state: 'serves', clients: running.broker.connectionCount, sessions, unheard: [], runs: true };
       };
-      asks.set(id, ownNode({ ...node, history: new History(node), summary }));
-      const { handler: others, identify } = serveDashboard(node, () => allNodes(asks, silent));
-      const refuses = closedRoutes({ config: node.config, token: 'secret', identify });
+      asks.set(id, createQueryHandler({ ...node, history: new History(node), summary }));
+      const { handler: others, identify } = serveDashboard(node, () => fanOut(asks, silent));
+      const refuses = protectedRoutes({ config: node.config, token: 'secret', identify });
       const { health, metrics } = node;
       const http = await startHttpServer(
         { bind: { host: '127.0.0.1', port: 0 } },
@@ -228,7 +228,7 @@ function nodeOf(running: TestBroker, { id, program, set, meta, signal }: NodePar
   const { clock, broker } = running;
   const node = {
     app: { name: program, version: '1.2.3', pages: [] },
-    ...{ loaded, config: loaded.config, reread: {}, clock, recalled: signal, context: { stopSignal: signal } },
+    ...{ loaded, config: loaded.config, reread: {}, clock, recoveryRequested: signal, context: { stopSignal: signal } },
     log: { ...nullLogger, child: () => nullLogger },
     ...{ health: new Health({ checks: [] }), metrics: createMetrics() },
     addresses: new Map([['mqtt', '0.0.0.0:1883']]),
@@ -237,9 +237,9 @@ function nodeOf(running: TestBroker, { id, program, set, meta, signal }: NodePar
   return node as unknown as Node; // all that the dashboard needs of one
 }
 
-/** Answers as AllNodes does over gRPC: through JSON. */
-function allNodes(asks: ReadonlyMap<number, Ask>, silent: ReadonlySet<number>): AllNodes {
-  const ask = async (question: string, input: (node: number) => object, { without }: AskedNodes) => {
+/** Answers as ClusterFanOut does over gRPC: through JSON. */
+function fanOut(asks: ReadonlyMap<number, Ask>, silent: ReadonlySet<number>): ClusterFanOut {
+  const ask = async (question: string, input: (node: number) => object, { without }: QueryTargets) => {
     const asked = [...asks].filter(([node]) => !without.includes(node));
     const answers = asked
       .filter(([node]) => !silent.has(node))
@@ -247,5 +247,5 @@ function allNodes(asks: ReadonlyMap<number, Ask>, silent: ReadonlySet<number>): 
     const missing = asked.filter(([node]) => silent.has(node)).map(([node]) => ({ node, reason: 'no answer' }));
     return { answers: await Promise.all(answers), missing };
   };
-  return { ask } as unknown as AllNodes; // the dashboard asks nothing else
+  return { query: ask } as unknown as ClusterFanOut; // the dashboard uses no other method
 }

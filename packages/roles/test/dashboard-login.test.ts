@@ -4,8 +4,8 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { loadConfig } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { Logins, newCode } from '../src/http-api/logins.js';
-import { openLogins } from '../src/http-api/routes/login-routes.js';
-import { closedRoutes } from '../src/http-api/routes/protected-routes.js';
+import { createLoginApi } from '../src/http-api/routes/login-routes.js';
+import { protectedRoutes } from '../src/http-api/routes/protected-routes.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
 it('a link logs in once, at any node, and a logout ends it', async () => {
@@ -43,9 +43,9 @@ it('a link that was not used expires after an hour', async () => {
   const logins = new Logins(meta, clock);
   const [early, late] = [await newCode(meta), await newCode(meta)];
   await clock.advanceAndSettle(59 * 60_000);
-  expect(await logins.takeCode(early)).toMatchObject({ role: 'admin' });
+  expect(await logins.redeemCode(early)).toMatchObject({ role: 'admin' });
   await clock.advanceAndSettle(2 * 60_000);
-  expect(await logins.takeCode(late)).toBeUndefined();
+  expect(await logins.redeemCode(late)).toBeUndefined();
 });
 
 it('a signature is valid only for its own cookie, and only in its own cluster', async () => {
@@ -69,7 +69,7 @@ it.each([
   const clock = new ManualClock();
   const { config } = loadConfig({ set: [`http.login=${login}`] });
   const logins = () => new Logins(createMemoryMeta({ clock }), clock);
-  const { identify } = openLogins({ config, version: '1', clock, logins });
+  const { identify } = createLoginApi({ config, version: '1', clock, logins });
   const headers = { authorization: `Basic ${btoa('ann:x')}`, 'x-forwarded-proto': 'https' };
   await expect(identify({ headers, socket: { remoteAddress } } as unknown as IncomingMessage)).rejects.toMatchObject({
     code,
@@ -78,7 +78,7 @@ it.each([
 
 it('a node without a token accepts no bearer token', async () => {
   const { config } = loadConfig({ set: ['http.open=["health"]'] });
-  const refuses = closedRoutes({ config, token: undefined, identify: async () => undefined });
+  const refuses = protectedRoutes({ config, token: undefined, identify: async () => undefined });
   const asked = { url: '/status', headers: { authorization: 'Bearer undefined' }, resume: () => {} };
   expect(await refuses(asked as unknown as IncomingMessage, { socket: null } as ServerResponse)).toBe(true);
 });

@@ -9,7 +9,7 @@ import { META_SERVICES, type MetaService, startMeta } from '@robustmq/meta-raft'
 import { Health, type LoadedConfig, loadConfig, startRpcServer } from '@robustmq/node-runtime';
 import type { NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
 import { removeNode } from '../src/cli/recovery/remove-node.js';
-import { untilSafe } from '../src/cli/safe-stop.js';
+import { awaitSafeStop } from '../src/cli/safe-stop.js';
 
 const opened: (() => unknown)[] = [];
 let meta: MetaService;
@@ -59,7 +59,7 @@ const interruptAt = (waiting: RegExp) => (line: string) => {
 };
 
 describe('stop --when-safe', () => {
-  const stop = () => untilSafe(loaded, interruptAt(/^waiting/));
+  const stop = () => awaitSafeStop(loaded, interruptAt(/^waiting/));
 
   it('proceeds when every shard has all of its replicas', async () => {
     await journal({ live: [1, 2, 3], shards: [[1], [1, 2, 3]] });

@@ -37,8 +37,8 @@ function nodeOn(given: ReadonlyMap<string, unknown>): { readonly node: Node; rea
       steps: new StartSteps({ deadlineMs: 1000 }),
       facts: {},
       app: { name: 'robust-server' },
-      ...{ firstSteps: [], reloadable: [], roles: new Set(config.roles) },
-      recalled: new AbortController().signal,
+      ...{ exampleCommands: [], reloadable: [], roles: new Set(config.roles) },
+      recoveryRequested: new AbortController().signal,
       context: { stopSignal: new AbortController().signal },
     },
     loaded: { ...loaded, config, given },
@@ -100,7 +100,7 @@ it('is no failed start when a busy machine does not answer in time', async () =>
 
 it('counts the clients of the broker that serves now, and forgets those before it', async () => {
   const clock = new ManualClock();
-  const node = { ...nodeOn(new Map()).node, clock, recalled: new AbortController().signal };
+  const node = { ...nodeOn(new Map()).node, clock, recoveryRequested: new AbortController().signal };
   const [first, next] = [jest.fn(() => 0), jest.fn(() => 0)];
   node.facts.connections = first;
   node.health.standBy('another broker has taken over');

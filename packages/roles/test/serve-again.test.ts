@@ -19,7 +19,7 @@ import { RollbackError } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
 import { CLAIM_KEYS } from '../src/claim/claim-record.js';
 import type { Node } from '../src/node/node.js';
-import { reloadOnHangUp } from '../src/node/reload.js';
+import { reloadOnSighup } from '../src/node/reload.js';
 import { serveClients } from '../src/start/broker-lifecycle.js';
 
 const opened: (() => unknown)[] = [];
@@ -67,10 +67,10 @@ class ServingNode {
       ...{ app: { name: 'test', version: '1' }, loaded, config: loaded.config, log, clock, context },
       ...{ metrics: createMetrics(), health: new Health({ checks: [] }), prng: createPrng('test') },
       ...{ steps: new StartSteps({ deadlineMs: 10_000, signal }), disk: nodeDisk(), directory: { id: 'disk-1' } },
-      ...{ recalled: new AbortController().signal, processId: 'one', addresses: new Map(), facts: {} },
-      ...{ reloadable: [], reread: {}, firstSteps: [], roles: new Set(loaded.config.roles) },
+      ...{ recoveryRequested: new AbortController().signal, processId: 'one', addresses: new Map(), facts: {} },
+      ...{ reloadable: [], reread: {}, exampleCommands: [], roles: new Set(loaded.config.roles) },
     } as unknown as Node; // all that it needs of one
-    reloadOnHangUp(this.node, load);
+    reloadOnSighup(this.node, load);
     opened.push(async () => {
       this.#stop.abort();
       await this.node.steps[Symbol.asyncDispose]();

@@ -10,7 +10,7 @@ import { expect, it } from '@jest/globals';
 import { loadConfig, openDataDirectory, type RunContext } from '@robustmq/node-runtime';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { nodeDisk } from '@robustmq/wal';
-import { noteServer, serverOn } from '../src/data-directory/running-server.js';
+import { readRunningServer, writeServerFile } from '../src/data-directory/running-server.js';
 import { runNode } from '../src/node/node.js';
 import { fetchJson } from '../src/node/server-control.js';
 
@@ -46,15 +46,15 @@ it('who stops a server learns from its directory how long that may take', async 
     );
     const addresses = new Map([['http', '127.0.0.1:1']]);
     const context = { stopSignal: new AbortController().signal };
-    await noteServer({ disk, config, log: nullLogger, addresses, context });
-    expect(await serverOn(path)).toEqual({
+    await writeServerFile({ disk, config, log: nullLogger, addresses, context });
+    expect(await readRunningServer(path)).toEqual({
       pid: process.pid,
       addresses: { http: '127.0.0.1:1' },
       stopMsMax: 60_000,
       isStopping: false,
     });
   }
-  expect(await serverOn(path)).toBeUndefined();
+  expect(await readRunningServer(path)).toBeUndefined();
   await rm(path, { recursive: true });
 });
 
@@ -69,7 +69,7 @@ it('a server that has just started is not said to stop because the one before it
     shutdownRequested: async () => ({ kind: 'signal', signal: 'SIGTERM' }),
     ...{ onHangUp: () => {}, fail: () => {}, adopt: () => {} },
   };
-  const serve = async () => void heard.push(await serverOn(path));
+  const serve = async () => void heard.push(await readRunningServer(path));
   const life = () => runNode({ app: { name: 'test', version: '1', serve }, context, loaded, load });
   await life(); // says at its end that it stops
   await life();

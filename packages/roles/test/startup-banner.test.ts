@@ -7,10 +7,10 @@ import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { loadConfig } from '@robustmq/node-runtime';
-import { commandOf, typedCommand } from '../src/cli-parser/suggested-command.js';
-import { copiesOfNewShards, countCopies } from '../src/node/replica-count.js';
-import { firstSteps } from '../src/start/example-commands.js';
-import { firstScreen, terminalScreen } from '../src/start/startup-banner.js';
+import { commandOf, suggestedCommand } from '../src/cli-parser/suggested-command.js';
+import { countReplicas, replicationFactorForNewShards } from '../src/node/replica-count.js';
+import { exampleCommands } from '../src/start/example-commands.js';
+import { bannerLogLines, terminalBanner } from '../src/start/startup-banner.js';
 
 const app = { name: 'robust-server', version: '1.2.3' };
 const environment = { settings: {}, noColor: true, debug: false };
@@ -27,13 +27,13 @@ async function nodeWith(set: readonly string[], { mqtt = '[::]:1884', rules = []
   const meta = createMemoryMeta();
   if (rules.length > 0) await new AccessStore(meta).setRules('10', rules);
   const node = { app, loaded, config: loaded.config, addresses: new Map([['mqtt', mqtt]]), facts: {} };
-  const steps = await firstSteps(node, meta, hasMosquitto);
+  const steps = await exampleCommands(node, meta, hasMosquitto);
   await meta.close();
-  return { ...node, firstSteps: steps };
+  return { ...node, exampleCommands: steps };
 }
 
 async function screenOf(set: readonly string[], shown: Shown = {}): Promise<string> {
-  return terminalScreen(await nodeWith(set, shown), { state: 'is ready (0.4 s)' }).join('\n');
+  return terminalBanner(await nodeWith(set, shown), { state: 'is ready (0.4 s)' }).join('\n');
 }
 
 describe('The first screen', () => {
@@ -55,7 +55,7 @@ describe('The first screen', () => {
       mqtt: '[::]:1884',
       hasMosquitto: false,
     });
-    const screen = terminalScreen(node, { state: 'is ready', columns: 40 });
+    const screen = terminalBanner(node, { state: 'is ready', columns: 40 });
     expect(screen.slice(2)).toEqual([
       '  MQTT        mqtt://127.0.0.1:1884',
       '  Messages    in memory: NOTHING is kept',
@@ -75,7 +75,7 @@ describe('The first screen', () => {
   });
 
   it('is a line of the log for each where no terminal is', async () => {
-    expect(firstScreen(await nodeWith([], {}))).toEqual([
+    expect(bannerLogLines(await nodeWith([], {}))).toEqual([
       'listening: MQTT at [::]:1884',
       expect.stringMatching(/^storage: on disk in /),
       expect.stringMatching(/^who may connect: .*: robust-server users add NAME$/),
@@ -118,7 +118,7 @@ describe('The copies of messages', () => {
 
   it('are those on nodes that take part, of the shard that has the fewest', async () => {
     const meta = createMemoryMeta();
-    const count = () => countCopies(meta, new AbortController().signal);
+    const count = () => countReplicas(meta, new AbortController().signal);
     expect(await count()).toBeUndefined(); // one node has nobody to tell that it lives
     for (const node of [1, 2, 3]) await put(meta, `journal/live/${node}`, {});
     expect(await count()).toEqual({ least: 3, planned: 3, nodes: [1, 2, 3] });
@@ -157,7 +157,7 @@ describe('The copies of messages', () => {
     ],
   ])('are %i of %i, and the screen says why they are fewer than wanted', async (least, planned, nodes, words) => {
     const node = await nodeWith(['journal.replication_factor=3'], {});
-    const screen = terminalScreen(node, { state: 'is ready', copies: { least, planned, nodes } }).join('\n');
+    const screen = terminalBanner(node, { state: 'is ready', copies: { least, planned, nodes } }).join('\n');
     expect(screen).toContain(words);
   });
 
@@ -173,28 +173,28 @@ describe('The copies of messages', () => {
     await put(meta, 'journal/shards/mqtt/default/messages/1', { uid: 1, epoch: 7, replication: 3 });
     const replicas = live.slice(0, copies).map((node) => ({ node, incarnation: 'x' }));
     await put(meta, 'journal/segments/0000000001/0000000007', { replicas });
-    const counted = await countCopies(meta, new AbortController().signal);
+    const counted = await countReplicas(meta, new AbortController().signal);
     const node = await nodeWith(['journal.replication_factor=3'], {});
-    expect(terminalScreen(node, { state: 'is ready', copies: counted }).join('\n')).toContain(words);
+    expect(terminalBanner(node, { state: 'is ready', copies: counted }).join('\n')).toContain(words);
     await meta.close();
   });
 
   it('are as many for new shards as the cluster has, where neither a setting nor meta.peers says so', async () => {
     const meta = createMemoryMeta();
     const joining = ['meta.join=true', 'node_id=4', 'meta.peers.1=a:1', 'meta.peers.4=b:1'];
-    expect(await copiesOfNewShards(load(joining), meta)).toBe(1);
+    expect(await replicationFactorForNewShards(load(joining), meta)).toBe(1);
     const shard = { uid: 1, epoch: 1, logStart: 0, config: { cleanup: 'keep' } };
     await put(meta, 'journal/shards/a', { ...shard, name: 'a', replication: 3 });
     await put(meta, 'journal/shards/b', { ...shard, name: 'b' });
-    expect(await copiesOfNewShards(load(joining), meta)).toBe(3);
-    expect(await copiesOfNewShards(load([...joining, 'journal.replication_factor=1']), meta)).toBe(1);
+    expect(await replicationFactorForNewShards(load(joining), meta)).toBe(3);
+    expect(await replicationFactorForNewShards(load([...joining, 'journal.replication_factor=1']), meta)).toBe(1);
     await meta.close();
   });
 });
 
 describe('A command to be copied', () => {
   const typed = (set: readonly string[], bundle = '/nowhere/main.ts') =>
-    typedCommand({ app, loaded: load(set) }, 'users add NAME', bundle);
+    suggestedCommand({ app, loaded: load(set) }, 'users add NAME', bundle);
 
   it('of an answer is one of the program that prints it', () => {
     expect(commandOf('broker-only', '    robust-server users add ann')).toBe('    broker-only users add ann');

@@ -6,7 +6,7 @@ import { Health, loadConfig, type NodeRecord, type RpcServer, startRpcServer } f
 import { systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { Node } from '../src/node/node.js';
-import { introduce, refuseCopy } from '../src/start/identity-conflicts.js';
+import { assertNotCopiedDirectory, describeNode } from '../src/start/identity-conflicts.js';
 
 const servers: RpcServer[] = [];
 afterEach(async () => {
@@ -40,7 +40,7 @@ function newcomer(settings: readonly string[], directoryId = 'disk-new'): Node {
 
 it('a node of another cluster does not start', async () => {
   const { said, record } = await nodeThere();
-  await expect(introduce(newcomer(['node_id=4', 'cluster_name=theirs']), [record])).rejects.toThrow(
+  await expect(describeNode(newcomer(['node_id=4', 'cluster_name=theirs']), [record])).rejects.toThrow(
     'the nodes of meta.peers belong to the cluster "ours", and this one to "theirs": correct cluster_name or meta.peers',
   );
   expect(said).toEqual([expect.stringContaining('rejected a node of another cluster')]);
@@ -48,13 +48,13 @@ it('a node of another cluster does not start', async () => {
 
 it('a node with the id of another one waits for that, which hears of it', async () => {
   const { said, record } = await nodeThere();
-  await introduce(newcomer(['node_id=3', 'cluster_name=ours']), [record]);
+  await describeNode(newcomer(['node_id=3', 'cluster_name=ours']), [record]);
   expect(said).toEqual([expect.stringContaining('another process was started with the node_id of this node')]);
 });
 
 it('a node on a copy of the data directory of one that runs does not start', async () => {
   const { said, grpc } = await nodeThere();
-  await expect(refuseCopy(newcomer(['node_id=3'], 'disk-3'), grpc)).rejects.toThrow(
+  await expect(assertNotCopiedDirectory(newcomer(['node_id=3'], 'disk-3'), grpc)).rejects.toThrow(
     `node 3 runs at ${grpc}, and /data is a copy of its data directory`,
   );
   expect(said).toHaveLength(1);

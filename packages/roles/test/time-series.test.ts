@@ -1,12 +1,12 @@
 import { expect, it } from '@jest/globals';
-import { NumberOverTime } from '../src/http-api/time-series.js';
+import { TimeSeries } from '../src/http-api/time-series.js';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 const START = 1_000 * 24 * HOUR;
 
 it('remembers 15 minutes in short steps, an hour in longer ones, and a day', () => {
-  const number = new NumberOverTime();
+  const number = new TimeSeries();
   for (let atMs = START; atMs < START + 30 * HOUR; atMs += 5000) number.add((atMs - START) / HOUR, atMs);
   const nowMs = START + 30 * HOUR - 1;
   const short = number.steps('15min', nowMs);
@@ -20,7 +20,7 @@ it('remembers 15 minutes in short steps, an hour in longer ones, and a day', () 
 });
 
 it('forgets what is older, also when nothing came since', () => {
-  const number = new NumberOverTime();
+  const number = new TimeSeries();
   number.add(7, START);
   expect(number.steps('15min', START + 14 * MINUTE)).toMatchObject([{ value: 7 }]);
   expect(number.steps('15min', START + 15 * MINUTE)).toEqual([]);

@@ -41,7 +41,7 @@ const RELEASE_MS_MAX = 500;
 const TRANSIENT: readonly string[] = ['LEASE_NOT_FOUND', 'FENCED'] satisfies MetaErrorCode[];
 
 /** A standby runs its other roles meanwhile, so the startup deadline does not apply. */
-export const STAND_BY_MS_MAX = 365 * 24 * 60 * 60 * 1000;
+export const STANDBY_MS_MAX = 365 * 24 * 60 * 60 * 1000;
 
 export type BrokerClaimOptions = Omit<Holder, 'forAll'> & Pick<Candidate, 'disk'>;
 

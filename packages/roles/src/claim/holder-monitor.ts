@@ -6,7 +6,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 
 const PROBE_INTERVAL_MS = 250;
 /** A holder that does not respond for this long has failed. A garbage collection pause is shorter. */
-const SILENCE_MS_MAX = 3_000;
+const UNRESPONSIVE_MS_MAX = 3_000;
 /** A holder that responds but cannot reach the metadata serves nobody, so it is replaced after this time. */
 const WITHOUT_CLAIM_MS_MAX = 10_000;
 
@@ -59,7 +59,7 @@ export class HolderMonitor {
   hasFailed(): boolean {
     if (this.#state === 'gone') return true;
     const nowMs = this.#clock.now();
-    return nowMs - this.#lastResponseMs > SILENCE_MS_MAX || nowMs - this.#lastHeldMs > WITHOUT_CLAIM_MS_MAX;
+    return nowMs - this.#lastResponseMs > UNRESPONSIVE_MS_MAX || nowMs - this.#lastHeldMs > WITHOUT_CLAIM_MS_MAX;
   }
 
   close(): void {

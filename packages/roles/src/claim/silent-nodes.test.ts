@@ -3,7 +3,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { registerNode } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { forgetNode, SILENT_NODES_MAX, SilentNodes } from './silent-nodes.js';
+import { forgetNode, UNREACHABLE_NODES_MAX, UnreachableNodes } from './silent-nodes.js';
 
 const TTL_MS = 10_000;
 
@@ -14,7 +14,7 @@ function scene() {
   const warnings: unknown[] = [];
   const log = { warn: (fields: unknown) => void warnings.push(fields) };
   const nodesSeenFrom = (client: MetaClient = meta) =>
-    new SilentNodes({ meta: client, clock, log, removed: () => removed });
+    new UnreachableNodes({ meta: client, clock, log, removed: () => removed });
   /** A node that serves, until its connection is closed or it is stopped. */
   const run = async (nodeId: number) => {
     const connection = meta.connect();
@@ -44,10 +44,10 @@ it('a node that died is silent since then for every other one, until it serves a
   expect(await nodesSeenFrom().list()).toMatchObject([{ node: 3, since }]); // after a restart
 
   meta.setReachability('unreachable');
-  expect(await first.listAgain()).toMatchObject([{ node: 3, since }]);
+  expect(await first.refresh()).toMatchObject([{ node: 3, since }]);
   meta.setReachability('reachable');
   await run(3);
-  expect(await first.listAgain()).toEqual([]);
+  expect(await first.refresh()).toEqual([]);
 });
 
 it('a node that was cut off and is back is not silent, and falls silent anew', async () => {
@@ -91,10 +91,10 @@ it('the list is bounded: who is silent for longest goes, and the log says so', a
   await nodes.expect({ node_id: 7, roles: ['broker'] });
   await nodes.list();
   await clock.advanceAndSettle(1_000);
-  for (let node = 1_000; node < 1_000 + SILENT_NODES_MAX; node++)
+  for (let node = 1_000; node < 1_000 + UNREACHABLE_NODES_MAX; node++)
     await nodes.expect({ node_id: node, roles: ['broker'] });
   const listed = await nodes.list();
-  expect([listed.length, listed[0]?.node]).toEqual([SILENT_NODES_MAX, 1_000]);
+  expect([listed.length, listed[0]?.node]).toEqual([UNREACHABLE_NODES_MAX, 1_000]);
   expect(warnings).toEqual([{ node: 7 }]);
-  expect(await nodes.list()).toHaveLength(SILENT_NODES_MAX);
+  expect(await nodes.list()).toHaveLength(UNREACHABLE_NODES_MAX);
 });

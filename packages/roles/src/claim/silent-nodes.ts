@@ -13,7 +13,7 @@ import { pause } from '@robustmq/stdx/pause';
 
 export const EXPECTED_NODES = 'expected-nodes/';
 
-export interface SilentNode {
+export interface UnreachableNode {
   readonly node: number;
   /** ISO 8601. */
   readonly since: string;
@@ -25,7 +25,7 @@ interface Expectation {
   readonly silentSince?: number | undefined;
 }
 
-interface SilentNodesDeps {
+interface UnreachableNodesDeps {
   readonly meta: MetaClient;
   readonly clock: Clock;
   readonly log: Pick<Logger, 'warn'>;
@@ -38,14 +38,14 @@ const POLL_MS_MAX = 1_000;
 /** Long enough for a Raft election; bounded so that a lost quorum does not block a shutdown. */
 const LEAVE_MS_MAX = 2_500;
 /** Bounds the list when brokers get a new node id at every start. The oldest entries are dropped. */
-export const SILENT_NODES_MAX = 100;
+export const UNREACHABLE_NODES_MAX = 100;
 
-export class SilentNodes {
-  readonly #deps: SilentNodesDeps;
+export class UnreachableNodes {
+  readonly #deps: UnreachableNodesDeps;
   /** The result of the last successful poll. */
-  #known: readonly SilentNode[] = [];
+  #known: readonly UnreachableNode[] = [];
 
-  constructor(deps: SilentNodesDeps) {
+  constructor(deps: UnreachableNodesDeps) {
     this.#deps = deps;
   }
 
@@ -58,7 +58,7 @@ export class SilentNodes {
   }
 
   /** The silent nodes, sorted by id. Returns the last result while the metadata is unavailable. */
-  async list(): Promise<readonly SilentNode[]> {
+  async list(): Promise<readonly UnreachableNode[]> {
     const limit = limitedSignal({ afterMs: POLL_MS_MAX, clock: this.#deps.clock });
     try {
       this.#known = await this.#poll(limit.signal);
@@ -71,7 +71,7 @@ export class SilentNodes {
   }
 
   /** Like `list()`, for frequent callers: reads the metadata only if a node was silent at the last poll. */
-  async listAgain(): Promise<readonly SilentNode[]> {
+  async refresh(): Promise<readonly UnreachableNode[]> {
     return this.#known.length === 0 ? this.#known : await this.list();
   }
 
@@ -88,11 +88,11 @@ export class SilentNodes {
     limit.end();
   }
 
-  async #poll(signal: AbortSignal): Promise<readonly SilentNode[]> {
+  async #poll(signal: AbortSignal): Promise<readonly UnreachableNode[]> {
     const { meta, clock, log } = this.#deps;
     const registered = new Set((await listNodes(meta, { signal })).map(({ nodeId }) => nodeId));
     const { kvs } = await meta.range({ prefix: EXPECTED_NODES }, { signal });
-    const silent: (Pick<SilentNode, 'node' | 'roles'> & { readonly sinceMs: number })[] = [];
+    const silent: (Pick<UnreachableNode, 'node' | 'roles'> & { readonly sinceMs: number })[] = [];
     for (const entry of kvs) {
       const node = Number(entry.key.slice(EXPECTED_NODES.length));
       const expected = decode(entry);
@@ -103,8 +103,8 @@ export class SilentNodes {
         silent.push({ node, roles: expected.roles.map(String), sinceMs: sinceMs ?? 0 });
     }
     const byTime = silent.sort((one, other) => other.sinceMs - one.sinceMs);
-    for (const { node } of byTime.splice(SILENT_NODES_MAX)) {
-      log.warn({ node }, `more than ${SILENT_NODES_MAX} nodes are silent: this one is left out from now on`);
+    for (const { node } of byTime.splice(UNREACHABLE_NODES_MAX)) {
+      log.warn({ node }, `more than ${UNREACHABLE_NODES_MAX} nodes are silent: this one is left out from now on`);
       await meta.delete({ key: EXPECTED_NODES + node }, { signal });
     }
     return byTime

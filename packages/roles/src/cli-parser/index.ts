@@ -1,1 +1,8 @@
-export { type Command, command, type Example, type FlagTypes, type Program, readCommand } from './program.js';
+export {
+  type Command,
+  command,
+  type Example,
+  type FlagTypes,
+  type Program,
+  parseCommand,
+} from './program.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { command, type Program, readCommand } from './program.js';
+import { command, type Program, parseCommand } from './program.js';
 
 const set = { type: 'string', array: true, nargs: 1, describe: 'a setting' } as const;
 
@@ -40,7 +40,7 @@ const PROGRAM: Program<unknown> = {
   ],
 };
 
-const read = async (line: string) => (await readCommand(PROGRAM, line.split(' ').filter(Boolean)))?.();
+const read = async (line: string) => (await parseCommand(PROGRAM, line.split(' ').filter(Boolean)))?.();
 
 it('The help of a narrow terminal breaks no command that people copy', async () => {
   const typed = `start --set a.setting.with.a.long.name=${'x'.repeat(60)} --fast`;
@@ -48,7 +48,7 @@ it('The help of a narrow terminal breaks no command that people copy', async () 
   const write = jest.spyOn(process.stdout, 'write').mockImplementation((text) => written.push(text) > 0);
   try {
     const program = { ...PROGRAM, examples: [{ typed, does: 'starts' }] };
-    expect(await readCommand(program, ['--help'])).toBeUndefined();
+    expect(await parseCommand(program, ['--help'])).toBeUndefined();
   } finally {
     write.mockRestore();
   }
@@ -59,7 +59,7 @@ it('completes commands for a shell, and runs none of them', async () => {
   const written: unknown[] = [];
   const write = jest.spyOn(process.stdout, 'write').mockImplementation((text) => written.push(text) > 0);
   try {
-    expect(await readCommand(PROGRAM, ['--get-yargs-completions', 'tool', 'users', ''])).toBeUndefined();
+    expect(await parseCommand(PROGRAM, ['--get-yargs-completions', 'tool', 'users', ''])).toBeUndefined();
   } finally {
     write.mockRestore();
   }
@@ -83,7 +83,7 @@ describe('a command line', () => {
   it('runs list for a group alone, and asks what to do where the group has no list', async () => {
     for (const line of ['users', 'users --set users', '--set users users']) expect(await read(line)).toBe('listed');
     const program = { ...PROGRAM, commands: PROGRAM.commands.slice(0, 2) };
-    await expect(readCommand(program, ['users'])).rejects.toThrow('say what to do with users: add.');
+    await expect(parseCommand(program, ['users'])).rejects.toThrow('say what to do with users: add.');
   });
 
   it.each([

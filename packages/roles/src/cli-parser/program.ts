@@ -8,8 +8,8 @@ import yargs, {
   type Options,
   type PositionalOptions,
 } from 'yargs';
-import { readTyped } from './split-arguments.js';
-import { explainMistake } from './usage-errors.js';
+import { splitArguments } from './split-arguments.js';
+import { explainUsageError } from './usage-errors.js';
 
 export interface Example {
   /** The arguments after the program name. */
@@ -63,26 +63,26 @@ export function command<Result, A extends Args, F extends Flags>(row: CommandOf<
 
 /** Longer lines are hard to read. */
 const COLUMNS_MAX = 110;
-const COLUMNS_OF_A_PIPE = 80;
+const PIPE_COLUMNS = 80;
 /** The total padding around an example. */
 const MARGINS = 4;
 
-const columns = (): number => Math.min(process.stdout.columns || COLUMNS_OF_A_PIPE, COLUMNS_MAX);
+const columns = (): number => Math.min(process.stdout.columns || PIPE_COLUMNS, COLUMNS_MAX);
 
 /**
  * Parses the arguments and returns the command, ready to run, or undefined after --help or --version. Throws
  * RuntimeError USAGE. The command runs later, so its errors are not mistaken for usage errors.
  */
-export async function readCommand<Result>(
+export async function parseCommand<Result>(
   program: Program<Result>,
   typed: readonly string[],
 ): Promise<(() => Result) | undefined> {
   const argv = withDefaultCommand(program, typed);
   const { name } = program;
-  const whole = new WholeLines();
+  const whole = new UnwrappedLines();
   let chosen: (() => Result) | undefined;
   const choose = (one: Command<Result>, given: object) => {
-    refuseUnreadable(one, given);
+    rejectInvalidValues(one, given);
     chosen = () => one.run(given);
   };
   const parser = yargs().scriptName(program.name).usage(`$0 <command>\n\n${program.about}`).detectLocale(false);
@@ -107,10 +107,10 @@ export async function readCommand<Result>(
     .exitProcess(false)
     .fail((message, error) => {
       if (error instanceof RuntimeError) throw error;
-      throw new RuntimeError('USAGE', explainMistake(program, argv, message ?? error?.message), { cause: error });
+      throw new RuntimeError('USAGE', explainUsageError(program, argv, message ?? error?.message), { cause: error });
     })
     .parseAsync([...argv], {}, (_error, _given, output) => {
-      if (output !== '') process.stdout.write(`${whole.putInto(output)}\n`);
+      if (output !== '') process.stdout.write(`${whole.restoreIn(output)}\n`);
     });
   return chosen;
 }
@@ -118,10 +118,10 @@ export async function readCommand<Result>(
 /** A bare group name runs the group's `list` command, if it has one: `users` means `users list`. */
 function withDefaultCommand({ commands }: Program<unknown>, argv: readonly string[]): readonly string[] {
   const flags = Object.assign({}, ...commands.map((one) => one.flags));
-  const { words, flags: given } = readTyped(argv, flags);
+  const { words, flags: given } = splitArguments(argv, flags);
   const hasList = words.length === 1 && commands.some(({ typed }) => `${typed} `.startsWith(`${words[0]} list `));
   if (!hasList || given.includes('help') || argv.includes('--get-yargs-completions')) return argv;
-  const end = argv.findIndex((_, index) => readTyped(argv.slice(0, index + 1), flags).words.length > 0) + 1;
+  const end = argv.findIndex((_, index) => splitArguments(argv.slice(0, index + 1), flags).words.length > 0) + 1;
   return [...argv.slice(0, end), 'list', ...argv.slice(end)];
 }
 
@@ -137,7 +137,7 @@ function byFirstWord<Result>({ commands }: Program<Result>): ReadonlyMap<string,
 interface AddOptions<Result> {
   /** The program name. */
   readonly name: string;
-  readonly whole: WholeLines;
+  readonly whole: UnwrappedLines;
   /** The command syntax without the group name. */
   readonly typed: string;
   readonly choose: (one: Command<Result>, given: object) => void;
@@ -166,25 +166,28 @@ function withExamples(
   const lines = examples.map(({ typed, does }) => `${name} ${typed.padEnd(longest)}  # ${does}`);
   const fits = lines.every((line) => line.length + MARGINS <= columns());
   for (const line of fits ? lines : examples.flatMap(({ typed, does }) => [`# ${does}`, `${name} ${typed}`]))
-    parser.example(whole.wordFor(line), '');
+    parser.example(whole.placeholderFor(line), '');
   return parser.epilogue(epilogue);
 }
 
 /** A private-use character, which occurs in no help text. */
-const KEPT = String.fromCodePoint(0xe000);
+const PLACEHOLDER = String.fromCodePoint(0xe000);
 
 /**
  * Substitutes placeholders for example lines while yargs wraps the help, because a wrapped command cannot be pasted.
  */
-class WholeLines {
+class UnwrappedLines {
   readonly #lines: string[] = [];
 
-  wordFor(line: string): string {
-    return `${KEPT}${this.#lines.push(line) - 1}${KEPT}`;
+  placeholderFor(line: string): string {
+    return `${PLACEHOLDER}${this.#lines.push(line) - 1}${PLACEHOLDER}`;
   }
 
-  putInto(help: string): string {
-    return help.replace(new RegExp(`${KEPT}(\\d+)${KEPT}`, 'g'), (_word, at) => this.#lines[Number(at)] ?? '');
+  restoreIn(help: string): string {
+    return help.replace(
+      new RegExp(`${PLACEHOLDER}(\\d+)${PLACEHOLDER}`, 'g'),
+      (_word, at) => this.#lines[Number(at)] ?? '',
+    );
   }
 }
 
@@ -196,7 +199,7 @@ function withValue(options: Options): Options {
 /**
  * Rejects input that yargs silently converts: a non-numeric number becomes NaN, and a repeated flag becomes an array.
  */
-function refuseUnreadable({ args, flags }: Command<unknown>, given: object): void {
+function rejectInvalidValues({ args, flags }: Command<unknown>, given: object): void {
   for (const [name, value] of Object.entries(given)) {
     const options = args[name] ?? flags[name];
     const label = name in args ? `<${name}>` : `--${name}`;

@@ -8,18 +8,18 @@ export interface FlagKind {
 
 export type FlagTable = Readonly<Record<string, FlagKind>>;
 
-export interface Typed {
+export interface SplitArguments {
   readonly words: readonly string[];
   /** The flag names, without leading dashes. */
   readonly flags: readonly string[];
 }
 
-const ALWAYS: FlagTable = { help: { type: 'boolean' }, version: { type: 'boolean' } };
+const BUILT_IN_FLAGS: FlagTable = { help: { type: 'boolean' }, version: { type: 'boolean' } };
 
 /** Finds a flag by its name, its alias, its camel-case form or its `no-` form. */
 export function knownFlag(flags: FlagTable, typed: string): FlagKind | undefined {
   const kebab = typed.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-  for (const [name, kind] of Object.entries({ ...ALWAYS, ...flags })) {
+  for (const [name, kind] of Object.entries({ ...BUILT_IN_FLAGS, ...flags })) {
     const isAlias = [kind.alias ?? []].flat().includes(typed);
     if (name === kebab || isAlias || (kind.type === 'boolean' && kebab === `no-${name}`)) return kind;
   }
@@ -27,7 +27,7 @@ export function knownFlag(flags: FlagTable, typed: string): FlagKind | undefined
 }
 
 /** Treats the word after a flag as its value, unless the flag is boolean. */
-export function readTyped(argv: readonly string[], flags: FlagTable): Typed {
+export function splitArguments(argv: readonly string[], flags: FlagTable): SplitArguments {
   const words: string[] = [];
   const found: string[] = [];
   const end = argv.indexOf('--');

@@ -18,12 +18,20 @@ interface ThisProgram {
 }
 
 /** Returns the command with the flags that locate this server. Secrets are replaced with a placeholder. */
-export function typedCommand({ app, loaded }: ThisProgram, command: string, bundle = process.argv[1] ?? ''): string {
+export function suggestedCommand(
+  { app, loaded }: ThisProgram,
+  command: string,
+  bundle = process.argv[1] ?? '',
+): string {
   return [programAt(app.name, bundle), command, ...flagsOf(loaded)].join(' ');
 }
 
 /** Returns a command for a stopped server, with the data directory and the settings that identify its node. */
-export function typedForStopped({ app, loaded }: ThisProgram, command: string, bundle = process.argv[1] ?? ''): string {
+export function suggestedOfflineCommand(
+  { app, loaded }: ThisProgram,
+  command: string,
+  bundle = process.argv[1] ?? '',
+): string {
   const flags = [`--data-path ${quoted(loaded.config.data_path)}`, ...settingsOf(loaded, /^journal\.data_dirs$/)];
   return [programAt(app.name, bundle), command, ...flags].join(' ');
 }
@@ -38,17 +46,17 @@ export function commandOf(program: string, line: string): string {
  * `bin`, or in a `bin` next to the running bundle or its directory.
  */
 function programAt(name: string, bundle: string): string {
-  const folder = dirname(bundle);
-  const ofClone = folder.endsWith(join('apps', name, 'dist')) ? [join(folder, '../../../bin', name)] : [];
-  const places = [...ofClone, join(folder, 'bin', name), join(folder, '..', 'bin', name)];
+  const directory = dirname(bundle);
+  const ofClone = directory.endsWith(join('apps', name, 'dist')) ? [join(directory, '../../../bin', name)] : [];
+  const places = [...ofClone, join(directory, 'bin', name), join(directory, '..', 'bin', name)];
   const launcher = places.find((path) => existsSync(path));
   if (launcher === undefined) return name; // running from source
   const found = programOnPath(name);
-  return found !== undefined && realpathSync(found) === realpathSync(launcher) ? name : quoted(fromHere(launcher));
+  return found !== undefined && realpathSync(found) === realpathSync(launcher) ? name : quoted(relativeToCwd(launcher));
 }
 
 /** Returns a relative path if possible. It must contain a slash, or the shell would search the PATH. */
-function fromHere(path: string): string {
+function relativeToCwd(path: string): string {
   const short = relative('', path);
   if (short.startsWith('..') || isAbsolute(short)) return path;
   return short.includes('/') ? short : `./${short}`;
@@ -59,7 +67,7 @@ export function programOnPath(name: string): string | undefined {
   const { path = '' } = readEnvironment();
   return path
     .split(delimiter)
-    .map((folder) => join(folder, name))
+    .map((directory) => join(directory, name))
     .find((path) => existsSync(path));
 }
 

@@ -2,7 +2,7 @@
 // Pure.
 
 import { editDistance, nearestKey } from '@robustmq/stdx/nearest-key';
-import { type FlagTable, knownFlag, readTyped, type Typed } from './split-arguments.js';
+import { type FlagTable, knownFlag, type SplitArguments, splitArguments } from './split-arguments.js';
 
 /** The parts of a program definition that error messages need. */
 export interface KnownCommands {
@@ -18,16 +18,16 @@ interface KnownCommand {
 }
 
 /** `found` is the parser's own message, which has no suggestions and does not name missing arguments. */
-export function explainMistake(program: KnownCommands, argv: readonly string[], found = ''): string {
-  const typed = readTyped(argv, Object.assign({}, ...program.commands.map(({ flags }) => flags)));
+export function explainUsageError(program: KnownCommands, argv: readonly string[], found = ''): string {
+  const typed = splitArguments(argv, Object.assign({}, ...program.commands.map(({ flags }) => flags)));
   const [first, second] = typed.words;
   const firstWords = [...new Set(program.commands.map((command) => wordOf(command, 0)))];
-  if (first === undefined) return readOn(program, `say what to do: ${listOf(firstWords)}`);
+  if (first === undefined) return withHelpHint(program, `say what to do: ${listOf(firstWords)}`);
   if (!firstWords.includes(first)) return unknownCommand(program, first, { among: firstWords });
   const isGroup = program.groups[first] !== undefined;
   if (isGroup) {
     const among = program.commands.filter((one) => wordOf(one, 0) === first).map((one) => wordOf(one, 1));
-    if (second === undefined) return readOn(program, `say what to do with ${first}: ${listOf(among)}`, first);
+    if (second === undefined) return withHelpHint(program, `say what to do with ${first}: ${listOf(among)}`, first);
     if (!among.includes(second)) return unknownCommand(program, second, { among, group: first });
   }
   const name = isGroup ? `${first} ${second}` : first;
@@ -36,15 +36,15 @@ export function explainMistake(program: KnownCommands, argv: readonly string[], 
     command &&
     (unknownFlag(command, typed) ??
       missingEquals(argv) ??
-      wrongNumber(command, typed.words.slice(isGroup ? 2 : 1)) ??
-      inWords(command, found));
-  return readOn(program, what ?? found, name);
+      wrongArgumentCount(command, typed.words.slice(isGroup ? 2 : 1)) ??
+      formatArguments(command, found));
+  return withHelpHint(program, what ?? found, name);
 }
 
 const wordOf = ({ typed }: KnownCommand, at: number): string => typed.split(' ')[at] ?? '';
 
 /** Terminates a sentence, unless it is a question, and appends a pointer to the help. */
-function readOn({ name }: KnownCommands, sentence: string, command = ''): string {
+function withHelpHint({ name }: KnownCommands, sentence: string, command = ''): string {
   const help = [name, command, '--help'].filter((word) => word !== '').join(' ');
   return `${sentence}${sentence.endsWith('?') ? '' : '.'} See ${help}`;
 }
@@ -67,10 +67,10 @@ function unknownCommand(
   const within = group === undefined ? '' : `${group} `;
   const nearest = nearestWord(word, among);
   const hint = nearest === undefined ? `, only ${among.join(', ')}` : `; did you mean "${within}${nearest}"?`;
-  return readOn(program, `there is no command "${within}${word}"${hint}`, group);
+  return withHelpHint(program, `there is no command "${within}${word}"${hint}`, group);
 }
 
-function unknownFlag({ typed: whole, flags }: KnownCommand, { flags: given }: Typed): string | undefined {
+function unknownFlag({ typed: whole, flags }: KnownCommand, { flags: given }: SplitArguments): string | undefined {
   const unknown = given.find((flag) => knownFlag(flags, flag) === undefined);
   if (unknown === undefined) return undefined;
   const known = Object.keys(flags);
@@ -91,7 +91,7 @@ function missingEquals(argv: readonly string[]): string | undefined {
 }
 
 /** Detects too few or too many arguments. */
-function wrongNumber({ typed: whole }: KnownCommand, given: readonly string[]): string | undefined {
+function wrongArgumentCount({ typed: whole }: KnownCommand, given: readonly string[]): string | undefined {
   const needed = whole.match(/<[^>]+>/g) ?? [];
   const optional = whole.match(/\[[^\]]+\]/g) ?? [];
   const missing = needed.slice(given.length);
@@ -101,7 +101,7 @@ function wrongNumber({ typed: whole }: KnownCommand, given: readonly string[]): 
 }
 
 /** Rewords the remaining parser messages, which concern values. */
-function inWords({ args, flags }: KnownCommand, found: string): string {
+function formatArguments({ args, flags }: KnownCommand, found: string): string {
   const withoutValue = /^Not enough arguments following: (.+)$/.exec(found)?.[1];
   if (withoutValue !== undefined) return `--${withoutValue} needs a value${aboutOf(flags, withoutValue)}`;
   const missing = /^Missing required arguments?: (.+)$/.exec(found)?.[1];

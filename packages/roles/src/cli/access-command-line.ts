@@ -3,7 +3,7 @@
 import { BAN_KINDS, USER_ROLES } from '@robustmq/mqtt-broker/access';
 import type { ExitCode } from '@robustmq/node-runtime';
 import { type Command, command } from '../cli-parser/program.js';
-import type { AccessFlags, AccessWork } from './access-commands.js';
+import type { AccessFlags, AccessHandler } from './access-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 
 export const ACCESS_GROUPS = {
@@ -13,7 +13,7 @@ export const ACCESS_GROUPS = {
   losses: 'what the broker found damaged for good, until you confirm that you have seen it',
 };
 
-type Run = (work: AccessWork) => (flags: ConfigFlags & AccessFlags) => Promise<ExitCode>;
+type Run = (work: AccessHandler) => (flags: ConfigFlags & AccessFlags) => Promise<ExitCode>;
 
 export function accessCommands(run: Run): Command<Promise<ExitCode>>[] {
   return [...userCommands(run), ...ruleCommands(run), ...banCommands(run), ...lossCommands(run)];

@@ -8,7 +8,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { decodeText } from '@robustmq/stdx/text-file';
 import { passwordSet, rulesRemoved, rulesSet, userRemoved } from '../node/audit-messages.js';
 import { configuredUserWarning, nameWarning } from '../node/name-warning.js';
-import { askMetadata, changeMetadata } from './metadata-access.js';
+import { changeMetadata, withMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
 
 /** The input and output of a command: a terminal or a pipe. */
@@ -36,7 +36,7 @@ export interface AccessFlags {
 }
 
 /** The handler of a user, rule or ban command. */
-export type AccessWork = (config: Config, flags: AccessFlags, terminal: AccessTerminal) => Promise<ExitCode>;
+export type AccessHandler = (config: Config, flags: AccessFlags, terminal: AccessTerminal) => Promise<ExitCode>;
 
 export async function addUser(
   config: Config,
@@ -82,7 +82,7 @@ export async function listUsers(
   const users = await withStore(config, (store) => store.users());
   printList(users, {
     ...{ json, print },
-    inWords: ({ name, scram, role }) => `${name}${role ? ` (role ${role})` : ''}${SCRAM_NOTES[scram]}`,
+    format: ({ name, scram, role }) => `${name}${role ? ` (role ${role})` : ''}${SCRAM_NOTES[scram]}`,
   });
   if (users.length === 0) remark('no users: `users add NAME` adds one');
   return EXIT_CODES.ok;
@@ -134,13 +134,13 @@ export async function listRules(
   const all = (await withStore(config, (store) => store.rules())).flatMap(({ name, rules }) =>
     rules.map((rule) => ({ name, rule })),
   );
-  printList(all, { json, print, inWords: ({ name, rule }) => `${name}: ${rule}` });
+  printList(all, { json, print, format: ({ name, rule }) => `${name}: ${rule}` });
   if (all.length === 0) remark('no rules in the metadata; those of the configuration are in mqtt.acl.rules');
   return EXIT_CODES.ok;
 }
 
 function withStore<Result>(config: Config, work: (store: AccessStore) => Promise<Result>): Promise<Result> {
-  return askMetadata(config, (meta) => work(new AccessStore(meta)));
+  return withMetadata(config, (meta) => work(new AccessStore(meta)));
 }
 
 function changeAccess<Result>(
@@ -153,7 +153,7 @@ function changeAccess<Result>(
 
 /** Reads the password from standard input, because a flag would be visible to every user of the machine. */
 async function readPassword(input: AccessTerminal['input']): Promise<string> {
-  if (input.isTTY === true) return await typedTwice(input);
+  if (input.isTTY === true) return await promptPasswordTwice(input);
   const chunks: Buffer[] = [];
   for await (const chunk of input) {
     chunks.push(Buffer.from(chunk));
@@ -168,12 +168,12 @@ async function readPassword(input: AccessTerminal['input']): Promise<string> {
 }
 
 /** Prompts twice, because a typo is invisible without echo. */
-async function typedTwice(input: AccessTerminal['input']): Promise<string> {
+async function promptPasswordTwice(input: AccessTerminal['input']): Promise<string> {
   const output = new Writable({ write: (_chunk, _encoding, done) => done() });
   const lines = createInterface({ input, output, terminal: true });
   const typed = lines[Symbol.asyncIterator]();
-  const ask = async (question: string): Promise<string> => {
-    process.stderr.write(question);
+  const ask = async (query: string): Promise<string> => {
+    process.stderr.write(query);
     const { value, done } = await typed.next();
     process.stderr.write('\n');
     if (done) throw noPassword();

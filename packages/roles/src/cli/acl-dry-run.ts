@@ -2,8 +2,8 @@ import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-run
 import type { SetRules, TriedRules } from '../api-schemas/index.js';
 import { type Command, command } from '../cli-parser/program.js';
 import type { AccessTerminal } from './access-commands.js';
-import { askApi } from './api-client.js';
-import { sayMissing } from './client-commands.js';
+import { callApi } from './api-client.js';
+import { warnOfMissingNodes } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 
 type TryFlags = ConfigFlags & {
@@ -32,14 +32,14 @@ export async function tryRules(
   { print, remark }: AccessTerminal,
 ): Promise<ExitCode> {
   const body: SetRules = { name, rules: [...rules] };
-  const answer = await askApi<TriedRules>(loaded, { method: 'POST', path: '/rules/try', body });
-  if (json) print(JSON.stringify(answer, undefined, 2));
+  const response = await callApi<TriedRules>(loaded, { method: 'POST', path: '/rules/try', body });
+  if (json) print(JSON.stringify(response, undefined, 2));
   else {
-    print(answer.say);
-    for (const { change, say } of answer.items) print(`  ${change === 'lost' ? '-' : '+'} ${say}`);
-    for (const warning of answer.warnings?.slice(1) ?? []) remark(`warning: ${warning}`);
-    if (answer.more > 0) remark(`and ${answer.more} more`);
+    print(response.say);
+    for (const { change, say } of response.items) print(`  ${change === 'lost' ? '-' : '+'} ${say}`);
+    for (const warning of response.warnings?.slice(1) ?? []) remark(`warning: ${warning}`);
+    if (response.more > 0) remark(`and ${response.more} more`);
   }
-  sayMissing(answer.missing, remark);
+  warnOfMissingNodes(response.missing, remark);
   return EXIT_CODES.ok;
 }

@@ -7,10 +7,10 @@ import { type Address, type LoadedConfig, limitedSignal, RuntimeError } from '@r
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { ApiError } from '../api-schemas/index.js';
-import { ANSWER_OF_ALL_MS_MAX, asRunning, httpAddress } from '../node/server-control.js';
-import { askMetadata } from './metadata-access.js';
+import { CLUSTER_RESPONSE_MS_MAX, httpAddress, withRunningAddresses } from '../node/server-control.js';
+import { withMetadata } from './metadata-access.js';
 
-interface Asked {
+interface ApiRequest {
   readonly method: 'GET' | 'POST' | 'DELETE';
   /** The path under /api/v1. */
   readonly path: string;
@@ -20,28 +20,28 @@ interface Asked {
 /**
  * Logs in and sends one request. Errors: USAGE with the API's message if the request is rejected; NO_ANSWER; MetaError.
  */
-export async function askApi<Answer>(loaded: LoadedConfig, asked: Asked): Promise<Answer> {
-  return (await logInToApi(loaded)).ask(asked);
+export async function callApi<Answer>(loaded: LoadedConfig, request: ApiRequest): Promise<Answer> {
+  return (await logInToApi(loaded)).ask(request);
 }
 
 export interface Api {
   /** Errors: USAGE with the API's message if the request is rejected; NO_ANSWER. */
-  ask<Answer>(asked: Asked): Promise<Answer>;
+  ask<Answer>(request: ApiRequest): Promise<Answer>;
   /** Yields the events of a live stream until the signal aborts. Errors: as for ask(). */
   live(query: URLSearchParams, signal: AbortSignal): AsyncGenerator<readonly [name: string, data: unknown]>;
 }
 
-/** Logs in for a command that sends several requests. Errors: as for askApi(). */
+/** Logs in for a command that sends several requests. Errors: as for callApi(). */
 export async function logInToApi(loaded: LoadedConfig): Promise<Api> {
   if (loaded.config.http.login === 'off')
     throw new RuntimeError('USAGE', 'http.login is "off": this server has no dashboard, and nobody who could answer');
   const address = await httpAddress(loaded);
   const { newCode } = await import('../http-api/logins.js');
-  const code = await askMetadata(await asRunning(loaded), newCode);
+  const code = await withMetadata(await withRunningAddresses(loaded), newCode);
   const login = await send(address, { method: 'POST', path: '/login', body: { code } });
   return {
     // the API only grows
-    ask: async <Answer>(asked: Asked) => (await send(address, asked, login.cookie)).answer as Answer,
+    ask: async <Answer>(request: ApiRequest) => (await send(address, request, login.cookie)).answer as Answer,
     live: (query, signal) => listen(address, { path: `/api/v1/live?${query}`, cookie: login.cookie }, signal),
   };
 }
@@ -57,7 +57,7 @@ async function* listen(
         .on('error', reject)
         .end();
     });
-    if (response.statusCode !== 200) throw refusal(JSON.parse(await text(response)));
+    if (response.statusCode !== 200) throw apiError(JSON.parse(await text(response)));
     let read = '';
     for await (const chunk of response.setEncoding('utf8')) {
       const events = (read + chunk).split('\n\n');
@@ -77,8 +77,8 @@ async function* listen(
   }
 }
 
-async function send(address: Address, { method, path, body }: Asked, cookie?: string) {
-  const limit = limitedSignal({ afterMs: ANSWER_OF_ALL_MS_MAX, clock: systemClock });
+async function send(address: Address, { method, path, body }: ApiRequest, cookie?: string) {
+  const limit = limitedSignal({ afterMs: CLUSTER_RESPONSE_MS_MAX, clock: systemClock });
   const options = {
     ...{ host: address.host, port: address.port, method, path: `/api/v1${path}`, signal: limit.signal },
     headers: { ...(body ? { 'content-type': 'application/json' } : {}), ...(cookie ? { cookie } : {}) },
@@ -94,19 +94,19 @@ async function send(address: Address, { method, path, body }: Asked, cookie?: st
         sent.on('error', reject).end(body && JSON.stringify(body));
       },
     );
-    const answer: unknown = JSON.parse(content);
-    if (status >= 400) throw refusal(answer as ApiError); // the error format of all routes
-    return { answer, cookie: setCookie };
+    const response: unknown = JSON.parse(content);
+    if (status >= 400) throw apiError(response as ApiError); // the error format of all routes
+    return { answer: response, cookie: setCookie };
   } catch (error) {
     if (error instanceof RuntimeError) throw error;
-    const why = limit.signal.aborted ? `no response within ${ANSWER_OF_ALL_MS_MAX} ms` : errorMessage(error);
+    const why = limit.signal.aborted ? `no response within ${CLUSTER_RESPONSE_MS_MAX} ms` : errorMessage(error);
     throw new RuntimeError('NO_ANSWER', `the server does not answer: ${why}`, { cause: error });
   } finally {
     limit.end();
   }
 }
 
-const refusal = ({ code, detail, todo }: ApiError): RuntimeError =>
+const apiError = ({ code, detail, todo }: ApiError): RuntimeError =>
   new RuntimeError(
     code === 'WRONG_CONFIG' ? 'CONFIG_INVALID' : 'USAGE',
     todo === undefined ? detail : `${detail} ${todo}`,

@@ -4,23 +4,23 @@ import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-run
 import { systemClock } from '@robustmq/stdx/clock';
 import type { Reloaded } from '../api-schemas/index.js';
 import { type Command, command } from '../cli-parser/program.js';
-import { type Change, ChangeLog } from '../node/audit-log.js';
-import { asRunning } from '../node/server-control.js';
+import { AuditLog, type Change } from '../node/audit-log.js';
+import { withRunningAddresses } from '../node/server-control.js';
 import type { AccessTerminal } from './access-commands.js';
-import { askApi } from './api-client.js';
+import { callApi } from './api-client.js';
 import { CONFIG_FLAGS, type ConfigFlags } from './config-flags.js';
-import { askMetadata } from './metadata-access.js';
+import { withMetadata } from './metadata-access.js';
 
 const LISTED_MAX = 200;
 
-type Work = (loaded: LoadedConfig, flags: AuditFlags, terminal: AccessTerminal) => Promise<ExitCode>;
-type Run = (work: Work) => (flags: AuditFlags) => Promise<ExitCode>;
+type Handler = (loaded: LoadedConfig, flags: AuditFlags, terminal: AccessTerminal) => Promise<ExitCode>;
+type Run = (work: Handler) => (flags: AuditFlags) => Promise<ExitCode>;
 
 interface AuditFlags extends ConfigFlags {
   readonly json?: boolean | undefined;
 }
 
-export function changeCommands(run: Run): Command<Promise<ExitCode>>[] {
+export function auditReloadCommands(run: Run): Command<Promise<ExitCode>>[] {
   return [
     command({
       typed: 'audit',
@@ -41,21 +41,21 @@ export function changeCommands(run: Run): Command<Promise<ExitCode>>[] {
   ];
 }
 
-const listChanges: Work = async (loaded, { json }, { print, remark }) => {
-  const changes = await askMetadata(await asRunning(loaded), (meta) =>
-    new ChangeLog(meta, systemClock).newest(LISTED_MAX),
+const listChanges: Handler = async (loaded, { json }, { print, remark }) => {
+  const changes = await withMetadata(await withRunningAddresses(loaded), (meta) =>
+    new AuditLog(meta, systemClock).newest(LISTED_MAX),
   );
   if (json) print(JSON.stringify(changes, undefined, 2));
-  else for (const change of changes.toReversed()) print(changeInWords(change));
+  else for (const change of changes.toReversed()) print(formatChange(change));
   if (changes.length === 0) remark('nobody has changed anything yet');
   return EXIT_CODES.ok;
 };
 
-export const changeInWords = ({ atMs, who, from, what }: Change): string =>
+export const formatChange = ({ atMs, who, from, what }: Change): string =>
   `${new Date(atMs).toISOString()}  ${who}, from ${from}, ${what}`;
 
-const reload: Work = async (loaded, _flags, { print }) => {
-  const { say } = await askApi<Reloaded>(loaded, { method: 'POST', path: '/reload', body: {} });
+const reload: Handler = async (loaded, _flags, { print }) => {
+  const { say } = await callApi<Reloaded>(loaded, { method: 'POST', path: '/reload', body: {} });
   print(say);
   return EXIT_CODES.ok;
 };

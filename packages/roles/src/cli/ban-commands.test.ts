@@ -1,22 +1,22 @@
 import { expect, it } from '@jest/globals';
 import type { Ban } from '@robustmq/mqtt-broker/access';
-import { banInWords } from './ban-commands.js';
+import { formatBan } from './ban-commands.js';
 import { printList } from './print-list.js';
 
 it('a ban whose end has passed by the clock of this machine is listed all the same, and says so', () => {
   const untilMs = Date.UTC(2026, 0, 1);
   const ban = { kind: 'client', value: 'press-4', untilMs, reason: 'spam' } as const;
   const until = 'client press-4 is banned until 2026-01-01T00:00:00.000Z';
-  expect(banInWords(ban, untilMs - 1)).toBe(`${until}: spam`);
-  expect(banInWords(ban, untilMs)).toBe(`${until}, which is over by the clock of this machine: spam`);
-  expect(banInWords({ ...ban, untilMs: undefined }, untilMs)).toBe('client press-4 is banned for good: spam');
+  expect(formatBan(ban, untilMs - 1)).toBe(`${until}: spam`);
+  expect(formatBan(ban, untilMs)).toBe(`${until}, which is over by the clock of this machine: spam`);
+  expect(formatBan({ ...ban, untilMs: undefined }, untilMs)).toBe('client press-4 is banned for good: spam');
 });
 
 it('bans are listed as JSON for programs, also when there are none, and in a line each for people', () => {
   const ban = { kind: 'client', value: 'press-4', untilMs: undefined, reason: 'spam' } as const;
   const printed = (bans: readonly Ban[], json: boolean) => {
     const lines: string[] = [];
-    printList(bans, { json, print: (line) => lines.push(line), inWords: (one) => banInWords(one, 0) });
+    printList(bans, { json, print: (line) => lines.push(line), format: (one) => formatBan(one, 0) });
     return lines;
   };
   expect(printed([ban, ban], false)).toEqual(Array(2).fill('client press-4 is banned for good: spam'));

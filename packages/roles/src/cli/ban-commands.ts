@@ -4,14 +4,14 @@ import { type Ban, type BanKind, BanStore } from '@robustmq/mqtt-broker/access';
 import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { parseDuration } from '@robustmq/stdx/duration';
-import { banAdded, banLifted } from '../node/audit-messages.js';
+import { banAdded, banRemoved } from '../node/audit-messages.js';
 import { nameWarning } from '../node/name-warning.js';
 import type { AccessFlags, AccessTerminal } from './access-commands.js';
-import { askMetadata, changeMetadata } from './metadata-access.js';
+import { changeMetadata, withMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
 
 export async function addBan(config: Config, flags: AccessFlags, { print, remark }: AccessTerminal): Promise<ExitCode> {
-  const ban = { ...whoOf(flags), untilMs: untilOf(flags.for), reason: flags.reason ?? 'banned by an operator' };
+  const ban = { ...banTarget(flags), untilMs: expiryOf(flags.for), reason: flags.reason ?? 'banned by an operator' };
   await changeMetadata(
     config,
     () => banAdded(ban),
@@ -24,10 +24,10 @@ export async function addBan(config: Config, flags: AccessFlags, { print, remark
 }
 
 export async function removeBan(config: Config, flags: AccessFlags, { print }: AccessTerminal): Promise<ExitCode> {
-  const who = whoOf(flags);
+  const who = banTarget(flags);
   const outcome = await changeMetadata(
     config,
-    (found) => (found === 'removed' ? banLifted(who) : undefined),
+    (found) => (found === 'removed' ? banRemoved(who) : undefined),
     (meta) => new BanStore(meta, systemClock).remove(who),
   );
   print(
@@ -41,19 +41,19 @@ export async function listBans(
   { json }: AccessFlags,
   { print, remark }: AccessTerminal,
 ): Promise<ExitCode> {
-  const bans = await askMetadata(config, (meta) => new BanStore(meta, systemClock).listKept());
-  printList(bans, { json, print, inWords: (ban) => banInWords(ban, systemClock.wallTime()) });
+  const bans = await withMetadata(config, (meta) => new BanStore(meta, systemClock).listKept());
+  printList(bans, { json, print, format: (ban) => formatBan(ban, systemClock.wallTime()) });
   if (bans.length === 0) remark('nobody is banned');
   return EXIT_CODES.ok;
 }
 
 /** `nowMs` is local time, which may differ from the nodes' clocks. */
-export function banInWords(ban: Ban, nowMs: number): string {
+export function formatBan(ban: Ban, nowMs: number): string {
   const isOver = ban.untilMs !== undefined && ban.untilMs <= nowMs;
   return `${describe(ban)}${isOver ? ', which is over by the clock of this machine' : ''}: ${ban.reason}`;
 }
 
-function whoOf({ kind, value }: AccessFlags): { readonly kind: BanKind; readonly value: string } {
+function banTarget({ kind, value }: AccessFlags): { readonly kind: BanKind; readonly value: string } {
   if (kind === undefined || value === undefined)
     throw new RuntimeError('USAGE', 'say who: client, user or address, and which');
   return { kind, value };
@@ -67,7 +67,7 @@ function describe({ kind, value, untilMs }: Omit<Ban, 'reason'>): string {
 /** A million days. */
 const BAN_MS_MAX = 86_400_000_000_000;
 
-function untilOf(duration: string | undefined): number | undefined {
+function expiryOf(duration: string | undefined): number | undefined {
   if (duration === undefined) return undefined;
   const ms = parseDuration(duration) ?? 0;
   if (ms === 0 || ms > BAN_MS_MAX)

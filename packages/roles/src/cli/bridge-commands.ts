@@ -34,7 +34,7 @@ export function bridgeCommands({ load, running, terminal }: BridgeCommandDeps): 
       flags: CONFIG_FLAGS,
       examples: [{ typed: 'bridges check cloud --config robust-server.toml', does: 'before you start the server' }],
       run: async ({ name, ...flags }) =>
-        (await import('./bridge-status-commands.js')).tryBridge(load(flags).config, name, terminal),
+        (await import('./bridge-status-commands.js')).testBridge(load(flags).config, name, terminal),
     }),
     command({
       typed: 'bridges deliver <name>',

@@ -4,7 +4,7 @@ import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-run
 import type { Done } from '../api-schemas/index.js';
 import { type Command, command } from '../cli-parser/program.js';
 import type { AccessTerminal } from './access-commands.js';
-import { askApi } from './api-client.js';
+import { callApi } from './api-client.js';
 import { CONFIG_FLAGS, type ConfigFlags } from './config-flags.js';
 
 export function retryCommands(
@@ -17,7 +17,7 @@ export function retryCommands(
   const post =
     (path: string) =>
     async ({ name, ...flags }: ConfigFlags & { readonly name: string }) => {
-      print((await askApi<Done>(load(flags), { method: 'POST', path, body: { name } })).say);
+      print((await callApi<Done>(load(flags), { method: 'POST', path, body: { name } })).say);
       return EXIT_CODES.ok;
     };
   return [

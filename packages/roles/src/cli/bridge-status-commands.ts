@@ -3,10 +3,10 @@
 import { type Config, EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { bridgeInWords } from '../node/bridge-report.js';
-import { orphansOfAll } from '../node/orphaned-queues.js';
+import { describeBridge } from '../node/bridge-report.js';
+import { clusterOrphans } from '../node/orphaned-queues.js';
 import type { AccessTerminal } from './access-commands.js';
-import { type AllBrokers, askAll } from './broker-commands.js';
+import { type AllBrokers, queryAllBrokers } from './broker-commands.js';
 import { printList } from './print-list.js';
 
 export async function listBridges(
@@ -14,13 +14,13 @@ export async function listBridges(
   { json }: { readonly json?: boolean | undefined },
   { print, remark }: Pick<AccessTerminal, 'print' | 'remark'>,
 ): Promise<ExitCode> {
-  const bridges = allBridges(await askAll(loaded), Object.keys(loaded.config.bridges));
+  const bridges = allBridges(await queryAllBrokers(loaded), Object.keys(loaded.config.bridges));
   if (bridges.length === 0) remark('no bridge is configured: docs/bridges.md says how');
-  printList(bridges, { json, print, inWords: ({ say }) => say });
+  printList(bridges, { json, print, format: ({ say }) => say });
   return EXIT_CODES.ok;
 }
 
-interface ToldBridge {
+interface DescribedBridge {
   readonly name: string;
   readonly say: string;
 }
@@ -29,15 +29,15 @@ interface ToldBridge {
 export function allBridges(
   { answers, bridges = [] }: Pick<AllBrokers, 'answers' | 'bridges'>,
   configured: readonly string[],
-): ToldBridge[] {
+): DescribedBridge[] {
   const all = bridges.flatMap(({ node, bridges: some }) => some.map((bridge) => ({ node, bridge })));
   const idle = configured.filter((name) => all.every(({ bridge }) => bridge.name !== name));
-  const told = [
+  const described = [
     ...all.map(({ node, bridge }) => ({
       ...{ ...bridge, node },
-      say: bridgeInWords(bridge, answers.length > 1 ? node : undefined),
+      say: describeBridge(bridge, answers.length > 1 ? node : undefined),
     })),
-    ...orphansOfAll(bridges).map((queue) => ({
+    ...clusterOrphans(bridges).map((queue) => ({
       ...{ ...queue, state: 'orphaned' },
       say: `${queue.name}  not configured  ${queue.say}`,
     })),
@@ -46,11 +46,11 @@ export function allBridges(
       say: `${name}  no node that answers has it: \`brokers list\` says which nodes serve`,
     })),
   ];
-  return told.sort((one, other) => (one.name < other.name ? -1 : 1));
+  return described.sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
 /** Errors: USAGE for an unknown name. */
-export async function tryBridge(
+export async function testBridge(
   { bridges }: Config,
   name: string,
   { print, remark }: Pick<AccessTerminal, 'print' | 'remark'>,

@@ -11,18 +11,24 @@ import {
 } from '@robustmq/node-runtime';
 import type { BrokerOrder, BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
 import { systemClock } from '@robustmq/stdx/clock';
-import { forgetNode, type SilentNode } from '../claim/silent-nodes.js';
+import { forgetNode, type UnreachableNode } from '../claim/silent-nodes.js';
 import { type Command, command } from '../cli-parser/program.js';
-import { nodeOrdered } from '../node/audit-messages.js';
-import type { OfAllNodes } from '../node/cluster-fan-out.js';
-import type { BridgesOfNode } from '../node/orphaned-queues.js';
-import { ANSWER_OF_ALL_MS_MAX, askStatus, asRunning, fetchJson, httpAddress } from '../node/server-control.js';
-import { silentInWords } from '../node/status-descriptions.js';
+import { nodeCommandSent } from '../node/audit-messages.js';
+import type { ClusterResponses } from '../node/cluster-fan-out.js';
+import type { NodeBridges } from '../node/orphaned-queues.js';
+import {
+  CLUSTER_RESPONSE_MS_MAX,
+  fetchJson,
+  fetchStatus,
+  httpAddress,
+  withRunningAddresses,
+} from '../node/server-control.js';
+import { describeUnreachable } from '../node/status-descriptions.js';
 import type { AccessTerminal } from './access-commands.js';
 import { balanceClients } from './client-balance.js';
-import { sayMissing } from './client-commands.js';
+import { warnOfMissingNodes } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
-import { askMetadata, changeMetadata } from './metadata-access.js';
+import { changeMetadata, withMetadata } from './metadata-access.js';
 
 export const BROKER_GROUP = { brokers: 'the nodes that serve clients' };
 
@@ -31,8 +37,8 @@ interface BrokerFlags extends ConfigFlags {
   readonly json?: boolean | undefined;
 }
 
-type BrokerWork = (loaded: LoadedConfig, flags: BrokerFlags, terminal: AccessTerminal) => Promise<ExitCode>;
-type Run = (work: BrokerWork) => (flags: BrokerFlags) => Promise<ExitCode>;
+type BrokerHandler = (loaded: LoadedConfig, flags: BrokerFlags, terminal: AccessTerminal) => Promise<ExitCode>;
+type Run = (work: BrokerHandler) => (flags: BrokerFlags) => Promise<ExitCode>;
 
 export function brokerCommands(run: Run): Command<Promise<ExitCode>>[] {
   const args = { node: { type: 'number', demandOption: true, describe: 'its node_id' } } as const;
@@ -78,7 +84,7 @@ export function brokerCommands(run: Run): Command<Promise<ExitCode>>[] {
       examples: [{ typed: 'brokers remove 3', does: 'then start another node, under an id that was never used' }],
       run: run(async (loaded, { node = 0 }, { print }) => {
         const { removeNode } = await import('./recovery/remove-node.js');
-        return removeNode(await asRunning(loaded), node, print);
+        return removeNode(await withRunningAddresses(loaded), node, print);
       }),
     }),
     command({
@@ -92,50 +98,50 @@ export function brokerCommands(run: Run): Command<Promise<ExitCode>>[] {
   ];
 }
 
-const list: BrokerWork = async (loaded, { json }, { print, remark }) => {
-  const { answers, missing, silentNodes = [] } = await askAll(loaded);
+const list: BrokerHandler = async (loaded, { json }, { print, remark }) => {
+  const { answers, missing, silentNodes = [] } = await queryAllBrokers(loaded);
   if (json === true) {
     print(JSON.stringify({ answers, missing, silentNodes }));
     return EXIT_CODES.ok;
   }
   for (const broker of answers) print(describe(broker));
-  for (const silent of silentNodes) print(silentInWords(silent, systemClock.wallTime()));
+  for (const silent of silentNodes) print(describeUnreachable(silent, systemClock.wallTime()));
   const isSilent = new Set(silentNodes.map(({ node }) => node));
-  sayMissing(
+  warnOfMissingNodes(
     missing.filter(({ node }) => !isSilent.has(node)),
     remark,
   );
   return EXIT_CODES.ok;
 };
 
-const drain: BrokerWork = async (loaded, { node = 0 }, { print }) => {
-  await orderOne(await asRunning(loaded), { node, does: 'drain' });
+const drain: BrokerHandler = async (loaded, { node = 0 }, { print }) => {
+  await sendBrokerCommand(await withRunningAddresses(loaded), { node, does: 'drain' });
   print(`node ${node} sends its clients to the others. \`brokers list\` says how many are left`);
   return EXIT_CODES.ok;
 };
 
-const serve: BrokerWork = async (loaded, { node = 0 }, { print }) => {
-  await orderOne(await asRunning(loaded), { node, does: 'serve' });
+const serve: BrokerHandler = async (loaded, { node = 0 }, { print }) => {
+  await sendBrokerCommand(await withRunningAddresses(loaded), { node, does: 'serve' });
   print(`node ${node} takes clients`);
   return EXIT_CODES.ok;
 };
 
-const balance: BrokerWork = async (loaded, _flags, { print, remark }) => {
-  const { missing } = await askAll(loaded);
-  sayMissing(missing, remark);
-  const config = await asRunning(loaded);
+const balance: BrokerHandler = async (loaded, _flags, { print, remark }) => {
+  const { missing } = await queryAllBrokers(loaded);
+  warnOfMissingNodes(missing, remark);
+  const config = await withRunningAddresses(loaded);
   await balanceClients({
     ...{ clock: systemClock, overMs: config.mqtt.cluster.drain_seconds * 1000, print },
-    ask: async () => (await askAll(loaded)).answers,
+    ask: async () => (await queryAllBrokers(loaded)).answers,
     send: (counts) =>
       order(config, new Map(Array.from(counts, ([node, count]) => [node, { kind: 'send away', count }]))),
   });
   return EXIT_CODES.ok;
 };
 
-const forget: BrokerWork = async (loaded, { node = 0 }, { print }) => {
+const forget: BrokerHandler = async (loaded, { node = 0 }, { print }) => {
   const forgotten = () => `took the silent node ${node} off the list`;
-  const config = await asRunning(loaded);
+  const config = await withRunningAddresses(loaded);
   const { awaitOffline, respondsWith } = await import('./recovery/await-offline.js');
   await changeMetadata(config, forgotten, async (meta) => {
     const state = await awaitOffline(node, { meta, clock: systemClock, print, responds: respondsWith(config) });
@@ -152,25 +158,25 @@ type NodeSummary = BrokerSummary & { readonly node: number };
 
 function describe({ node, state, clients, sessions, unheard }: NodeSummary): string {
   const silent = unheard.length === 0 ? '' : `; it does not hear node ${unheard.join(' and node ')}`;
-  return `node ${node} ${state}: ${counted(clients, 'client')}, ${counted(sessions, 'session')}${silent}`;
+  return `node ${node} ${state}: ${pluralize(clients, 'client')}, ${pluralize(sessions, 'session')}${silent}`;
 }
 
-const counted = (count: number, what: string): string => `${count} ${what}${count === 1 ? '' : 's'}`;
+const pluralize = (count: number, what: string): string => `${count} ${what}${count === 1 ? '' : 's'}`;
 
-export interface AllBrokers extends OfAllNodes<BrokerSummary> {
+export interface AllBrokers extends ClusterResponses<BrokerSummary> {
   /** Absent in responses from earlier versions. */
-  readonly silentNodes?: readonly SilentNode[];
+  readonly silentNodes?: readonly UnreachableNode[];
   /** The bridges by node. Absent if the responding node is not a broker. */
-  readonly bridges?: readonly BridgesOfNode[];
+  readonly bridges?: readonly NodeBridges[];
 }
 
-export async function askAll(loaded: LoadedConfig): Promise<AllBrokers> {
+export async function queryAllBrokers(loaded: LoadedConfig): Promise<AllBrokers> {
   const address = await httpAddress(loaded);
-  await askStatus(address); // verify that it is a RobustMQ server
-  const answer = await fetchJson(`http://${formatAddress(address)}/brokers`, {
-    ...{ token: address.token, atMostMs: ANSWER_OF_ALL_MS_MAX },
+  await fetchStatus(address); // verify that it is a RobustMQ server
+  const response = await fetchJson(`http://${formatAddress(address)}/brokers`, {
+    ...{ token: address.token, atMostMs: CLUSTER_RESPONSE_MS_MAX },
   });
-  const found = answer as AllBrokers | undefined; // earlier versions differ; checked below
+  const found = response as AllBrokers | undefined; // earlier versions differ; checked below
   if (found?.answers !== undefined) return found;
   throw new RuntimeError(
     'NO_ANSWER',
@@ -179,17 +185,20 @@ export async function askAll(loaded: LoadedConfig): Promise<AllBrokers> {
 }
 
 /** Errors: USAGE if the node rejects the command. */
-const orderOne = (config: Config, { node, does }: { readonly node: number; readonly does: 'drain' | 'serve' }) =>
+const sendBrokerCommand = (
+  config: Config,
+  { node, does }: { readonly node: number; readonly does: 'drain' | 'serve' },
+) =>
   changeMetadata(
     config,
-    () => nodeOrdered({ node, does }),
+    () => nodeCommandSent({ node, does }),
     () => order(config, new Map([[node, { kind: does }]])),
   );
 
 /** Errors: USAGE if a node rejects the command. */
 async function order(config: Config, orders: ReadonlyMap<number, BrokerOrder>): Promise<void> {
   if (orders.size === 0) return;
-  const nodes = await askMetadata(config, listNodes);
+  const nodes = await withMetadata(config, listNodes);
   const { NodeCalls } = await import('@robustmq/node-runtime/rpc-nodes');
   const { loadRpcTls } = await import('@robustmq/node-runtime/tls');
   const calls = new NodeCalls({ secret: config.grpc.secret, credentials: (await loadRpcTls(config.grpc.tls))?.client });

@@ -24,8 +24,8 @@ export interface ClientBalanceDeps {
 /** The time allowed per disconnected client. */
 const SENT_MS = 10;
 /** How long to wait for disconnected clients to reconnect. Most need one second. */
-const RETURN_MS_MAX = 3_000;
-const LOOK_MS = 250;
+const RECONNECT_MS_MAX = 3_000;
+const POLL_INTERVAL_MS = 250;
 
 /** Returns each node's number of clients above the average. */
 export function aboveAverage(brokers: readonly BrokerClients[]): Map<number, number> {
@@ -49,7 +49,7 @@ export async function balanceClients(deps: ClientBalanceDeps): Promise<void> {
     for (const [node, count] of above)
       print(`node ${node} sends ${count} client${count === 1 ? '' : 's'} to the others`);
     const sent = above;
-    brokers = await comeBack(deps, { clients: sumOf(brokers), sent: countOf(sent) });
+    brokers = await awaitReconnects(deps, { clients: sumOf(brokers), sent: countOf(sent) });
     above = aboveAverage(brokers);
     if (above.size === 0) outcome = 'even';
     else if ([...sent].every(([node, count]) => (above.get(node) ?? 0) >= count)) break; // all clients returned
@@ -59,20 +59,20 @@ export async function balanceClients(deps: ClientBalanceDeps): Promise<void> {
 }
 
 /** Resolves when as many clients are connected as before, or the count stops rising. */
-async function comeBack(
+async function awaitReconnects(
   { clock, overMs, ask }: ClientBalanceDeps,
   { clients, sent }: { readonly clients: number; readonly sent: number },
 ): Promise<readonly BrokerClients[]> {
   assert(sent > 0, 'who comes back was sent away');
-  await pause(clock, Math.min(overMs, sent * SENT_MS) + LOOK_MS);
+  await pause(clock, Math.min(overMs, sent * SENT_MS) + POLL_INTERVAL_MS);
   let most = 0;
-  for (let untilMs = clock.now() + RETURN_MS_MAX; ; ) {
+  for (let untilMs = clock.now() + RECONNECT_MS_MAX; ; ) {
     const brokers = await ask();
     const now = sumOf(brokers);
-    if (now > most) untilMs = clock.now() + RETURN_MS_MAX;
+    if (now > most) untilMs = clock.now() + RECONNECT_MS_MAX;
     most = Math.max(most, now);
     if (now >= clients || clock.now() >= untilMs) return brokers;
-    await pause(clock, LOOK_MS);
+    await pause(clock, POLL_INTERVAL_MS);
   }
 }
 

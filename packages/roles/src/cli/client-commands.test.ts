@@ -2,29 +2,29 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { BanStore } from '@robustmq/mqtt-broker/access';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
-import type { ClientsOfAll } from '../node/cluster-fan-out.js';
-import { kick, kickedInWords } from './client-commands.js';
+import type { ClusterClients } from '../node/cluster-fan-out.js';
+import { formatKickResult, kick } from './client-commands.js';
 
 it('who disconnects a client hears whether it was connected, and where', () => {
   const press = { clientId: 'press-4', address: '10.0.0.4:5123', mqtt: '5.0', node: 2, username: undefined };
   const other = { ...press, clientId: 'press-40' };
-  expect(kickedInWords('press-4', { total: 2, clients: [other, press], missing: [] })).toBe(
+  expect(formatKickResult('press-4', { total: 2, clients: [other, press], missing: [] })).toBe(
     'press-4 from 10.0.0.4:5123 on node 2 is disconnected',
   );
-  expect(kickedInWords('press-4', { total: 1, clients: [other], missing: [] })).toBe('press-4 was not connected');
+  expect(formatKickResult('press-4', { total: 1, clients: [other], missing: [] })).toBe('press-4 was not connected');
   const unknown = 'press-4 is disconnected, if it was connected';
-  expect(kickedInWords('press-4', { total: 2, clients: [other], missing: [] })).toBe(unknown);
-  expect(kickedInWords('press-4', undefined)).toBe(unknown);
+  expect(formatKickResult('press-4', { total: 2, clients: [other], missing: [] })).toBe(unknown);
+  expect(formatKickResult('press-4', undefined)).toBe(unknown);
 });
 
 it('a client is disconnected also when no node says who is connected, and they are asked once the metadata answers', async () => {
   const meta = createMemoryMeta({ clock: systemClock });
   const range = meta.range.bind(meta);
   let hasAnswered = false;
-  meta.range = async (...asked) => {
-    const answer = await range(...asked);
+  meta.range = async (...request) => {
+    const response = await range(...request);
     hasAnswered = true;
-    return answer;
+    return response;
   };
   const find = async () => {
     expect(hasAnswered).toBe(true);
@@ -40,8 +40,8 @@ it('a client that the ban does not reach is not said to be gone', async () => {
   const press = { clientId: 'press-4', address: '10.0.0.4:5123', mqtt: '5.0', username: undefined };
   const found = (...clients: (typeof press)[]) => ({ total: clients.length, clients, missing: [] });
   const clock = new ManualClock();
-  const kicked = async (answers: ReturnType<typeof found>[], meta = createMemoryMeta({ clock })) => {
-    const find = async () => (answers.length > 1 ? answers.shift() : answers[0]) ?? found();
+  const kicked = async (responses: ReturnType<typeof found>[], meta = createMemoryMeta({ clock })) => {
+    const find = async () => (responses.length > 1 ? responses.shift() : responses[0]) ?? found();
     const [said] = await Promise.allSettled([kick('press-4', { meta, clock, find }), clock.advanceAndSettle(3_000)]);
     if (said.status === 'rejected') throw said.reason;
     return said.value;
@@ -70,9 +70,9 @@ it('a client is not said to be gone by nodes that do not answer', async () => {
     { total: 0, clients: [], missing },
   ];
   const clock = new ManualClock();
-  const kicked = async (first: ClientsOfAll, then: () => ClientsOfAll) => {
-    const answers = [first];
-    const find = async () => answers.pop() ?? then();
+  const kicked = async (first: ClusterClients, then: () => ClusterClients) => {
+    const responses = [first];
+    const find = async () => responses.pop() ?? then();
     const meta = createMemoryMeta({ clock });
     const [said] = await Promise.allSettled([kick('press-4', { meta, clock, find }), clock.advanceAndSettle(3_000)]);
     if (said.status === 'rejected') throw said.reason;

@@ -14,12 +14,12 @@ import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import { type Command, command } from '../cli-parser/program.js';
-import type { ClientsOfAll, MissingNode } from '../node/cluster-fan-out.js';
-import { KICK_MS, shortBan } from '../node/kick-ban.js';
-import { ANSWER_OF_ALL_MS_MAX, askStatus, fetchJson, httpAddress } from '../node/server-control.js';
+import type { ClusterClients, MissingNode } from '../node/cluster-fan-out.js';
+import { KICK_MS, kickBan } from '../node/kick-ban.js';
+import { CLUSTER_RESPONSE_MS_MAX, fetchJson, fetchStatus, httpAddress } from '../node/server-control.js';
 import type { AccessTerminal } from './access-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
-import { askMetadata } from './metadata-access.js';
+import { withMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
 
 export const CLIENT_GROUP = { clients: 'who is connected' };
@@ -31,14 +31,14 @@ export interface ClientFlags {
 }
 
 /** The poll interval while waiting for a client to be disconnected. */
-const LOOK_EVERY_MS = 100;
+const POLL_INTERVAL_MS = 100;
 
-export interface ClientWork {
+export interface ClientHandlers {
   readonly list: (flags: ConfigFlags & ClientFlags) => Promise<ExitCode>;
   readonly kick: (flags: ConfigFlags & ClientFlags) => Promise<ExitCode>;
 }
 
-export function clientCommands({ list, kick }: ClientWork): Command<Promise<ExitCode>>[] {
+export function clientCommands({ list, kick }: ClientHandlers): Command<Promise<ExitCode>>[] {
   return [
     command({
       typed: 'clients list',
@@ -71,29 +71,32 @@ export async function listClients(
   const { total, clients, missing } = await findClients(loaded, matching);
   printList(clients, {
     ...{ json, print },
-    inWords: ({ clientId, username, address: from, mqtt, node }) => {
+    format: ({ clientId, username, address: from, mqtt, node }) => {
       const where = node === undefined ? '' : `, on node ${node}`;
       return `${clientId}${username === undefined ? '' : ` (${username})`} from ${from}, MQTT ${mqtt}${where}`;
     },
   });
   if (total === 0) remark(`no client is connected${missing.length > 0 ? ' to the nodes that answered' : ''}`);
   else if (total > clients.length) remark(`and ${total - clients.length} more: see --matching`);
-  sayMissing(missing, remark);
+  warnOfMissingNodes(missing, remark);
   return EXIT_CODES.ok;
 }
 
 /** Earlier versions report only their own clients. Errors: RuntimeError if the server does not respond. */
-async function findClients(loaded: LoadedConfig, matching: string): Promise<ClientsOfAll> {
+async function findClients(loaded: LoadedConfig, matching: string): Promise<ClusterClients> {
   const address = await httpAddress(loaded);
-  await askStatus(address); // verify that it is a RobustMQ server
+  await fetchStatus(address); // verify that it is a RobustMQ server
   const query = new URLSearchParams({ matching });
   const url = `http://${formatAddress(address)}/clients?${query}`;
   // the server was verified above
-  const answer = (await fetchJson(url, { token: address.token, atMostMs: ANSWER_OF_ALL_MS_MAX })) as ClientsOfAll;
-  return { ...answer, missing: answer.missing ?? [] };
+  const response = (await fetchJson(url, {
+    token: address.token,
+    atMostMs: CLUSTER_RESPONSE_MS_MAX,
+  })) as ClusterClients;
+  return { ...response, missing: response.missing ?? [] };
 }
 
-export function sayMissing(missing: readonly MissingNode[], remark: AccessTerminal['remark']): void {
+export function warnOfMissingNodes(missing: readonly MissingNode[], remark: AccessTerminal['remark']): void {
   for (const { node, reason } of missing) remark(`node ${node} did not say: ${reason}`);
 }
 
@@ -104,7 +107,7 @@ export async function kickClient(
   { print }: AccessTerminal,
 ): Promise<ExitCode> {
   print(
-    await askMetadata(config, (meta) =>
+    await withMetadata(config, (meta) =>
       kick(client, { meta, clock: systemClock, find: () => findClients(loaded, client) }),
     ),
   );
@@ -114,7 +117,7 @@ export async function kickClient(
 interface KickDeps {
   readonly meta: MetaClient;
   readonly clock: Clock;
-  readonly find: () => Promise<ClientsOfAll>;
+  readonly find: () => Promise<ClusterClients>;
 }
 
 /**
@@ -129,52 +132,55 @@ export async function kick(client: string, { meta, clock, find }: KickDeps): Pro
   const found = await find().catch(() => undefined);
   // A ban that has expired by the local clock may still apply on the nodes. Do not shorten it while the client is
   // offline.
-  const mayHold = isBanned || (ban !== undefined && isAway(client, found));
-  if (!mayHold) await store.add(shortBan(client, clock));
+  const mayHold = isBanned || (ban !== undefined && isOffline(client, found));
+  if (!mayHold) await store.add(kickBan(client, clock));
   const connection = connectionOf(client, found);
-  if (connection !== undefined) await untilGone(connection, { clock, find });
+  if (connection !== undefined) await awaitDisconnect(connection, { clock, find });
   else if (found !== undefined && found.missing.length > 0) throw maybeConnected(client, found.missing.map(silence));
-  return isBanned ? `${client} is banned already` : kickedInWords(client, found);
+  return isBanned ? `${client} is banned already` : formatKickResult(client, found);
 }
 
 function stillConnected(connection: Connection): RuntimeError {
   const why = 'its node does not hear the metadata, or is of an earlier version and its clock is ahead';
-  const todo = `Look at that node with \`status\`, or use \`bans add client ${connection.clientId}\``;
+  const advice = `Look at that node with \`status\`, or use \`bans add client ${connection.clientId}\``;
   return new RuntimeError(
     'STILL_CONNECTED',
-    `${inWords(connection)} is still connected after ${KICK_MS / 1000} s: ${why}. ${todo}`,
+    `${formatConnection(connection)} is still connected after ${KICK_MS / 1000} s: ${why}. ${advice}`,
   );
 }
 
 function maybeConnected(client: string, why: readonly string[]): RuntimeError {
-  const todo = `Repeat this when all nodes answer, or use \`bans add client ${client}\``;
-  return new RuntimeError('STILL_CONNECTED', `${client} may still be connected: ${why.join('; ')}. ${todo}`);
+  const advice = `Repeat this when all nodes answer, or use \`bans add client ${client}\``;
+  return new RuntimeError('STILL_CONNECTED', `${client} may still be connected: ${why.join('; ')}. ${advice}`);
 }
 
 const silence = ({ node, reason }: MissingNode): string => `node ${node} did not say (${reason})`;
 
-type Connection = ClientsOfAll['clients'][number];
+type Connection = ClusterClients['clients'][number];
 
-const connectionOf = (client: string, found: ClientsOfAll | undefined): Connection | undefined =>
+const connectionOf = (client: string, found: ClusterClients | undefined): Connection | undefined =>
   found?.clients.find(({ clientId }) => clientId === client);
 
-function inWords({ clientId, address, node }: Connection): string {
+function formatConnection({ clientId, address, node }: Connection): string {
   return `${clientId} from ${address}${node === undefined ? '' : ` on node ${node}`}`;
 }
 
 /** Polls for the duration of the ban. Errors: STILL_CONNECTED. */
-async function untilGone(connection: Connection, { clock, find }: Pick<KickDeps, 'clock' | 'find'>): Promise<void> {
+async function awaitDisconnect(
+  connection: Connection,
+  { clock, find }: Pick<KickDeps, 'clock' | 'find'>,
+): Promise<void> {
   const untilMs = clock.now() + KICK_MS;
   for (;;) {
-    const seen = await lookFor(connection, find);
+    const seen = await findConnection(connection, find);
     if (seen === 'gone') return;
     if (clock.now() >= untilMs)
       throw seen === 'there' ? stillConnected(connection) : maybeConnected(connection.clientId, [seen.unknown]);
-    await pause(clock, LOOK_EVERY_MS);
+    await pause(clock, POLL_INTERVAL_MS);
   }
 }
 
-async function lookFor(
+async function findConnection(
   { clientId, address, node }: Connection,
   find: KickDeps['find'],
 ): Promise<'there' | 'gone' | { readonly unknown: string }> {
@@ -190,14 +196,14 @@ async function lookFor(
 }
 
 /** `found` has the clients whose id contains `client`, if the lookup succeeded. */
-export function kickedInWords(client: string, found: ClientsOfAll | undefined): string {
+export function formatKickResult(client: string, found: ClusterClients | undefined): string {
   const it = connectionOf(client, found);
-  if (it !== undefined) return `${inWords(it)} is disconnected`;
-  return isAway(client, found) ? `${client} was not connected` : `${client} is disconnected, if it was connected`;
+  if (it !== undefined) return `${formatConnection(it)} is disconnected`;
+  return isOffline(client, found) ? `${client} was not connected` : `${client} is disconnected, if it was connected`;
 }
 
 /** Whether the client is certainly offline, which requires complete responses from all nodes. */
-function isAway(client: string, found: ClientsOfAll | undefined): boolean {
+function isOffline(client: string, found: ClusterClients | undefined): boolean {
   if (found === undefined || found.missing.length > 0 || found.total > found.clients.length) return false;
   return connectionOf(client, found) === undefined;
 }

@@ -13,20 +13,20 @@ import {
   runMain,
   withVisibleMarks,
 } from '@robustmq/node-runtime';
-import { type Command, command, type Program, readCommand } from '../cli-parser/program.js';
+import { type Command, command, type Program, parseCommand } from '../cli-parser/program.js';
 import { commandOf } from '../cli-parser/suggested-command.js';
 import type { App } from '../node/app.js';
-import { asRunning, showStatus, stopNode } from '../node/server-control.js';
+import { showStatus, stopNode, withRunningAddresses } from '../node/server-control.js';
 import { ACCESS_GROUPS, accessCommands } from './access-command-line.js';
 import { tryRules, tryRulesCommand } from './acl-dry-run.js';
-import { changeCommands } from './audit-reload-commands.js';
+import { auditReloadCommands } from './audit-reload-commands.js';
 import { BRIDGE_GROUP, bridgeCommands } from './bridge-commands.js';
 import { retryCommands } from './bridge-retry-commands.js';
 import { BROKER_GROUP, brokerCommands } from './broker-commands.js';
 import { CLIENT_GROUP, clientCommands, kickClient, listClients } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, START_FLAGS } from './config-flags.js';
-import { dashboardCommand, printLink } from './dashboard-command.js';
-import { insightCommands } from './diagnostic-commands.js';
+import { dashboardCommand, printLoginUrl } from './dashboard-command.js';
+import { diagnosticCommands } from './diagnostic-commands.js';
 import { loadWithIdentity } from './directory-identity.js';
 import { JOURNAL_GROUP, journalCommands } from './journal-commands.js';
 import { localNode } from './local-cluster.js';
@@ -39,7 +39,7 @@ type Outcome = Promise<ExitCode | undefined>;
 
 /** Runs the given command, and exits with the documented exit code. */
 export async function runApp(app: App, argv: readonly string[]): Promise<void> {
-  await runMain(async (context) => (await readCommand(programOf(app, context), argv))?.(), { program: app.name });
+  await runMain(async (context) => (await parseCommand(programOf(app, context), argv))?.(), { program: app.name });
 }
 
 const GROUPS = {
@@ -56,7 +56,7 @@ const GROUPS = {
 export function programOf(app: App, context: Required<RunContext>): Program<Outcome> {
   const load = (flags: ConfigFlags) => loadFor(app, context, flags);
   /** Loads the configuration for commands that connect to a running cluster. */
-  const running = (flags: ConfigFlags) => asRunning(load(flags));
+  const running = (flags: ConfigFlags) => withRunningAddresses(load(flags));
   /** Loads the configuration for commands that work on the existing data directory of a node. */
   const existing = (flags: ConfigFlags) => loadWithIdentity(load, flags);
   const remark = (text: string) => process.stderr.write(`${text}\n`);
@@ -68,9 +68,9 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
     groups: GROUPS,
     commands: [
       ...serverCommands(app, context, load),
-      dashboardCommand(async (flags) => printLink(load(flags), terminal)),
-      ...changeCommands((work) => async (flags) => work(load(flags), flags, terminal)),
-      ...insightCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      dashboardCommand(async (flags) => printLoginUrl(load(flags), terminal)),
+      ...auditReloadCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      ...diagnosticCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...watchCommands((work) => async (flags) => work(load(flags), flags, { ...terminal, stop: context.stopSignal })),
       ...retainedCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...configCommands(app, load),
@@ -150,7 +150,7 @@ function serverCommands(
       ],
       run: async (flags) => {
         const loaded = loadToFind(app, context, flags);
-        if (flags.whenSafe) await (await import('./safe-stop.js')).untilSafe(loaded, print);
+        if (flags.whenSafe) await (await import('./safe-stop.js')).awaitSafeStop(loaded, print);
         return stopNode(loaded, print);
       },
     }),

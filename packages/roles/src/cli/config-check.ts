@@ -19,17 +19,17 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { checkServerUrl } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
-import { serverOn } from '../data-directory/running-server.js';
+import { readRunningServer } from '../data-directory/running-server.js';
 import type { AppIdentity } from '../node/node.js';
-import { asRunning } from '../node/server-control.js';
+import { withRunningAddresses } from '../node/server-control.js';
 import { metaClientFor } from '../rpc-clients/meta-client.js';
 import { checkBridges } from '../start/bridge-role.js';
 import { brokerOptions } from '../start/broker-role.js';
 import { bridgeWarnings, filesInUrl } from '../start/configuration-warnings.js';
-import { whyUnreached } from '../start/meta-role.js';
+import { explainUnreachable } from '../start/meta-role.js';
 import { checkPlugins } from '../start/plugins.js';
 import { withSetting } from '../start/storage-role.js';
-import { askMetadata } from './metadata-access.js';
+import { withMetadata } from './metadata-access.js';
 
 /** Prints warnings. Rejects with a CONFIG_INVALID error that lists all problems. */
 export async function checkConfig(
@@ -51,7 +51,7 @@ export async function checkConfig(
     }
   }
   for (const warning of loaded.warnings ?? []) print(`warning: ${warning}`);
-  const unreached = whyUnreached(config);
+  const unreached = explainUnreachable(config);
   if (unreached !== undefined) print(`warning: ${unreached}`);
   await check(() => loadRpcTls(config.grpc.tls));
   if (config.http.bind !== 'off') await check(() => loadHttpTls(config.http.tls));
@@ -73,7 +73,7 @@ export async function checkConfig(
   await check(() => loadTlsFiles(filesInUrl(config.storage.postgres.url), 'storage.postgres.url'));
   if (roles.includes('broker')) {
     const options = brokerOptions({ app, config, loaded, log: nullLogger });
-    const deps = { clock: systemClock, logger: warningsTo(print), storages: [...otherStorages(config)] };
+    const deps = { clock: systemClock, logger: warningLogger(print), storages: [...otherStorages(config)] };
     problems.push(...(await checkBroker(options, deps)));
     await check(() => checkBridges(config));
     await check(() => checkPlugins(loaded, deps.logger));
@@ -89,16 +89,18 @@ export async function checkConfig(
 /** Access rules in the metadata can only be read through a server that is running. */
 async function storedRuleWarnings(loaded: LoadedConfig): Promise<readonly string[]> {
   const { data_path: dataPath, mqtt } = loaded.config;
-  if ((await serverOn(dataPath).catch(() => undefined)) === undefined) return [];
+  if ((await readRunningServer(dataPath).catch(() => undefined)) === undefined) return [];
   try {
-    return await askMetadata(await asRunning(loaded), (meta) => new AccessStore(meta).ruleWarnings(mqtt.acl.rules));
+    return await withMetadata(await withRunningAddresses(loaded), (meta) =>
+      new AccessStore(meta).ruleWarnings(mqtt.acl.rules),
+    );
   } catch (error) {
     return [`the access rules in the metadata were not checked: ${errorMessage(error)}`];
   }
 }
 
 /** Returns a logger that prints warnings and errors as plain lines. */
-function warningsTo(print: (line: string) => unknown): Logger {
+function warningLogger(print: (line: string) => unknown): Logger {
   const say = (fields: object | string, message?: string): void => {
     const details = typeof fields === 'string' ? fields : Object.values(fields).join(', ');
     print(`warning: ${message === undefined ? details : `${message} (${details})`}`);

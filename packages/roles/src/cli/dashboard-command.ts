@@ -1,9 +1,9 @@
 import { EXIT_CODES, type ExitCode, formatAddress, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { type Command, command } from '../cli-parser/program.js';
-import { asRunning, httpAddress } from '../node/server-control.js';
+import { httpAddress, withRunningAddresses } from '../node/server-control.js';
 import type { AccessTerminal } from './access-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags } from './config-flags.js';
-import { askMetadata } from './metadata-access.js';
+import { withMetadata } from './metadata-access.js';
 
 export function dashboardCommand(run: (flags: ConfigFlags) => Promise<ExitCode>): Command<Promise<ExitCode>> {
   return command({
@@ -17,12 +17,12 @@ export function dashboardCommand(run: (flags: ConfigFlags) => Promise<ExitCode>)
 }
 
 /** Errors: USAGE if the server has no dashboard; NO_ANSWER; MetaError. */
-export async function printLink(loaded: LoadedConfig, { print }: Pick<AccessTerminal, 'print'>): Promise<ExitCode> {
+export async function printLoginUrl(loaded: LoadedConfig, { print }: Pick<AccessTerminal, 'print'>): Promise<ExitCode> {
   if (loaded.config.http.login === 'off')
     throw new RuntimeError('USAGE', 'http.login is "off": this server has no dashboard');
   const address = await httpAddress(loaded);
-  const { linkTo, newCode } = await import('../http-api/logins.js');
-  const code = await askMetadata(await asRunning(loaded), newCode);
+  const { loginUrl: linkTo, newCode } = await import('../http-api/logins.js');
+  const code = await withMetadata(await withRunningAddresses(loaded), newCode);
   print(linkTo(formatAddress(address), code));
   return EXIT_CODES.ok;
 }

@@ -4,15 +4,15 @@ import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-run
 import type { Events, Published, PublishRequest, Why, WhyRequest } from '../api-schemas/index.js';
 import { type Command, command } from '../cli-parser/program.js';
 import type { AccessTerminal } from './access-commands.js';
-import { askApi } from './api-client.js';
-import { sayMissing } from './client-commands.js';
+import { callApi } from './api-client.js';
+import { warnOfMissingNodes } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 
 type Run = <Flags extends ConfigFlags>(
   work: (loaded: LoadedConfig, flags: Flags, terminal: AccessTerminal) => Promise<ExitCode>,
 ) => (flags: Flags) => Promise<ExitCode>;
 
-export function insightCommands(run: Run): Command<Promise<ExitCode>>[] {
+export function diagnosticCommands(run: Run): Command<Promise<ExitCode>>[] {
   return [
     command({
       typed: 'why <client> <does> [topic]',
@@ -31,7 +31,7 @@ export function insightCommands(run: Run): Command<Promise<ExitCode>>[] {
         { typed: 'why app-9 get garden/valve', does: 'what became of the messages for app-9' },
         { typed: 'why sensor-8 publish plant/recipe', does: 'which rule denies it' },
       ],
-      run: run(sayWhy),
+      run: run(diagnose),
     }),
     command({
       typed: 'publish <topic> [text]',
@@ -63,26 +63,26 @@ export function insightCommands(run: Run): Command<Promise<ExitCode>>[] {
   ];
 }
 
-interface InsightFlags extends ConfigFlags {
+interface DiagnosticFlags extends ConfigFlags {
   readonly json?: boolean | undefined;
 }
 
-async function sayWhy(
+async function diagnose(
   loaded: LoadedConfig,
-  { client, does, topic, json }: InsightFlags & WhyRequest,
+  { client, does, topic, json }: DiagnosticFlags & WhyRequest,
   { print, remark }: AccessTerminal,
 ): Promise<ExitCode> {
   const body: WhyRequest = { client, does, ...(topic === undefined ? {} : { topic }) };
-  const answer = await askApi<Why>(loaded, { method: 'POST', path: '/why', body });
-  if (json) print(JSON.stringify(answer, undefined, 2));
-  else for (const line of whyInWords(answer)) print(line);
-  sayMissing(answer.missing, remark);
+  const response = await callApi<Why>(loaded, { method: 'POST', path: '/why', body });
+  if (json) print(JSON.stringify(response, undefined, 2));
+  else for (const line of formatDiagnosis(response)) print(line);
+  warnOfMissingNodes(response.missing, remark);
   return EXIT_CODES.ok;
 }
 
 const MARKS = { yes: '+', waits: '~', no: '-' } as const;
 
-export function whyInWords({ say, happened, steps, todo }: Omit<Why, 'missing'>): string[] {
+export function formatDiagnosis({ say, happened, steps, todo }: Omit<Why, 'missing'>): string[] {
   const part = (title: string, lines: readonly string[]) => (lines.length === 0 ? [] : ['', title, ...lines]);
   return [
     say,
@@ -103,41 +103,41 @@ export function whyInWords({ say, happened, steps, todo }: Omit<Why, 'missing'>)
 
 async function publish(
   loaded: LoadedConfig,
-  { topic, text = '', qos, retain = false, json }: InsightFlags & PublishRequest,
+  { topic, text = '', qos, retain = false, json }: DiagnosticFlags & PublishRequest,
   { print, remark }: AccessTerminal,
 ): Promise<ExitCode> {
-  const answer = await askApi<Published>(loaded, {
+  const response = await callApi<Published>(loaded, {
     method: 'POST',
     path: '/publish',
     body: { topic, text, qos, retain },
   });
-  if (json) print(JSON.stringify(answer, undefined, 2));
+  if (json) print(JSON.stringify(response, undefined, 2));
   else {
-    print(answer.say);
-    for (const { client, outcome, reason } of answer.receivers)
+    print(response.say);
+    for (const { client, outcome, reason } of response.receivers)
       print(
         `  ${client} ${{ got: 'got it', will: 'gets it later', not: 'did not' }[outcome]}${reason ? `: ${reason}` : ''}`,
       );
   }
-  sayMissing(answer.missing, remark);
+  warnOfMissingNodes(response.missing, remark);
   return EXIT_CODES.ok;
 }
 
 async function listEvents(
   loaded: LoadedConfig,
-  { client, json }: InsightFlags & { readonly client?: string | undefined },
+  { client, json }: DiagnosticFlags & { readonly client?: string | undefined },
   { print, remark }: AccessTerminal,
 ): Promise<ExitCode> {
   const query = new URLSearchParams(client === undefined ? {} : { client });
-  const answer = await askApi<Events>(loaded, { method: 'GET', path: `/events?${query}` });
-  const { items, begins = [], missing, completeSinceMs } = answer;
+  const response = await callApi<Events>(loaded, { method: 'GET', path: `/events?${query}` });
+  const { items, begins = [], missing, completeSinceMs } = response;
   if (json) print(JSON.stringify(items, undefined, 2));
   else for (const event of [...items].reverse()) print(`${timeOf(event.atMs)}  ${event.say}`);
   const since = completeSinceMs === undefined ? '' : ` since ${new Date(completeSinceMs).toLocaleString('en-GB')}`;
   if (items.length === 0) remark(`no events${since}; earlier ones are not in the memory of the nodes`);
   for (const { node, atMs } of begins)
     remark(`node ${node} started at ${timeOf(atMs)}: its earlier events are not known`);
-  sayMissing(missing, remark);
+  warnOfMissingNodes(missing, remark);
   return EXIT_CODES.ok;
 }
 

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { describeNode, drainedInWords } from './journal-commands.js';
+import { describeNode, formatDrainResult } from './journal-commands.js';
 
 it('does not have anybody wait for files on a disk that does not work', () => {
   const drained = {
@@ -32,16 +32,16 @@ it('says what comes of draining a node, also of one that is gone', () => {
   } as const;
   const drained = { ...node, node: 6, mode: 'drains' } as const;
   const others = [{ ...node, node: 1 }];
-  expect(drainedInWords(6, [...others, drained])).toBe(
+  expect(formatDrainResult(6, [...others, drained])).toBe(
     'node 6 gives away what it has. Stop it when `journal nodes` says that nothing is left, or that the others have all of it',
   );
-  expect(drainedInWords(6, [...others, { ...drained, standing: 'gone' }])).toBe(
+  expect(formatDrainResult(6, [...others, { ...drained, standing: 'gone' }])).toBe(
     'node 6 is gone: the others make their own copies of what it had. Type `journal forget 6` when `journal nodes` says that nothing is left, or that the others have all of it',
   );
-  expect(drainedInWords(6, [...others, { ...drained, alone: 2 }])).toMatch(
+  expect(formatDrainResult(6, [...others, { ...drained, alone: 2 }])).toMatch(
     /^nothing moves: 2 shards have their only copies on node 6\. Set journal\.replication_factor = 2 /,
   );
-  expect(drainedInWords(6, [drained])).toContain('nothing moves until one has joined');
+  expect(formatDrainResult(6, [drained])).toContain('nothing moves until one has joined');
 });
 
 it('says of a node that the others can do without what to do next', () => {

@@ -12,7 +12,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { forgetNode } from '../claim/silent-nodes.js';
 import { type Command, command } from '../cli-parser/program.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
-import { askMetadata } from './metadata-access.js';
+import { withMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
 import { awaitOffline, respondsWith } from './recovery/await-offline.js';
 
@@ -22,11 +22,15 @@ export interface JournalFlags {
 }
 
 /** The handler of a `journal` command. */
-export type JournalWork = (config: Config, flags: JournalFlags, print: (line: string) => unknown) => Promise<ExitCode>;
+export type JournalHandler = (
+  config: Config,
+  flags: JournalFlags,
+  print: (line: string) => unknown,
+) => Promise<ExitCode>;
 
 export const JOURNAL_GROUP = { journal: 'the nodes that keep records, in a running cluster' };
 
-type Run = (work: JournalWork) => (flags: ConfigFlags & JournalFlags) => Promise<ExitCode>;
+type Run = (work: JournalHandler) => (flags: ConfigFlags & JournalFlags) => Promise<ExitCode>;
 
 export function journalCommands(run: Run): Command<Promise<ExitCode>>[] {
   const args = { node: { type: 'number', demandOption: true, describe: 'its node_id' } } as const;
@@ -67,24 +71,24 @@ export function journalCommands(run: Run): Command<Promise<ExitCode>>[] {
   ];
 }
 
-const listNodes: JournalWork = async (config, { json }, print) => {
-  printList(await askMetadata(config, listJournalNodes), { json, print, inWords: describeNode });
+const listNodes: JournalHandler = async (config, { json }, print) => {
+  printList(await withMetadata(config, listJournalNodes), { json, print, format: describeNode });
   return EXIT_CODES.ok;
 };
 
-const drain: JournalWork = async (config, { node = 0 }, print) => {
+const drain: JournalHandler = async (config, { node = 0 }, print) => {
   await setMode(config, node, 'drains');
-  print(drainedInWords(node, await askMetadata(config, listJournalNodes)));
+  print(formatDrainResult(node, await withMetadata(config, listJournalNodes)));
   return EXIT_CODES.ok;
 };
 
 /** Describes the effect of `journal drain` and the operator's next step. */
-export function drainedInWords(node: number, nodes: readonly JournalNodeHoldings[]): string {
+export function formatDrainResult(node: number, nodes: readonly JournalNodeHoldings[]): string {
   const isGone = nodes.some((one) => one.node === node && one.standing === 'gone');
   if (!nodes.some(({ mode, standing }) => mode === 'serves' && standing === 'live'))
     return `node ${node} is to give away what it has, and no other node takes it: nothing moves until one has joined`;
   const alone = nodes.find((one) => one.node === node)?.alone ?? 0;
-  if (alone > 0) return `nothing moves: ${onlyThere(node, alone)}`;
+  if (alone > 0) return `nothing moves: ${describeSoleReplicas(node, alone)}`;
   const until = 'when `journal nodes` says that nothing is left, or that the others have all of it';
   return isGone
     ? `node ${node} is gone: the others make their own copies of what it had. Type \`journal forget ${node}\` ${until}`
@@ -92,19 +96,19 @@ export function drainedInWords(node: number, nodes: readonly JournalNodeHoldings
 }
 
 /** Explains that a node has the only replica of some shards, and how to fix that. */
-function onlyThere(node: number, shards: number): string {
+function describeSoleReplicas(node: number, shards: number): string {
   const what = shards === 1 ? '1 shard has its only copy' : `${shards} shards have their only copies`;
   return `${what} on node ${node}. Set journal.replication_factor = 2 on all nodes and restart them, one after the other: then the others get copies`;
 }
 
-const serve: JournalWork = async (config, { node = 0 }, print) => {
+const serve: JournalHandler = async (config, { node = 0 }, print) => {
   await setMode(config, node, 'serves');
   print(`node ${node} takes part again`);
   return EXIT_CODES.ok;
 };
 
-const forget: JournalWork = async (config, { node = 0 }, print) => {
-  const { outcome, alone } = await askMetadata(config, async (meta) => {
+const forget: JournalHandler = async (config, { node = 0 }, print) => {
+  const { outcome, alone } = await withMetadata(config, async (meta) => {
     await awaitOffline(node, { meta, clock: systemClock, print, responds: respondsWith(config) });
     const found = await forgetJournalNode(meta, node);
     const nodes = found === 'has something' ? await listJournalNodes(meta) : [];
@@ -118,7 +122,7 @@ const forget: JournalWork = async (config, { node = 0 }, print) => {
   if (outcome === 'unknown') throw unknownNode(node);
   if (outcome === 'is live')
     throw new RuntimeError('USAGE', `node ${node} takes part; drain it, wait until nothing is left, and stop it first`);
-  if (outcome === 'has something' && alone > 0) throw new RuntimeError('USAGE', onlyThere(node, alone));
+  if (outcome === 'has something' && alone > 0) throw new RuntimeError('USAGE', describeSoleReplicas(node, alone));
   if (outcome === 'has something')
     throw new RuntimeError(
       'USAGE',
@@ -138,7 +142,7 @@ const unknownNode = (node: number) =>
   new RuntimeError('USAGE', `no node ${node} keeps records here; \`journal nodes\` lists those that do`);
 
 async function setMode(config: Config, node: number, mode: JournalNodeHoldings['mode']): Promise<void> {
-  const outcome = await askMetadata(config, (meta) => setJournalNodeMode(meta, node, mode));
+  const outcome = await withMetadata(config, (meta) => setJournalNodeMode(meta, node, mode));
   if (outcome === 'unknown') throw unknownNode(node);
 }
 

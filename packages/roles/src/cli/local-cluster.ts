@@ -10,7 +10,7 @@ const PORTS = {
   'grpc.bind': 1228,
   'mqtt.cluster.bind': 1229,
 } as const;
-const PORTS_APART = 10;
+const PORT_STRIDE = 10;
 const NODES_MAX = 9;
 
 export interface LocalNode {
@@ -24,7 +24,7 @@ export function localNode(typed: string): LocalNode {
   const [, node, nodes] = (/^(\d)\/(\d)$/.exec(typed) ?? []).map(Number);
   if (node === undefined || nodes === undefined || node < 1 || node > nodes)
     throw new RuntimeError('USAGE', `--local is ${typed}: node 1 of 3 is --local 1/3, and ${NODES_MAX} are the most`);
-  const addressOf = (port: number, of: number) => `127.0.0.1:${port + (of - 1) * PORTS_APART}`;
+  const addressOf = (port: number, of: number) => `127.0.0.1:${port + (of - 1) * PORT_STRIDE}`;
   const peers = Array.from({ length: nodes }, (_, i) => `${i + 1}="${addressOf(PORTS['grpc.bind'], i + 1)}"`);
   return {
     dataPath: `node${node}`,

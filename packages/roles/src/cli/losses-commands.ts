@@ -7,12 +7,12 @@ import { type Loss, LossStore } from '@robustmq/mqtt-broker/access';
 import { type Config, EXIT_CODES, type ExitCode } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import type { AccessFlags, AccessTerminal } from './access-commands.js';
-import { askMetadata, changeMetadata } from './metadata-access.js';
+import { changeMetadata, withMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
 
 export async function listLosses(config: Config, { json }: AccessFlags, { print }: AccessTerminal): Promise<ExitCode> {
-  const losses = await askMetadata(config, allLosses);
-  printList(losses, { json, print, inWords: ({ say }) => say });
+  const losses = await withMetadata(config, allLosses);
+  printList(losses, { json, print, format: ({ say }) => say });
   if (losses.length === 0 && !json) print('nothing was lost that nobody has confirmed');
   return EXIT_CODES.ok;
 }
@@ -32,11 +32,11 @@ export async function confirmLosses(config: Config, _flags: AccessFlags, { print
 }
 
 /** The printed description of a loss. JSON output also has its fields. */
-interface ToldLoss {
+interface DescribedLoss {
   readonly say: string;
 }
 
-async function allLosses(meta: MetaClient): Promise<ToldLoss[]> {
+async function allLosses(meta: MetaClient): Promise<DescribedLoss[]> {
   const found = await new LossStore(meta, systemClock).list();
   const givenUp = await lostRanges(meta);
   return [

@@ -5,11 +5,11 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
-import { ChangeLog } from '../node/audit-log.js';
+import { AuditLog } from '../node/audit-log.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
 
 /** Runs `work` with a metadata client for the configured cluster. */
-export async function askMetadata<Result>(
+export async function withMetadata<Result>(
   config: Config,
   work: (meta: MetaClient) => Promise<Result>,
 ): Promise<Result> {
@@ -23,16 +23,16 @@ export async function askMetadata<Result>(
     return await work(client);
   } catch (error) {
     if (!(error instanceof CodedError) || !error.message.includes('cannot be reached')) throw error;
-    const todo =
+    const advice =
       'Is the server started? Name it by its data directory (--data-path), or with the settings it was started with';
-    throw new RuntimeError('NO_ANSWER', `${error.message} ${todo}`, { cause: error });
+    throw new RuntimeError('NO_ANSWER', `${error.message} ${advice}`, { cause: error });
   } finally {
     await client.close();
   }
 }
 
 /**
- * Like `askMetadata()`, but records the change and the system user in the audit log. `what` returns a sentence without
+ * Like `withMetadata()`, but records the change and the system user in the audit log. `what` returns a sentence without
  * a subject, such as "removed the user ann", or undefined if nothing changed.
  */
 export async function changeMetadata<Result>(
@@ -40,11 +40,11 @@ export async function changeMetadata<Result>(
   what: (result: Result) => string | undefined,
   work: (meta: MetaClient) => Promise<Result>,
 ): Promise<Result> {
-  return askMetadata(config, async (meta) => {
+  return withMetadata(config, async (meta) => {
     const result = await work(meta);
     const done = what(result);
     if (done !== undefined)
-      await new ChangeLog(meta, systemClock).add({ who: systemUser(), from: hostname(), what: done });
+      await new AuditLog(meta, systemClock).add({ who: systemUser(), from: hostname(), what: done });
     return result;
   });
 }

@@ -2,11 +2,11 @@
 
 import { type Config, EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { BridgeRecords } from '../node/bridge-records.js';
-import { type BridgesOfNode, orphansOfAll } from '../node/orphaned-queues.js';
+import { clusterOrphans, type NodeBridges } from '../node/orphaned-queues.js';
 import type { AccessTerminal } from './access-commands.js';
-import { askApi } from './api-client.js';
-import { askAll } from './broker-commands.js';
-import { askMetadata, changeMetadata } from './metadata-access.js';
+import { callApi } from './api-client.js';
+import { queryAllBrokers } from './broker-commands.js';
+import { changeMetadata, withMetadata } from './metadata-access.js';
 
 interface Server {
   readonly loaded: LoadedConfig;
@@ -42,17 +42,17 @@ export async function discardQueue(
 ): Promise<ExitCode> {
   await withOrphan(loaded, name);
   // Delete the record first, or a bridge that delivers the queue would reconnect to it.
-  await askMetadata(config, (meta) => new BridgeRecords(meta).delete(name));
+  await withMetadata(config, (meta) => new BridgeRecords(meta).delete(name));
   const query = new URLSearchParams({ id: `$bridge/${name}`, session: 'true' });
-  await askApi(loaded, { method: 'DELETE', path: `/client?${query}` });
+  await callApi(loaded, { method: 'DELETE', path: `/client?${query}` });
   print(`the queue of ${name} is deleted`);
   return EXIT_CODES.ok;
 }
 
 /** Returns the bridges of all nodes. Errors: USAGE unless `name` is an orphaned queue. */
-async function withOrphan(loaded: LoadedConfig, name: string): Promise<readonly BridgesOfNode[]> {
-  const { bridges = [] } = await askAll(loaded);
-  const orphans = orphansOfAll(bridges).map((one) => one.name);
+async function withOrphan(loaded: LoadedConfig, name: string): Promise<readonly NodeBridges[]> {
+  const { bridges = [] } = await queryAllBrokers(loaded);
+  const orphans = clusterOrphans(bridges).map((one) => one.name);
   if (orphans.includes(name)) return bridges;
   throw new RuntimeError(
     'USAGE',

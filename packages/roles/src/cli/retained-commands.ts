@@ -5,7 +5,7 @@ import type { Done, RetainedList } from '../api-schemas/index.js';
 import { type Command, command } from '../cli-parser/program.js';
 import { plural } from '../http-api/display-text.js';
 import type { AccessTerminal } from './access-commands.js';
-import { askApi } from './api-client.js';
+import { callApi } from './api-client.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 
 export const RETAINED_GROUP = { retained: 'messages that the broker keeps for who subscribes later' };
@@ -16,9 +16,9 @@ interface RetainedFlags extends ConfigFlags {
   readonly confirm?: number | undefined;
 }
 
-type Work = (loaded: LoadedConfig, flags: RetainedFlags, terminal: AccessTerminal) => Promise<ExitCode>;
+type Handler = (loaded: LoadedConfig, flags: RetainedFlags, terminal: AccessTerminal) => Promise<ExitCode>;
 
-export function retainedCommands(run: (work: Work) => (flags: RetainedFlags) => Promise<ExitCode>) {
+export function retainedCommands(run: (work: Handler) => (flags: RetainedFlags) => Promise<ExitCode>) {
   const commands: Command<Promise<ExitCode>>[] = [
     command({
       typed: 'retained list [filter]',
@@ -40,9 +40,9 @@ export function retainedCommands(run: (work: Work) => (flags: RetainedFlags) => 
   return commands;
 }
 
-const list: Work = async (loaded, { filter = '#', json }, { print, remark }) => {
+const list: Handler = async (loaded, { filter = '#', json }, { print, remark }) => {
   const query = new URLSearchParams({ filter, limit: '1000' });
-  const { items, total } = await askApi<RetainedList>(loaded, { method: 'GET', path: `/retained?${query}` });
+  const { items, total } = await callApi<RetainedList>(loaded, { method: 'GET', path: `/retained?${query}` });
   if (json) print(JSON.stringify(items, undefined, 2));
   else
     for (const { topic, payload } of items)
@@ -52,10 +52,10 @@ const list: Work = async (loaded, { filter = '#', json }, { print, remark }) => 
   return EXIT_CODES.ok;
 };
 
-const remove: Work = async (loaded, { filter = '', confirm }, { print }) => {
+const remove: Handler = async (loaded, { filter = '', confirm }, { print }) => {
   if (confirm === undefined) {
     const query = new URLSearchParams({ filter, limit: '1' });
-    const { total } = await askApi<RetainedList>(loaded, { method: 'GET', path: `/retained?${query}` });
+    const { total } = await callApi<RetainedList>(loaded, { method: 'GET', path: `/retained?${query}` });
     if (total === 0) print(`nothing is retained on ${filter}`);
     else
       print(
@@ -64,7 +64,7 @@ const remove: Work = async (loaded, { filter = '', confirm }, { print }) => {
     return EXIT_CODES.ok;
   }
   const query = new URLSearchParams({ filter, confirm: String(confirm) });
-  const { say } = await askApi<Done>(loaded, { method: 'DELETE', path: `/retained?${query}` });
+  const { say } = await callApi<Done>(loaded, { method: 'DELETE', path: `/retained?${query}` });
   print(say);
   return EXIT_CODES.ok;
 };

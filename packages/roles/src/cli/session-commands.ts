@@ -4,8 +4,8 @@ import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-run
 import type { Client, EndedClient } from '../api-schemas/index.js';
 import { type Command, command } from '../cli-parser/program.js';
 import type { AccessTerminal } from './access-commands.js';
-import { askApi } from './api-client.js';
-import { sayMissing } from './client-commands.js';
+import { callApi } from './api-client.js';
+import { warnOfMissingNodes } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 import { timeOf } from './diagnostic-commands.js';
 
@@ -14,9 +14,9 @@ interface SessionFlags extends ConfigFlags {
   readonly json?: boolean | undefined;
 }
 
-type Work = (loaded: LoadedConfig, flags: SessionFlags, terminal: AccessTerminal) => Promise<ExitCode>;
+type Handler = (loaded: LoadedConfig, flags: SessionFlags, terminal: AccessTerminal) => Promise<ExitCode>;
 
-export function sessionCommands(run: (work: Work) => (flags: SessionFlags) => Promise<ExitCode>) {
+export function sessionCommands(run: (work: Handler) => (flags: SessionFlags) => Promise<ExitCode>) {
   const args = { client: { type: 'string', demandOption: true, describe: 'its client id' } } as const;
   const commands: Command<Promise<ExitCode>>[] = [
     command({
@@ -39,15 +39,15 @@ export function sessionCommands(run: (work: Work) => (flags: SessionFlags) => Pr
   return commands;
 }
 
-const show: Work = async (loaded, { client: id, json }, { print, remark }) => {
-  const client = await askApi<Client>(loaded, { method: 'GET', path: `/client?${new URLSearchParams({ id })}` });
+const show: Handler = async (loaded, { client: id, json }, { print, remark }) => {
+  const client = await callApi<Client>(loaded, { method: 'GET', path: `/client?${new URLSearchParams({ id })}` });
   if (json) print(JSON.stringify(client, undefined, 2));
-  else for (const line of clientInWords(client)) print(line);
-  sayMissing(client.missing, remark);
+  else for (const line of formatClient(client)) print(line);
+  warnOfMissingNodes(client.missing, remark);
   return EXIT_CODES.ok;
 };
 
-export function clientInWords({ subscriptions, events, ...client }: Omit<Client, 'missing'>): string[] {
+export function formatClient({ subscriptions, events, ...client }: Omit<Client, 'missing'>): string[] {
   const { id, node, user, address, mqtt, say, waiting = 0, oldestMs, keepAliveS, sessionEndsS, will } = client;
   const oldest = oldestMs === undefined ? '' : `, the oldest since ${new Date(oldestMs).toLocaleString('en-GB')}`;
   const session =
@@ -69,9 +69,9 @@ export function clientInWords({ subscriptions, events, ...client }: Omit<Client,
   ];
 }
 
-const forget: Work = async (loaded, { client: id }, { print }) => {
+const forget: Handler = async (loaded, { client: id }, { print }) => {
   const query = new URLSearchParams({ id, session: 'true' });
-  const { say } = await askApi<EndedClient>(loaded, { method: 'DELETE', path: `/client?${query}` });
+  const { say } = await callApi<EndedClient>(loaded, { method: 'DELETE', path: `/client?${query}` });
   print(say);
   return EXIT_CODES.ok;
 };

@@ -7,7 +7,7 @@ import type { LiveEvents, Payload, Topics, Trace, TraceEntry, TraceOf } from '..
 import { type Command, command } from '../cli-parser/program.js';
 import type { AccessTerminal } from './access-commands.js';
 import { logInToApi } from './api-client.js';
-import { sayMissing } from './client-commands.js';
+import { warnOfMissingNodes } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 import { timeOf } from './diagnostic-commands.js';
 
@@ -104,16 +104,16 @@ async function listTopics(
 ): Promise<ExitCode> {
   const api = await logInToApi(loaded);
   const query = new URLSearchParams({ matching: filter, sort: 'rate', limit: String(limit) });
-  const look = () => api.ask<Topics>({ method: 'GET', path: `/topics?${query}` });
-  await look(); // starts the counting
+  const poll = () => api.ask<Topics>({ method: 'GET', path: `/topics?${query}` });
+  await poll(); // starts the counting
   await pause(systemClock, COUNT_MS, stop);
-  const { items, missing } = await look();
+  const { items, missing } = await poll();
   if (json) print(JSON.stringify(items, undefined, 2));
   else
     for (const { path, rate, value } of items)
       print(`${rate.toFixed(1).padStart(9)}/s  ${path}${value === undefined ? '' : `  ${oneLine(textOf(value))}`}`);
   if (items.length === 0) remark('nobody has published meanwhile, and nothing is retained');
-  sayMissing(missing, remark);
+  warnOfMissingNodes(missing, remark);
   return EXIT_CODES.ok;
 }
 
@@ -139,7 +139,7 @@ async function trace(
   const query = new URLSearchParams({ of: 'trace', id });
   for await (const [name, data] of api.live(query, AbortSignal.any([stop, limit.signal]))) {
     const { items } = name === 'trace' ? (data as LiveEvents['trace']) : { items: [] }; // implied by the name
-    for (const entry of items) print(json ? JSON.stringify(entry) : entryInWords(entry));
+    for (const entry of items) print(json ? JSON.stringify(entry) : formatTraceEntry(entry));
   }
   limit.end();
   await api.ask({ method: 'DELETE', path: `/traces?${new URLSearchParams({ id })}` });
@@ -148,5 +148,5 @@ async function trace(
 
 const ARROWS = { in: '→', out: '←', broker: '·' } as const;
 
-const entryInWords = ({ atMs, client, way, say, payload }: TraceEntry): string =>
+const formatTraceEntry = ({ atMs, client, way, say, payload }: TraceEntry): string =>
   `${timeOf(atMs)}  ${client || '(no client id)'} ${ARROWS[way]} ${say}${payload === undefined ? '' : `: ${textOf(payload)}`}`;

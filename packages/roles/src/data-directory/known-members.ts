@@ -18,8 +18,8 @@ const FILE = 'metadata-members.json';
 export async function readKnownMembers(dataPath: string): Promise<KnownMembers | undefined> {
   try {
     const { clusterId, addresses } = JSON.parse(await readFile(join(dataPath, FILE), 'utf8'));
-    const isWhole = typeof clusterId === 'string' && Array.isArray(addresses);
-    return isWhole ? { clusterId, addresses: addresses.filter((one) => typeof one === 'string') } : undefined;
+    const isValid = typeof clusterId === 'string' && Array.isArray(addresses);
+    return isValid ? { clusterId, addresses: addresses.filter((one) => typeof one === 'string') } : undefined;
   } catch {
     return undefined; // never written, or damaged
   }

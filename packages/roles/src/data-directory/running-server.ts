@@ -39,13 +39,13 @@ interface ListeningNode {
  * Removes the previous process's file after the directory is locked. In a container, both processes may have the same
  * pid.
  */
-export async function forgetServerBefore(disk: Disk, dataPath: string): Promise<void> {
+export async function removeStaleServerFile(disk: Disk, dataPath: string): Promise<void> {
   const file = join(dataPath, FILE);
   if (await disk.exists(file)) await disk.remove(file);
 }
 
 /** Writes server.json. If the disk is full, the server runs without the file, and commands need explicit addresses. */
-export async function noteServer({ disk, config, log, addresses, context }: ListeningNode): Promise<void> {
+export async function writeServerFile({ disk, config, log, addresses, context }: ListeningNode): Promise<void> {
   const server: RunningServer = {
     pid: process.pid,
     addresses: Object.fromEntries(addresses),
@@ -58,15 +58,15 @@ export async function noteServer({ disk, config, log, addresses, context }: List
 }
 
 /** Returns the server that has locked the directory. It has no addresses if it has only just started. */
-export async function serverOn(dataPath: string): Promise<RunningServer | undefined> {
+export async function readRunningServer(dataPath: string): Promise<RunningServer | undefined> {
   const pid = await directoryHolder(dataPath).catch(() => undefined); // the directory is unreadable
   if (pid === undefined) return undefined;
-  const noted = await readFile(join(dataPath, FILE), 'utf8')
+  const recorded = await readFile(join(dataPath, FILE), 'utf8')
     .then(JSON.parse)
     .catch(() => undefined); // not written yet
-  const isIts = noted?.pid === pid && typeof noted.addresses === 'object' && noted.addresses !== null;
+  const isIts = recorded?.pid === pid && typeof recorded.addresses === 'object' && recorded.addresses !== null;
   if (!isIts) return { pid, addresses: {} };
-  const { addresses, stopMsMax, isStopping } = noted;
+  const { addresses, stopMsMax, isStopping } = recorded;
   return {
     ...{ pid, addresses, isStopping: isStopping === true },
     ...(Number.isSafeInteger(stopMsMax) ? { stopMsMax } : {}),
@@ -84,7 +84,7 @@ export function isNamedByDirectory({ given }: LoadedConfig, setting: BindSetting
  * Whether the configured address must be ignored, because another server may listen there. An explicitly given address
  * still applies, unless the directory comes from a flag and the address does not.
  */
-export function isOnlyThatOfDirectory({ given, origins }: LoadedConfig, setting: BindSetting): boolean {
+export function isOnlyFromDirectory({ given, origins }: LoadedConfig, setting: BindSetting): boolean {
   const isTyped = (key: string) => origins.get(key)?.startsWith('flag ') === true;
   return given.has('data_path') && (!given.has(setting) || (isTyped('data_path') && !isTyped(setting)));
 }

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import type { CheckResult } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { lastLook } from './cached-probe.js';
+import { cachedProbe } from './cached-probe.js';
 
 const GOOD: CheckResult = { ok: true };
 const BAD: CheckResult = { ok: false, reason: 'the metadata cannot be reached' };
@@ -9,16 +9,16 @@ const BAD: CheckResult = { ok: false, reason: 'the metadata cannot be reached' }
 it('who asks often is answered at once, with what was seen last; who comes later waits for a new look', async () => {
   const clock = new ManualClock();
   const looks: ((result: CheckResult) => void)[] = [];
-  const check = lastLook(() => new Promise((resolve) => looks.push(resolve)), clock);
-  const end = async (look: number, result: CheckResult) => {
-    looks[look]?.(result);
+  const check = cachedProbe(() => new Promise((resolve) => looks.push(resolve)), clock);
+  const end = async (poll: number, result: CheckResult) => {
+    looks[poll]?.(result);
     await Promise.resolve();
   };
 
   const first = check();
   await end(0, GOOD);
   expect(await first).toBe(GOOD);
-  for (let asked = 0; asked < 2; asked++) {
+  for (let request = 0; request < 2; request++) {
     clock.advance(500);
     expect(check()).toBe(GOOD);
   }

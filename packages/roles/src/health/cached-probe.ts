@@ -6,18 +6,18 @@ import type { CheckResult } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 
 /** How long a result is cached. Later callers wait for a new probe. */
-const SEEN_MS_MAX = 2000;
+const CACHE_MS = 2000;
 
-/** `look` must not reject, and must take less than SEEN_MS_MAX. */
-export function lastLook(look: () => Promise<CheckResult>, clock: Clock): () => CheckResult | Promise<CheckResult> {
-  let seen: { readonly result: CheckResult; readonly atMs: number } | undefined;
-  let looking: Promise<CheckResult> | undefined;
+/** `look` must not reject, and must take less than CACHE_MS. */
+export function cachedProbe(poll: () => Promise<CheckResult>, clock: Clock): () => CheckResult | Promise<CheckResult> {
+  let cached: { readonly result: CheckResult; readonly atMs: number } | undefined;
+  let pending: Promise<CheckResult> | undefined;
   return () => {
-    looking ??= look().then((result) => {
-      seen = { result, atMs: clock.now() };
-      looking = undefined;
+    pending ??= poll().then((result) => {
+      cached = { result, atMs: clock.now() };
+      pending = undefined;
       return result;
     });
-    return seen !== undefined && clock.now() - seen.atMs < SEEN_MS_MAX ? seen.result : looking;
+    return cached !== undefined && clock.now() - cached.atMs < CACHE_MS ? cached.result : pending;
   };
 }

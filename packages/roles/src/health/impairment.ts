@@ -7,7 +7,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 /** Health checks that may fail on all nodes at once. Subscribers and QoS 0 publishers are still served. */
 export const IMPAIRING_CHECKS = ['storage', 'shards'] as const;
 
-const FRESH_MS = 1_000;
+const CACHE_MS = 1_000;
 
 /**
  * Returns a function that is cheap to call often. Its result is up to one second old, or as old as the previous call.
@@ -20,14 +20,14 @@ export function impairmentOf({
   readonly clock: Clock;
 }): () => boolean {
   let isImpaired = false;
-  let lookedMs = Number.NEGATIVE_INFINITY;
-  const look = async (): Promise<void> => {
+  let checkedMs = Number.NEGATIVE_INFINITY;
+  const poll = async (): Promise<void> => {
     isImpaired = await health.fails(IMPAIRING_CHECKS);
   };
   return () => {
-    if (clock.now() - lookedMs >= FRESH_MS) {
-      lookedMs = clock.now();
-      void look(); // never rejects; a check that throws counts as failed
+    if (clock.now() - checkedMs >= CACHE_MS) {
+      checkedMs = clock.now();
+      void poll(); // never rejects; a check that throws counts as failed
     }
     return isImpaired;
   };

@@ -13,7 +13,7 @@ export function checkJournal({
   waitingShards,
 }: Pick<RunningJournal, 'disks' | 'lostRanges' | 'waitingShards'>): CheckResult {
   const troubles = disks.flatMap(({ directory, status, shards }) => {
-    const trouble = troubleOf(status);
+    const trouble = describeProblem(status);
     return trouble === undefined ? [] : [{ shards, status, text: `the journal in ${directory} ${trouble}` }];
   });
   const text = troubles.map((trouble) => trouble.text).join('; ');
@@ -39,7 +39,7 @@ export function checkJournal({
   return { ok: true };
 }
 
-function troubleOf(status: EngineStatus): string | undefined {
+function describeProblem(status: EngineStatus): string | undefined {
   switch (status.kind) {
     case 'writable':
       return undefined;

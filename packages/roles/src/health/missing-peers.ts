@@ -2,13 +2,13 @@
 
 import { formatAddress } from '@robustmq/node-runtime';
 import type { Node } from '../node/node.js';
-import { answeringNodes } from '../rpc-clients/node-probe.js';
+import { reachableNodes } from '../rpc-clients/node-probe.js';
 
 /** The delay of the first probe. Nodes that are started together are up by then. */
-const FIRST_LOOK_MS = 2_000;
-const LOOK_EVERY_MS = 1_000;
+const FIRST_CHECK_MS = 2_000;
+const POLL_INTERVAL_MS = 1_000;
 /** The setting may still name removed nodes. They do not block startup, because a quorum is enough. */
-const WHAT_TO_DO = 'Start the nodes that are to be there, and take removed ones out of meta.peers';
+const ADVICE = 'Start the nodes that are to be there, and take removed ones out of meta.peers';
 
 /** Probes the peers until the result is disposed of. */
 export function watchMissingPeers({
@@ -20,18 +20,18 @@ export function watchMissingPeers({
   const others = [...config.meta.peers].filter(([id]) => id !== config.node_id);
   const addresses = new Map(others.map(([id, address]) => [id, formatAddress(address)]));
   let state: 'watching' | 'over' = 'watching';
-  let said = '';
-  const look = async (): Promise<void> => {
-    const there = await answeringNodes(addresses);
+  let logged = '';
+  const poll = async (): Promise<void> => {
+    const there = await reachableNodes(addresses);
     if (state === 'over') return;
     const missing = [...addresses].filter(([id]) => !there.has(id)).map(([id, address]) => `node ${id} (${address})`);
     const text = missing.length === 0 ? '' : `waiting for ${missing.join(' and ')}: no answer`;
-    if (text !== said && text !== '') log.warn(`${text}. ${WHAT_TO_DO}`);
-    said = text;
+    if (text !== logged && text !== '') log.warn(`${text}. ${ADVICE}`);
+    logged = text;
     steps.note(text === '' ? undefined : text);
-    timer = clock.setTimer(LOOK_EVERY_MS, () => void look());
+    timer = clock.setTimer(POLL_INTERVAL_MS, () => void poll());
   };
-  let timer = clock.setTimer(FIRST_LOOK_MS, () => void look());
+  let timer = clock.setTimer(FIRST_CHECK_MS, () => void poll());
   return {
     [Symbol.dispose]: () => {
       state = 'over';

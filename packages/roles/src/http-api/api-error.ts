@@ -74,7 +74,7 @@ export class ApiFailure extends Error {
 const FIELDS_NAMED_MAX = 20;
 
 /** Lists the first invalid fields, and counts the rest. */
-export function wrongInput(error: z.ZodError): ApiFailure {
+export function invalidInput(error: z.ZodError): ApiFailure {
   const all = error.issues.flatMap((issue) =>
     issue.code === 'unrecognized_keys'
       ? issue.keys.map((key) => ({ path: [...issue.path, key], say: 'the route does not know this field' }))
@@ -89,6 +89,10 @@ export function wrongInput(error: z.ZodError): ApiFailure {
 /** Converts any error to an ApiFailure: NOT_READY if it is retryable, otherwise FAILED. */
 export function asFailure(error: unknown): ApiFailure {
   if (error instanceof ApiFailure) return error;
-  const isPassing = error instanceof CodedError && error.next !== 'never';
-  return new ApiFailure(isPassing ? 'NOT_READY' : 'FAILED', errorMessage(error), isPassing ? { retryAfterS: 2 } : {});
+  const isTransient = error instanceof CodedError && error.next !== 'never';
+  return new ApiFailure(
+    isTransient ? 'NOT_READY' : 'FAILED',
+    errorMessage(error),
+    isTransient ? { retryAfterS: 2 } : {},
+  );
 }

@@ -10,9 +10,9 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn } from '@robustmq/stdx/pause';
 import type { z } from 'zod';
 import { Role } from '../api-schemas/index.js';
-import { ApiFailure, asFailure, wrongInput } from './api-error.js';
+import { ApiFailure, asFailure, invalidInput } from './api-error.js';
 import type { Identity } from './logins.js';
-import { Allowance } from './rate-limiter.js';
+import { RateLimiter } from './rate-limiter.js';
 import { checkHost, checkOrigin, jsonBody, queryOf } from './request-checks.js';
 import { jsonText } from './response-json.js';
 
@@ -68,7 +68,7 @@ export interface ApiDeps {
   /** Returns the authenticated user, or undefined if the request has no login. */
   readonly identify: (request: IncomingMessage) => Promise<Identity | undefined>;
   /** Appends a change to the audit log. */
-  readonly noteChange: (change: {
+  readonly recordChange: (change: {
     readonly who: string;
     readonly from: string;
     readonly what: string;
@@ -77,12 +77,12 @@ export interface ApiDeps {
 
 /** The rate limit per user. A page sends about five requests when it loads. */
 const REQUESTS = { times: 50, periodMs: 1000 } as const;
-const NOBODY: Identity = { name: '', role: 'view' };
+const ANONYMOUS: Identity = { name: '', role: 'view' };
 
 export function serveApi(routes: readonly ApiRoute[], deps: ApiDeps): HttpHandler {
   const byPath = new Map<string, ApiRoute[]>();
   for (const one of routes) byPath.set(API + one.path, [...(byPath.get(API + one.path) ?? []), one]);
-  const requests = new Allowance(deps.clock, REQUESTS);
+  const requests = new RateLimiter(deps.clock, REQUESTS);
 
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const found = findRoute(byPath, request);
@@ -98,13 +98,13 @@ export function serveApi(routes: readonly ApiRoute[], deps: ApiDeps): HttpHandle
     if (found.role !== undefined) checkRole(found.role, identity);
     const given = found.method === 'POST' ? await jsonBody(request) : queryOf(request);
     const input = found.input.safeParse(given);
-    if (!input.success) throw wrongInput(input.error);
-    const caller = { ...(identity ?? NOBODY), address };
+    if (!input.success) throw invalidInput(input.error);
+    const caller = { ...(identity ?? ANONYMOUS), address };
     await nextTurn(deps.clock); // yield, so that a burst of requests does not delay MQTT clients
     const body = await found.answer(input.data as never, caller, { request, response }); // see route()
     if (found.kind === 'streams') return;
     const what = found.changes?.(input.data as never); // see route()
-    if (what !== undefined) await deps.noteChange({ who: caller.name, from: address, what });
+    if (what !== undefined) await deps.recordChange({ who: caller.name, from: address, what });
     await send(response, { status: 200, type: 'application/json', body, headers: {} });
   };
 
@@ -116,7 +116,7 @@ export function serveApi(routes: readonly ApiRoute[], deps: ApiDeps): HttpHandle
     } catch (error) {
       const failure = asFailure(error);
       if (failure.code === 'FAILED') deps.log.error({ err: error, path }, 'a request to the API failed');
-      await refuse(request, response, failure.in(deps.program));
+      await errorResponse(request, response, failure.in(deps.program));
     }
     return true;
   };
@@ -150,7 +150,11 @@ export function checkRole(role: Role, identity: Identity | undefined): void {
 }
 
 /** Sends an error response in the API's format. */
-export async function refuse(request: IncomingMessage, response: ServerResponse, failure: ApiFailure): Promise<void> {
+export async function errorResponse(
+  request: IncomingMessage,
+  response: ServerResponse,
+  failure: ApiFailure,
+): Promise<void> {
   if (response.headersSent) {
     response.destroy(); // a partial response must not look complete
     return;
@@ -179,14 +183,14 @@ function challengeFor({ headers }: IncomingMessage): string {
   return isBrowser ? 'Cookie realm="RobustMQ"' : 'Basic realm="RobustMQ", charset="UTF-8"';
 }
 
-interface Sent {
+interface HttpResponse {
   readonly status: number;
   readonly type: string;
   readonly body: object;
   readonly headers: Readonly<Record<string, string>>;
 }
 
-async function send(response: ServerResponse, { status, type, body, headers }: Sent): Promise<void> {
+async function send(response: ServerResponse, { status, type, body, headers }: HttpResponse): Promise<void> {
   if (response.socket === null || response.socket.destroyed) return; // the client has disconnected
   const text = Buffer.from(`${jsonText(body)}\n`);
   response.writeHead(status, {

@@ -9,9 +9,9 @@ import { type Events, type ToDo, Why, WhyRequest, type WhyStep } from '../api-sc
 import type { MissingNode } from '../node/cluster-fan-out.js';
 import { ApiFailure } from './api-error.js';
 import { type ApiRoute, route } from './api-server.js';
-import type { Cluster } from './cluster-queries.js';
-import { DROPS_TODO, int, OUTCOMES, plural, sentence, typedIn } from './display-text.js';
-import type { Answer, Fate } from './query-schemas.js';
+import type { ClusterQueries } from './cluster-queries.js';
+import { DROP_ADVICE, int, OUTCOMES, plural, sentence, withProgramName } from './display-text.js';
+import type { DeliveryOutcome, QueryResult } from './query-schemas.js';
 import { findClient, findEvents } from './routes/client-routes.js';
 
 const HOUR_MS = 3_600_000;
@@ -22,7 +22,7 @@ const EVENTS_MAX = 10;
  */
 const COUNT_MS = 3_000;
 
-interface Asked {
+interface DiagnosisRequest {
   readonly client: string | undefined;
   readonly user: string | undefined;
   readonly topic: string;
@@ -31,36 +31,36 @@ interface Asked {
 /** The response without the events. */
 type Verdict = Pick<Why, 'say' | 'steps' | 'todo'>;
 
-export interface WhyDeps {
+export interface DiagnosisDeps {
   /** The name of the running program, for suggested commands. */
   readonly program: string;
-  readonly cluster: Cluster;
+  readonly cluster: ClusterQueries;
   readonly clock: Clock;
 }
 
-export function whyRoute(deps: WhyDeps): ApiRoute {
+export function diagnosisRoute(deps: DiagnosisDeps): ApiRoute {
   return route({
     ...{ method: 'POST', path: '/why', role: 'view', about: 'Says why a client gets nothing, or may not do something' },
     ...{ input: WhyRequest, output: Why },
-    answer: (request) => why(request, deps),
+    answer: (request) => diagnose(request, deps),
   });
 }
 
-export async function why(
+export async function diagnose(
   { does, topic, client, user }: WhyRequest,
-  { program, cluster, clock }: WhyDeps,
+  { program, cluster, clock }: DiagnosisDeps,
 ): Promise<Why> {
-  if (does !== 'connect' && !topic) throw wrong('topic', 'name the topic');
-  if (does !== 'get' && !client) throw wrong('client', 'name the client');
-  const asked = { client, user, topic: topic ?? '' };
+  if (does !== 'connect' && !topic) throw failedStep('topic', 'name the topic');
+  if (does !== 'get' && !client) throw failedStep('client', 'name the client');
+  const request = { client, user, topic: topic ?? '' };
   const offline = cluster.offlineBrokers();
   const found = client === undefined ? { missing: [] } : await findClient(cluster, client);
-  const known = { ...asked, user: user ?? found.client?.user };
+  const known = { ...request, user: user ?? found.client?.user };
   const verdict = await {
-    connect: () => whyNoConnection(known, found.client, cluster),
-    publish: () => whyRefused(known, 'publish', cluster),
-    subscribe: () => whyRefused(known, 'subscribe', cluster),
-    get: () => whyNothing(known, found.client, { cluster, clock }),
+    connect: () => explainNoConnection(known, found.client, cluster),
+    publish: () => explainRejection(known, 'publish', cluster),
+    subscribe: () => explainRejection(known, 'subscribe', cluster),
+    get: () => explainNoMessages(known, found.client, { cluster, clock }),
   }[does]();
   const recent = { limit: EVENTS_MAX, sinceMs: clock.wallTime() - HOUR_MS };
   const [ofTopic, ofClient] = await Promise.all([
@@ -76,7 +76,7 @@ export async function why(
   };
   return {
     ...verdict,
-    todo: verdict.todo.map((one) => typedIn(program, one)),
+    todo: verdict.todo.map((one) => withProgramName(program, one)),
     happened: happened.items,
     completeSinceMs: ofClient.completeSinceMs ?? ofTopic.completeSinceMs,
     missing: unique([...found.missing, ...happened.missing]),
@@ -85,17 +85,17 @@ export async function why(
 
 const NOTHING: Events = { items: [], missing: [] };
 
-const wrong = (field: string, say: string): ApiFailure =>
+const failedStep = (field: string, say: string): ApiFailure =>
   new ApiFailure('WRONG_INPUT', `${field}: ${say}`, { fields: [{ field, say }] });
 
 type FoundClient = Awaited<ReturnType<typeof findClient>>['client'];
 
-async function judge(
-  { client = '', user, topic }: Asked,
+async function diagnoseClient(
+  { client = '', user, topic }: DiagnosisRequest,
   action: 'publish' | 'subscribe' | undefined,
-  cluster: Cluster,
+  cluster: ClusterQueries,
 ) {
-  const { answers } = await cluster.ask('judge', {
+  const { answers } = await cluster.query('judge', {
     client,
     topic,
     ...(user ? { user } : {}),
@@ -106,9 +106,13 @@ async function judge(
   return judged;
 }
 
-async function whyNoConnection(asked: Asked, found: FoundClient, cluster: Cluster): Promise<Verdict> {
-  const { client = '' } = asked;
-  const { ban } = await judge(asked, undefined, cluster);
+async function explainNoConnection(
+  request: DiagnosisRequest,
+  found: FoundClient,
+  cluster: ClusterQueries,
+): Promise<Verdict> {
+  const { client = '' } = request;
+  const { ban } = await diagnoseClient(request, undefined, cluster);
   if (ban !== undefined)
     return {
       say: `${client} is banned.`,
@@ -139,19 +143,23 @@ async function whyNoConnection(asked: Asked, found: FoundClient, cluster: Cluste
     todo: [
       {
         say: 'If its name or password is wrong, set the password anew.',
-        command: `robust-server users add ${asked.user ?? 'NAME'}`,
+        command: `robust-server users add ${request.user ?? 'NAME'}`,
       },
     ],
   };
 }
 
-async function whyRefused(asked: Asked, action: 'publish' | 'subscribe', cluster: Cluster): Promise<Verdict> {
-  const { client = '', topic } = asked;
-  const judged = await judge(asked, action, cluster);
-  const steps = rightSteps(judged, asked, action);
+async function explainRejection(
+  request: DiagnosisRequest,
+  action: 'publish' | 'subscribe',
+  cluster: ClusterQueries,
+): Promise<Verdict> {
+  const { client = '', topic } = request;
+  const judged = await diagnoseClient(request, action, cluster);
+  const steps = permissionSteps(judged, request, action);
   const verb = action === 'publish' ? `publish to ${topic}` : `subscribe to ${topic}`;
   if (judged.ban !== undefined || judged.decision === 'deny' || judged.decision === 'invalid')
-    return { say: `${client} may not ${verb}.`, steps, todo: rightToDo(judged, asked, action) };
+    return { say: `${client} may not ${verb}.`, steps, todo: permissionAdvice(judged, request, action) };
   if (judged.decision === 'undecided')
     return {
       say: `Nobody could say whether ${client} may ${verb}.`,
@@ -161,7 +169,7 @@ async function whyRefused(asked: Asked, action: 'publish' | 'subscribe', cluster
   return { say: `${client} may ${verb}.`, steps, todo: [] };
 }
 
-function rightSteps(judged: Answer<'judge'>, { topic }: Asked, action: string): WhyStep[] {
+function permissionSteps(judged: QueryResult<'judge'>, { topic }: DiagnosisRequest, action: string): WhyStep[] {
   const steps: WhyStep[] = [];
   if (judged.ban !== undefined) steps.push({ outcome: 'no', what: 'Bans', say: `A ban keeps it out (${judged.ban}).` });
   if (judged.topic !== topic)
@@ -174,9 +182,9 @@ function rightSteps(judged: Answer<'judge'>, { topic }: Asked, action: string): 
 /** Quotes text for a shell. */
 const quoted = (text: string): string => (/^[\w./:=,@+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
-function rightToDo(
-  { ban, decision }: Answer<'judge'>,
-  { client = '', topic }: Asked,
+function permissionAdvice(
+  { ban, decision }: QueryResult<'judge'>,
+  { client = '', topic }: DiagnosisRequest,
   action: 'publish' | 'subscribe',
 ): ToDo[] {
   if (ban !== undefined) return [{ say: 'Lift the ban.', command: `robust-server bans remove ${ban.split(':')[0]}` }];
@@ -190,17 +198,17 @@ function rightToDo(
   ];
 }
 
-async function whyNothing(
-  asked: Asked,
+async function explainNoMessages(
+  request: DiagnosisRequest,
   found: FoundClient,
-  { cluster, clock }: Pick<WhyDeps, 'cluster' | 'clock'>,
-  look: 'first' | 'second' = 'first',
+  { cluster, clock }: Pick<DiagnosisDeps, 'cluster' | 'clock'>,
+  poll: 'first' | 'second' = 'first',
 ): Promise<Verdict> {
-  const { client, topic } = asked;
+  const { client, topic } = request;
   const { bytes: published, countedMs } = await lastMessage(topic, cluster);
-  const receiving = await cluster.ask('receivers', { topic, qos: 1, bytes: published ?? 0, publisher: '' });
-  const receivers = receiving.answers.flatMap((answer) => answer.receivers);
-  if (client === undefined) return whoGets(topic, receivers, cluster);
+  const receiving = await cluster.query('receivers', { topic, qos: 1, bytes: published ?? 0, publisher: '' });
+  const receivers = receiving.answers.flatMap((response) => response.receivers);
+  if (client === undefined) return receiverSteps(topic, receivers, cluster);
   if (found === undefined)
     return {
       say: `${client} is not connected and has no session, so nothing waits for it.`,
@@ -211,7 +219,7 @@ async function whyNothing(
   const own =
     receivers.find((one) => one.client === client && one.group === undefined) ??
     receivers.find(({ group }) => group !== undefined && shared.includes(group.name));
-  if (own === undefined) return whyNoSubscription(asked, found, cluster);
+  if (own === undefined) return explainNoSubscription(request, found, cluster);
   const { fate, waiting } = own;
   const { outcome, reason } = OUTCOMES[fate];
   const { group } = own;
@@ -223,9 +231,9 @@ async function whyNothing(
   const say = reason === undefined ? 'It gets each message now.' : sentence(reason);
   steps.push({ outcome: outcome === 'got' ? 'yes' : outcome === 'will' ? 'waits' : 'no', what: 'Delivery', say });
   if (fate === 'got' && published === undefined) {
-    if (countedMs >= COUNT_MS || look === 'second') return whyNobodyPublishes(asked, steps, cluster);
+    if (countedMs >= COUNT_MS || poll === 'second') return explainNoPublisher(request, steps, cluster);
     await pause(clock, COUNT_MS - countedMs);
-    return whyNothing(asked, found, { cluster, clock }, 'second');
+    return explainNoMessages(request, found, { cluster, clock }, 'second');
   }
   return {
     say: {
@@ -234,7 +242,7 @@ async function whyNothing(
       not: `${client} does not get ${topic}: ${reason}.`,
     }[outcome],
     steps,
-    todo: DELIVERY_TODO[fate] ?? [],
+    todo: DELIVERY_ADVICE[fate] ?? [],
   };
 }
 
@@ -242,29 +250,33 @@ async function whyNothing(
  * Returns the size of a topic's last message, if any, to check against the client's maximum packet size. Also returns
  * how long all nodes have been counting.
  */
-async function lastMessage(topic: string, cluster: Cluster) {
-  const { answers } = await cluster.ask('topic', { name: topic });
+async function lastMessage(topic: string, cluster: ClusterQueries) {
+  const { answers } = await cluster.query('topic', { name: topic });
   const messages = answers.flatMap(({ last, retained }) => last ?? retained ?? []);
   return {
     bytes: messages.length === 0 ? undefined : Math.max(...messages.map(({ payload }) => payload.bytes)),
-    countedMs: Math.min(...answers.map((answer) => answer.countedMs)),
+    countedMs: Math.min(...answers.map((response) => response.countedMs)),
   };
 }
 
-const DELIVERY_TODO: Readonly<Partial<Record<Fate, ToDo[] | undefined>>> = {
+const DELIVERY_ADVICE: Readonly<Partial<Record<DeliveryOutcome, ToDo[] | undefined>>> = {
   away: [{ say: 'Have the client connect with the same client id, and without a clean start.' }],
   'not kept': [
     { say: 'Have it subscribe at QoS 1 with a session that outlives the connection, and publish at QoS 1.' },
   ],
-  slow: DROPS_TODO['congested'],
+  slow: DROP_ADVICE['congested'],
   behind: [{ say: 'Have it acknowledge faster, or take fewer topics.' }],
-  'queue full': DROPS_TODO['queueFull'],
-  'too large': DROPS_TODO['tooLarge'],
+  'queue full': DROP_ADVICE['queueFull'],
+  'too large': DROP_ADVICE['tooLarge'],
   'no local': [{ say: 'Have it subscribe without No Local.' }],
   revoked: [{ say: 'See which rules there are.', command: 'robust-server acl list' }],
 };
 
-async function whoGets(topic: string, receivers: Answer<'receivers'>['receivers'], cluster: Cluster): Promise<Verdict> {
+async function receiverSteps(
+  topic: string,
+  receivers: QueryResult<'receivers'>['receivers'],
+  cluster: ClusterQueries,
+): Promise<Verdict> {
   if (receivers.length > 0) {
     const steps = receivers.slice(0, EVENTS_MAX).map(({ client, fate, group }): WhyStep => {
       const { outcome, reason = 'it gets each message now' } = OUTCOMES[fate];
@@ -291,20 +303,24 @@ async function whoGets(topic: string, receivers: Answer<'receivers'>['receivers'
   };
 }
 
-async function whyNoSubscription(asked: Asked, found: NonNullable<FoundClient>, cluster: Cluster): Promise<Verdict> {
-  const { client, topic } = asked;
+async function explainNoSubscription(
+  request: DiagnosisRequest,
+  found: NonNullable<FoundClient>,
+  cluster: ClusterQueries,
+): Promise<Verdict> {
+  const { client, topic } = request;
   const filters = found.subscriptions.map(({ filter }) => filter);
   const has =
     filters.length === 0 ? 'It has none' : `It has ${filters.slice(0, 3).join(', ')}${filters.length > 3 ? ' …' : ''}`;
-  const judged = await judge(asked, 'subscribe', cluster);
+  const judged = await diagnoseClient(request, 'subscribe', cluster);
   if (judged.decision === 'deny')
     return {
       say: `${client} has no subscription to ${topic}, and may not have one.`,
       steps: [
         { outcome: 'no', what: 'Subscriptions', say: `None matches. ${has}.` },
-        ...rightSteps(judged, asked, 'subscribe'),
+        ...permissionSteps(judged, request, 'subscribe'),
       ],
-      todo: [...rightToDo(judged, asked, 'subscribe'), { say: 'Then have it subscribe again.' }],
+      todo: [...permissionAdvice(judged, request, 'subscribe'), { say: 'Then have it subscribe again.' }],
     };
   const near = await nearest(topic, cluster);
   const isOwn = near.filter !== undefined && filters.includes(near.filter.text);
@@ -319,7 +335,11 @@ async function whyNoSubscription(asked: Asked, found: NonNullable<FoundClient>, 
   };
 }
 
-async function whyNobodyPublishes({ client, topic }: Asked, steps: WhyStep[], cluster: Cluster): Promise<Verdict> {
+async function explainNoPublisher(
+  { client, topic }: DiagnosisRequest,
+  steps: WhyStep[],
+  cluster: ClusterQueries,
+): Promise<Verdict> {
   const { topic: other } = await nearest(topic, cluster);
   return {
     say: `${client} would get it, but nobody has published ${topic} in the last ${COUNT_MS / 1000} seconds${other ? `; ${other.text} is published` : ''}.`,
@@ -332,16 +352,16 @@ async function whyNobodyPublishes({ client, topic }: Asked, steps: WhyStep[], cl
   };
 }
 
-async function nearest(topic: string, cluster: Cluster): Promise<Answer<'nearest'>> {
-  const { answers } = await cluster.ask('nearest', { topic });
+async function nearest(topic: string, cluster: ClusterQueries): Promise<QueryResult<'nearest'>> {
+  const { answers } = await cluster.query('nearest', { topic });
   const closer = <Near extends { readonly difference: number }>(all: readonly Near[]): Near | undefined =>
     [...all].sort((one, other) => one.difference - other.difference)[0];
-  const filter = closer(answers.flatMap((answer) => answer.filter ?? []));
+  const filter = closer(answers.flatMap((response) => response.filter ?? []));
   const count = answers.reduce(
     (sum, one) => sum + (one.filter?.text === filter?.text ? (one.filter?.count ?? 0) : 0),
     0,
   );
-  return { filter: filter && { ...filter, count }, topic: closer(answers.flatMap((answer) => answer.topic ?? [])) };
+  return { filter: filter && { ...filter, count }, topic: closer(answers.flatMap((response) => response.topic ?? [])) };
 }
 
 function unique(missing: readonly MissingNode[]): MissingNode[] {

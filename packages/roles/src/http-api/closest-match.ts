@@ -5,15 +5,15 @@ const DIFFERENCE_MAX = 0.25;
 /** Longer names are not compared, because the cost is quadratic in the length. */
 const LENGTH_MAX = 200;
 
-export interface NearText {
+export interface Match {
   readonly text: string;
   /** The edit distance as a fraction of the length. */
   readonly difference: number;
 }
 
 /** Returns the closest known text. Returns undefined if none is close, or if there is an exact match. */
-export function nearestText(meant: string, known: Iterable<string>): NearText | undefined {
-  let nearest: NearText | undefined;
+export function closestMatch(meant: string, known: Iterable<string>): Match | undefined {
+  let nearest: Match | undefined;
   if (meant.length > LENGTH_MAX) return undefined;
   for (const text of known) {
     if (text === meant) return undefined;

@@ -7,53 +7,57 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
-import type { SilentNode } from '../claim/silent-nodes.js';
-import type { AllNodes, MissingNode, OfAllNodes } from '../node/cluster-fan-out.js';
-import { type Answer, type Input, QUESTIONS, type QuestionName } from './query-schemas.js';
+import type { UnreachableNode } from '../claim/silent-nodes.js';
+import type { ClusterFanOut, ClusterResponses, MissingNode } from '../node/cluster-fan-out.js';
+import { type Input, QUERIES, type QueryName, type QueryResult } from './query-schemas.js';
 
 /** How long an unresponsive node is skipped. */
-const SILENT_MS = 5_000;
+const SKIP_MS = 5_000;
 /** A node that fails faster than this, such as one of an earlier version, delays nothing and is not skipped. */
-const SOON_MS = 500;
+const SHORT_TIMEOUT_MS = 500;
 
-type SilentNodes = Map<number, { readonly missing: MissingNode; readonly untilMs: number }>;
+type SkippedNode = Map<number, { readonly missing: MissingNode; readonly untilMs: number }>;
 
-export class Cluster {
+export class ClusterQueries {
   readonly #clock: Clock;
-  readonly #nodes: () => AllNodes;
+  readonly #nodes: () => ClusterFanOut;
   /** Skipped nodes by query. `any` has the nodes that missed a query and have not responded to a status query since. */
-  readonly #silent = new Map<QuestionName | 'any', SilentNodes>();
-  readonly #offline: () => Promise<readonly SilentNode[]>;
+  readonly #skipped = new Map<QueryName | 'any', SkippedNode>();
+  readonly #offline: () => Promise<readonly UnreachableNode[]>;
 
-  constructor(clock: Clock, nodes: () => AllNodes, offline: () => Promise<readonly SilentNode[]> = async () => []) {
+  constructor(
+    clock: Clock,
+    nodes: () => ClusterFanOut,
+    offline: () => Promise<readonly UnreachableNode[]> = async () => [],
+  ) {
     this.#clock = clock;
     this.#offline = offline;
     this.#nodes = nodes;
   }
 
   /** `input` may differ per node. */
-  async ask<Name extends QuestionName>(
+  async query<Name extends QueryName>(
     name: Name,
     input: Input<Name> | ((node: number) => Input<Name>),
-    whom: 'brokers' | 'everybody' = 'brokers',
-  ): Promise<OfAllNodes<Answer<Name>>> {
+    targets: 'brokers' | 'everybody' = 'brokers',
+  ): Promise<ClusterResponses<QueryResult<Name>>> {
     const nowMs = this.#clock.now();
-    const suspected = name === 'node' ? [] : this.#silentFor('any', nowMs);
-    const silent = new Map([...suspected, ...this.#silentFor(name, nowMs), ...this.#silentFor('node', nowMs)]);
+    const suspected = name === 'node' ? [] : this.#skippedFor('any', nowMs);
+    const silent = new Map([...suspected, ...this.#skippedFor(name, nowMs), ...this.#skippedFor('node', nowMs)]);
     const passed = [...silent.keys()];
     const given = typeof input === 'function' ? input : () => input;
     const nodes = this.#nodes();
-    const { here } = nodes;
-    const { answers, missing } = await nodes.ask(name, given, { whom, without: passed });
-    const isSoon = this.#clock.now() - nowMs < SOON_MS;
+    const { local: here } = nodes;
+    const { answers, missing } = await nodes.query(name, given, { targets, without: passed });
+    const isSoon = this.#clock.now() - nowMs < SHORT_TIMEOUT_MS;
     await nextTurn(this.#clock); // yield, because the local query may have run in this event-loop iteration
-    if (name === 'node') for (const { node } of answers) this.#silentFor('any', nowMs).delete(node);
-    if (!isSoon && missing.length > 0) this.#passOver(name, missing);
-    const { answer } = QUESTIONS[name];
+    if (name === 'node') for (const { node } of answers) this.#skippedFor('any', nowMs).delete(node);
+    if (!isSoon && missing.length > 0) this.#skip(name, missing);
+    const { answer } = QUERIES[name];
     return {
       answers: answers.map(({ node, ...fields }) => {
         // The response belongs to the same query. A local response needs no validation.
-        const checked = (node === here ? fields : answer.parse(fields)) as Answer<Name>;
+        const checked = (node === here ? fields : answer.parse(fields)) as QueryResult<Name>;
         return { ...checked, node };
       }),
       missing: [...missing, ...Array.from(silent.values(), (one) => one.missing)].sort(
@@ -63,21 +67,21 @@ export class Cluster {
   }
 
   /** Returns dead or partitioned brokers. ask() stops reporting them once their registration has expired. */
-  async offlineBrokers(): Promise<readonly SilentNode[]> {
+  async offlineBrokers(): Promise<readonly UnreachableNode[]> {
     return (await this.#offline()).filter(({ roles }) => roles.includes('broker'));
   }
 
-  #passOver(name: QuestionName, missing: readonly MissingNode[]): void {
+  #skip(name: QueryName, missing: readonly MissingNode[]): void {
     const nowMs = this.#clock.now();
     for (const one of missing)
-      for (const question of [name, 'any'] as const)
-        this.#silentFor(question, nowMs).set(one.node, { missing: one, untilMs: nowMs + SILENT_MS });
-    if (name !== 'node') this.ask('node', {}, 'everybody').catch(() => {}); // on failure they stay skipped
+      for (const query of [name, 'any'] as const)
+        this.#skippedFor(query, nowMs).set(one.node, { missing: one, untilMs: nowMs + SKIP_MS });
+    if (name !== 'node') this.query('node', {}, 'everybody').catch(() => {}); // on failure they stay skipped
   }
 
-  #silentFor(name: QuestionName | 'any', nowMs: number): SilentNodes {
-    const silent: SilentNodes = this.#silent.get(name) ?? new Map();
-    this.#silent.set(name, silent);
+  #skippedFor(name: QueryName | 'any', nowMs: number): SkippedNode {
+    const silent: SkippedNode = this.#skipped.get(name) ?? new Map();
+    this.#skipped.set(name, silent);
     for (const [node, { untilMs }] of silent) if (untilMs <= nowMs) silent.delete(node);
     return silent;
   }

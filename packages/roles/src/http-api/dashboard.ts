@@ -5,25 +5,25 @@ import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { HttpHandler } from '@robustmq/node-runtime';
 import * as z from 'zod';
 import { Flow, FlowQuery, LivePong, LiveQuery, LiveStream, Overview, OverviewQuery } from '../api-schemas/index.js';
-import { ChangeLog } from '../node/audit-log.js';
-import type { AllNodes } from '../node/cluster-fan-out.js';
+import { AuditLog } from '../node/audit-log.js';
+import type { ClusterFanOut } from '../node/cluster-fan-out.js';
 import type { Node } from '../node/node.js';
 import { ApiFailure } from './api-error.js';
 import { type ApiRoute, route, serveApi } from './api-server.js';
-import { whyRoute } from './client-diagnosis.js';
-import { Cluster } from './cluster-queries.js';
+import { diagnosisRoute } from './client-diagnosis.js';
+import { ClusterQueries } from './cluster-queries.js';
 import { LiveStreams } from './event-stream.js';
-import { liveParts } from './event-stream-sources.js';
+import { streamSources } from './event-stream-sources.js';
 import { type Identity, Logins } from './logins.js';
 import { MassDisconnects } from './mass-disconnect.js';
-import { flowNow } from './message-flow.js';
+import { currentFlow } from './message-flow.js';
 import { withOpenApi } from './openapi.js';
 import { overview } from './overview.js';
 import { accessRoutes } from './routes/access-routes.js';
 import { bridgeRetryRoutes } from './routes/bridge-retry-routes.js';
 import { bridgeRoute } from './routes/bridge-route.js';
 import { clientRoutes } from './routes/client-routes.js';
-import { openLogins } from './routes/login-routes.js';
+import { createLoginApi } from './routes/login-routes.js';
 import { nodeRoutes } from './routes/node-routes.js';
 import { retainedRoutes } from './routes/retained-routes.js';
 import { topicRoutes } from './routes/topic-routes.js';
@@ -40,12 +40,12 @@ export interface Dashboard {
 
 const NO_DASHBOARD: Dashboard = { handler: async () => false, identify: async () => undefined };
 
-/** `allNodes` is called on each request, because its result changes once the metadata is available. */
-export function serveDashboard(node: Node, allNodes: () => AllNodes): Dashboard {
-  const { app, config, clock, facts, context, recalled, addresses, log } = node;
+/** `fanOut` is called on each request, because its result changes once the metadata is available. */
+export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboard {
+  const { app, config, clock, facts, context, recoveryRequested, addresses, log } = node;
   if (config.http.login === 'off') return NO_DASHBOARD;
   const silentNodes = async () => (await facts.silentNodes?.list()) ?? [];
-  const cluster = new Cluster(clock, allNodes, silentNodes);
+  const cluster = new ClusterQueries(clock, fanOut, silentNodes);
   let known: Logins | undefined;
   const meta = () => {
     if (facts.meta === undefined) throw notReady('The metadata was not heard yet.');
@@ -55,16 +55,16 @@ export function serveDashboard(node: Node, allNodes: () => AllNodes): Dashboard 
     known ??= new Logins(meta(), clock);
     return known;
   };
-  const changes = () => new ChangeLog(meta(), clock);
-  const { routes: loginRoutes, identify } = openLogins({ config, version: app.version, clock, logins });
+  const changes = () => new AuditLog(meta(), clock);
+  const { routes: loginRoutes, identify } = createLoginApi({ config, version: app.version, clock, logins });
   const ofCluster = {
     ...{ program: app.name, config, addresses, cluster, wallTime: () => clock.wallTime() },
     disconnects: new MassDisconnects(cluster),
     silentNodes,
   };
-  const stopping = AbortSignal.any([context.stopSignal, recalled]);
+  const stopping = AbortSignal.any([context.stopSignal, recoveryRequested]);
   const streams = new LiveStreams(clock, {
-    parts: liveParts({ clock, cluster, overview: ofCluster }),
+    parts: streamSources({ clock, cluster, overview: ofCluster }),
     stopping,
   });
   const broker = () => brokerOf(facts.broker);
@@ -76,9 +76,9 @@ export function serveDashboard(node: Node, allNodes: () => AllNodes): Dashboard 
       answer: ({ history }) => overview(ofCluster, history),
     }),
     ...clientRoutes({ cluster, clock, meta }),
-    whyRoute({ program: app.name, cluster, clock }),
+    diagnosisRoute({ program: app.name, cluster, clock }),
     ...accessRoutes({ clock, cluster, config: () => node.reread.config ?? config, meta, changes }),
-    ...nodeRoutes({ node: config.node_id, loaded: node.loaded, allNodes, reload: () => facts.reload }),
+    ...nodeRoutes({ node: config.node_id, loaded: node.loaded, fanOut, reload: () => facts.reload }),
     bridgeRoute(cluster),
     ...bridgeRetryRoutes(cluster),
     ...topicRoutes({ cluster, broker }),
@@ -88,14 +88,14 @@ export function serveDashboard(node: Node, allNodes: () => AllNodes): Dashboard 
     route({
       ...{ method: 'GET', path: '/flow', role: 'view', about: 'Says who publishes and who receives' },
       ...{ input: FlowQuery, output: Flow },
-      answer: (query) => flowNow(cluster, query),
+      answer: (query) => currentFlow(cluster, query),
     }),
     ...liveRoutes(streams, identify),
   ];
   const hosts = [config.advertise_host, ...config.http.hosts];
   const api = serveApi(withOpenApi(routes, app.version), {
     ...{ program: app.name, clock, log: log.child({ part: 'dashboard' }), hosts, identify },
-    noteChange: (change) => changes().add(change),
+    recordChange: (change) => changes().add(change),
   });
   const pages = servePages(app.pages ?? []);
   return {
@@ -131,5 +131,5 @@ function brokerOf(broker: RunningBroker | undefined): RunningBroker {
   throw notReady('This node does not serve clients now.', 'Open the dashboard of another node.');
 }
 
-const notReady = (say: string, todo?: string): ApiFailure =>
-  new ApiFailure('NOT_READY', say, { retryAfterS: 2, ...(todo === undefined ? {} : { todo }) });
+const notReady = (say: string, advice?: string): ApiFailure =>
+  new ApiFailure('NOT_READY', say, { retryAfterS: 2, ...(advice === undefined ? {} : { todo: advice }) });

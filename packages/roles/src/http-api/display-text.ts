@@ -2,7 +2,7 @@
 
 import type { ApiEvent, ClientState, Outcome, ToDo } from '../api-schemas/index.js';
 import { commandOf } from '../cli-parser/suggested-command.js';
-import type { BrokerEvent, Fate, RightChange } from './query-schemas.js';
+import type { BrokerEvent, DeliveryOutcome, PermissionChange } from './query-schemas.js';
 
 export const int = (count: number): string => Math.round(count).toLocaleString('en');
 
@@ -10,7 +10,7 @@ export const plural = (count: number, one: string, many = `${one}s`): string =>
   `${int(count)} ${count === 1 ? one : many}`;
 
 /** The outcome of a message for one client, with the reason if it is not delivered immediately. */
-export const OUTCOMES: Readonly<Record<Fate, { readonly outcome: Outcome; readonly reason?: string }>> = {
+export const OUTCOMES: Readonly<Record<DeliveryOutcome, { readonly outcome: Outcome; readonly reason?: string }>> = {
   got: { outcome: 'got' },
   behind: { outcome: 'will', reason: 'it has not acknowledged what it was sent before' },
   away: { outcome: 'will', reason: 'it is away' },
@@ -24,7 +24,7 @@ export const OUTCOMES: Readonly<Record<Fate, { readonly outcome: Outcome; readon
 };
 
 /** "2 clients got it, 1 will get it, 1 did not." */
-export function publishedInWords(
+export function describePublish(
   { got, will, not }: Readonly<Record<Outcome, number>>,
   { topic, isRetained }: { readonly topic: string; readonly isRetained: boolean },
 ): string {
@@ -41,7 +41,7 @@ export function publishedInWords(
 }
 
 /** Describes a client's state. Returns undefined if the client is connected and caught up. */
-export function stateInWords(state: ClientState, waiting: number): string | undefined {
+export function describeState(state: ClientState, waiting: number): string | undefined {
   const wait = waiting > 0 ? `, ${int(waiting)} wait` : '';
   return { now: undefined, away: `away${wait}`, slow: `slow${wait}`, losing: 'loses messages' }[state];
 }
@@ -57,7 +57,7 @@ export const DROPS: Readonly<Record<string, string>> = {
 };
 
 /** Advice for a client that loses messages, by the labels of `DROPS`. */
-export const DROPS_TODO: Readonly<Record<string, ToDo[]>> = {
+export const DROP_ADVICE: Readonly<Record<string, ToDo[]>> = {
   congested: [{ say: 'Have it read faster, or subscribe at QoS 1. For bursts, raise mqtt.limits.max_burst_bytes.' }],
   queueFull: [
     { say: 'Have it read faster, or keep its session: then messages wait on the disk, and not in a queue.' },
@@ -67,7 +67,7 @@ export const DROPS_TODO: Readonly<Record<string, ToDo[]>> = {
 };
 
 /** Describes the effect of proposed access rules on one client. */
-export function rightInWords({ client, action, topic, becomes, why }: RightChange): string {
+export function describePermission({ client, action, topic, becomes, why }: PermissionChange): string {
   if (becomes === 'part') return `${client} would get a part of ${topic} only.`;
   const verb = action === 'publish' ? 'publish to' : 'read';
   if (becomes === 'allow') return `${client} could ${verb} ${topic}.`;
@@ -78,7 +78,7 @@ export function rightInWords({ client, action, topic, becomes, why }: RightChang
  * Describes the effect of proposed access rules on all clients. `beyond` counts changes not classified as losses or
  * gains.
  */
-export function rightsInWords({
+export function describePermissionChanges({
   lost,
   gained,
   beyond,
@@ -93,14 +93,14 @@ export function rightsInWords({
 }
 
 /** Replaces robust-server in a suggested command with the name of the running program. */
-export const typedIn = (program: string, { say, command }: ToDo): ToDo =>
+export const withProgramName = (program: string, { say, command }: ToDo): ToDo =>
   command === undefined ? { say } : { say, command: commandOf(program, command) };
 
 /** Capitalizes the text and appends a period. */
 export const sentence = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 
 /** Describes an event in one sentence. The dashboard and the CLI prepend the time. */
-export function eventInWords(event: BrokerEvent): string {
+export function describeEvent(event: BrokerEvent): string {
   const { kind, client, address, topic, action, reason, count } = event;
   const who = client ?? (address === undefined ? 'A client' : `A client from ${address}`);
   const times = count > 1 ? `, ${int(count)} times` : '';
@@ -131,5 +131,5 @@ export function eventInWords(event: BrokerEvent): string {
 
 export function eventOf(event: BrokerEvent, node: number): ApiEvent {
   const { number, action: _, ...fields } = event;
-  return { ...fields, id: `${node}-${number}`, node, say: eventInWords(event) };
+  return { ...fields, id: `${node}-${number}`, node, say: describeEvent(event) };
 }

@@ -2,43 +2,47 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { LiveEvents, Role, TopicRow } from '../api-schemas/index.js';
-import type { Cluster } from './cluster-queries.js';
-import type { LiveInput, LiveParts, Teller } from './event-stream.js';
-import { flowNow } from './message-flow.js';
-import { type OverviewDeps, overviewNow } from './overview.js';
-import type { Answer } from './query-schemas.js';
+import type { ClusterQueries } from './cluster-queries.js';
+import type { LiveInput, Poller, StreamSources } from './event-stream.js';
+import { currentFlow } from './message-flow.js';
+import { currentOverview, type OverviewDeps } from './overview.js';
+import type { QueryResult } from './query-schemas.js';
 import { findEvents } from './routes/client-routes.js';
-import { mergeRows, rowFor, seenOf, topicNow } from './routes/topic-routes.js';
+import { mergeRows, rowFor, seenOf, topicDetail } from './routes/topic-routes.js';
 import { readTrace } from './routes/trace-routes.js';
 
 /** The row limits per open branch and in total. The dashboard shows how many rows are omitted. */
 const BRANCH_ROWS_MAX = 1_000;
 const ROWS_MAX = 2_000;
 /** The maximum rows per event. Further changed rows go in the next event. */
-const ROWS_AT_ONCE = 250;
+const ROW_BATCH_SIZE = 250;
 /** The interval of full refreshes, which are needed because rates decay and topics disappear without any publish. */
 const ALL_ROWS_MS = 5_000;
-const LOOK_MS = 250;
+const POLL_INTERVAL_MS = 250;
 const EVENTS_MAX = 50;
 /** The tolerated clock skew. Events from a node whose clock is slow by up to this much are not skipped. */
-const CLOCKS_DIFFER_MS = 5_000;
+const CLOCK_SKEW_MS = 5_000;
 
-export interface LivePartsDeps {
+export interface StreamSourcesDeps {
   readonly clock: Clock;
-  readonly cluster: Cluster;
+  readonly cluster: ClusterQueries;
   readonly overview: OverviewDeps;
 }
 
-export function liveParts({ clock, cluster, overview }: LivePartsDeps): LiveParts {
-  const now = shared(clock, () => overviewNow(overview));
+export function streamSources({ clock, cluster, overview }: StreamSourcesDeps): StreamSources {
+  const now = shared(clock, () => currentOverview(overview));
   return {
-    overview: { everyMs: 1000, begin: () => now },
-    events: { everyMs: 500, begin: () => tellEvents(cluster, clock) },
-    topics: { everyMs: LOOK_MS, begin: (input, { role }) => tellTopics(input, { clock, cluster, role }) },
-    topic: { everyMs: LOOK_MS, role: 'read', begin: ({ name = '' }) => ifChanged(() => topicNow(cluster, name)) },
-    messages: { everyMs: LOOK_MS, role: 'read', begin: ({ name = '' }) => tellMessages(cluster, name) },
-    trace: { everyMs: LOOK_MS, role: 'operate', begin: ({ id = '' }) => tellTrace(cluster, id) },
-    flow: { everyMs: 1000, begin: (input) => ifChanged(() => flowNow(cluster, input)) },
+    overview: { everyMs: 1000, start: () => now },
+    events: { everyMs: 500, start: () => pollEvents(cluster, clock) },
+    topics: { everyMs: POLL_INTERVAL_MS, start: (input, { role }) => pollTopics(input, { clock, cluster, role }) },
+    topic: {
+      everyMs: POLL_INTERVAL_MS,
+      role: 'read',
+      start: ({ name = '' }) => ifChanged(() => topicDetail(cluster, name)),
+    },
+    messages: { everyMs: POLL_INTERVAL_MS, role: 'read', start: ({ name = '' }) => pollMessages(cluster, name) },
+    trace: { everyMs: POLL_INTERVAL_MS, role: 'operate', start: ({ id = '' }) => pollTrace(cluster, id) },
+    flow: { everyMs: 1000, start: (input) => ifChanged(() => currentFlow(cluster, input)) },
   };
 }
 
@@ -52,34 +56,34 @@ function shared<Data>(clock: Clock, ask: () => Promise<Data>): () => Promise<Dat
 }
 
 function ifChanged<Data extends object>(ask: () => Promise<Data>): () => Promise<Data | undefined> {
-  let told = '';
+  let reported = '';
   return async () => {
     const data = await ask();
     const text = JSON.stringify(data);
-    if (text === told) return undefined;
-    told = text;
+    if (text === reported) return undefined;
+    reported = text;
     return data;
   };
 }
 
 /** Returns the newest events first, and afterwards only new or updated events. */
-function tellEvents(cluster: Cluster, clock: Clock): Teller<'events'> {
+function pollEvents(cluster: ClusterQueries, clock: Clock): Poller<'events'> {
   let sinceMs = 0;
   let beforeMs = 0;
   let isFirst = true;
-  const told = new Map<string, number>();
+  const reported = new Map<string, number>();
   return async () => {
     const nowMs = clock.wallTime();
-    if (nowMs < beforeMs - CLOCKS_DIFFER_MS) {
+    if (nowMs < beforeMs - CLOCK_SKEW_MS) {
       sinceMs = 0; // the clock was set back, which shifts all event times
-      told.clear();
+      reported.clear();
     }
     beforeMs = nowMs;
     const { items } = await findEvents(cluster, { limit: EVENTS_MAX, sinceMs });
-    const changed = items.filter(({ id, count }) => told.get(id) !== count);
-    for (const { id, count } of changed) told.set(id, count);
-    for (const id of told.keys()) if (told.size > 4 * EVENTS_MAX) told.delete(id); // evict the oldest
-    sinceMs = Math.max(sinceMs, ...items.map(({ lastMs }) => Math.min(lastMs, nowMs) - CLOCKS_DIFFER_MS));
+    const changed = items.filter(({ id, count }) => reported.get(id) !== count);
+    for (const { id, count } of changed) reported.set(id, count);
+    for (const id of reported.keys()) if (reported.size > 4 * EVENTS_MAX) reported.delete(id); // evict the oldest
+    sinceMs = Math.max(sinceMs, ...items.map(({ lastMs }) => Math.min(lastMs, nowMs) - CLOCK_SKEW_MS));
     if (changed.length === 0 && !isFirst) return undefined;
     isFirst = false;
     return { items: changed };
@@ -87,44 +91,44 @@ function tellEvents(cluster: Cluster, clock: Clock): Teller<'events'> {
 }
 
 /** Returns new messages from all nodes. The first result confirms that the nodes are listening. */
-function tellMessages(cluster: Cluster, name: string): Teller<'messages'> {
+function pollMessages(cluster: ClusterQueries, name: string): Poller<'messages'> {
   const numbers = new Map<number, number>();
   return async () => {
     const isFirst = numbers.size === 0;
-    const { answers } = await cluster.ask('messages', (node) => {
+    const { answers } = await cluster.query('messages', (node) => {
       const behind = numbers.get(node);
       return behind === undefined ? { name } : { name, behind };
     });
     for (const { node, number } of answers) numbers.set(node, number);
     const items = answers.flatMap(({ messages }) => messages).sort((one, other) => one.atMs - other.atMs);
-    const more = answers.reduce((sum, answer) => sum + answer.more, 0);
+    const more = answers.reduce((sum, response) => sum + response.more, 0);
     return items.length === 0 && more === 0 && !isFirst ? undefined : { items, more };
   };
 }
 
 /** The first result confirms that the trace is being followed. */
-function tellTrace(cluster: Cluster, id: string): Teller<'trace'> {
-  const places = new Map<number, number>();
+function pollTrace(cluster: ClusterQueries, id: string): Poller<'trace'> {
+  const cursors = new Map<number, number>();
   return async () => {
-    const isFirst = places.size === 0;
-    const { items } = await readTrace(cluster, id, places);
+    const isFirst = cursors.size === 0;
+    const { items } = await readTrace(cluster, id, cursors);
     return items.length === 0 && !isFirst ? undefined : { items };
   };
 }
 
-interface TopicsDeps extends Pick<LivePartsDeps, 'clock' | 'cluster'> {
+interface TopicsDeps extends Pick<StreamSourcesDeps, 'clock' | 'cluster'> {
   readonly role: Role;
 }
 
-type Row = Answer<'topics'>['rows'][number];
+type Row = QueryResult<'topics'>['rows'][number];
 
-function tellTopics(input: LiveInput, { clock, cluster, role }: TopicsDeps): Teller<'topics'> {
+function pollTopics(input: LiveInput, { clock, cluster, role }: TopicsDeps): Poller<'topics'> {
   const { matching, sort } = input;
   const limits = { limit: BRANCH_ROWS_MAX, limitAll: ROWS_MAX };
   const query = { open: [null, ...input.open], sort, ...limits, ...(matching ? { matching } : {}) };
   const byNode = new Map<number, { rows: Map<string, Row>; round: number }>();
   /** The rows as last sent. */
-  const told = new Map<string, string>();
+  const reported = new Map<string, string>();
   /** The paths of rows that may have changed since they were sent, oldest first. */
   const due = new Set<string>();
   let allMs = Number.NEGATIVE_INFINITY;
@@ -132,11 +136,11 @@ function tellTopics(input: LiveInput, { clock, cluster, role }: TopicsDeps): Tel
   let isFirst = true;
 
   /** Fetches changed rows, and periodically all rows. Returns the paths that have disappeared. */
-  const look = async (): Promise<string[]> => {
+  const poll = async (): Promise<string[]> => {
     const isAll = clock.now() - allMs >= ALL_ROWS_MS;
     if (isAll) allMs = clock.now();
     const isSampled = byNode.size !== 1; // a single node needs no topic samples
-    const { answers } = await cluster.ask('topics', (node) => {
+    const { answers } = await cluster.query('topics', (node) => {
       const since = isAll ? undefined : byNode.get(node)?.round;
       return { ...query, isSampled, ...(since === undefined ? {} : { since }) };
     });
@@ -151,23 +155,23 @@ function tellTopics(input: LiveInput, { clock, cluster, role }: TopicsDeps): Tel
     const seen = seenOf(answers);
     about = { more: moreOf(answers), seen: { ...seen, rate: roundedRate(seen.rate) } };
     if (!isAll) return [];
-    const isThere = (path: string) => Array.from(byNode.values()).some(({ rows }) => rows.has(path));
-    return [...told.keys()].filter((path) => !isThere(path));
+    const exists = (path: string) => Array.from(byNode.values()).some(({ rows }) => rows.has(path));
+    return [...reported.keys()].filter((path) => !exists(path));
   };
 
   return async () => {
-    const gone = due.size < ROWS_AT_ONCE ? await look() : [];
-    for (const path of gone) told.delete(path);
+    const gone = due.size < ROW_BATCH_SIZE ? await poll() : [];
+    for (const path of gone) reported.delete(path);
     const items: TopicRow[] = [];
     for (const path of due) {
-      if (items.length >= ROWS_AT_ONCE) break;
+      if (items.length >= ROW_BATCH_SIZE) break;
       due.delete(path);
       const [row] = mergeRows([...byNode.values()].flatMap(({ rows }) => rows.get(path) ?? []));
       if (row === undefined) continue;
       const item = { ...rowFor(role, row), rate: roundedRate(row.rate) };
       const text = JSON.stringify(item);
-      if (told.get(path) === text) continue;
-      told.set(path, text);
+      if (reported.get(path) === text) continue;
+      reported.set(path, text);
       items.push(item);
     }
     if (about === undefined || (!isFirst && items.length === 0 && gone.length === 0)) return undefined;
@@ -176,9 +180,9 @@ function tellTopics(input: LiveInput, { clock, cluster, role }: TopicsDeps): Tel
   };
 }
 
-function moreOf(answers: readonly Answer<'topics'>[]): LiveEvents['topics']['more'] {
+function moreOf(responses: readonly QueryResult<'topics'>[]): LiveEvents['topics']['more'] {
   const counts: Record<string, number> = {};
-  for (const { more } of answers)
+  for (const { more } of responses)
     for (const { branch, count } of more) counts[branch ?? ''] = Math.max(counts[branch ?? ''] ?? 0, count);
   return counts;
 }

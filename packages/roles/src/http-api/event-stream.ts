@@ -30,7 +30,7 @@ const TICK_MS = 250;
  */
 const SLOWER = { timesTook: 20, timesEvery: 4 } as const;
 /** The keepalive interval. The server and proxies close connections that are idle for longer. */
-const SILENCE_MS = 15_000;
+const KEEPALIVE_MS = 15_000;
 
 export type LiveInput = Omit<LiveQuery, 'of' | 'open' | 'sort' | 'filter' | 'group'> & {
   /** Part names, possibly including those of a later version. */
@@ -42,15 +42,15 @@ export type LiveInput = Omit<LiveQuery, 'of' | 'open' | 'sort' | 'filter' | 'gro
 };
 
 /** Returns the next update of a part, or undefined if nothing has changed. */
-export type Teller<Part extends LivePart> = () => Promise<LiveEvents[Part] | undefined>;
+export type Poller<Part extends LivePart> = () => Promise<LiveEvents[Part] | undefined>;
 
-export interface LivePartDeps<Part extends LivePart> {
+export interface StreamSource<Part extends LivePart> {
   /** The poll interval. */
   readonly everyMs: number;
   /** The role required for this part. By default any logged-in user may see it. */
   readonly role?: Role;
   /** Starts the part for one stream. */
-  readonly begin: (input: LiveInput, caller: Caller) => Teller<Part>;
+  readonly start: (input: LiveInput, caller: Caller) => Poller<Part>;
 }
 
 interface Listener {
@@ -68,19 +68,19 @@ interface Stream {
   pingedMs: number | undefined;
 }
 
-export type LiveParts = { readonly [Part in LivePart]?: LivePartDeps<Part> };
+export type StreamSources = { readonly [Part in LivePart]?: StreamSource<Part> };
 
 /** Serves the live streams of one node. */
 export class LiveStreams {
   readonly #clock: Clock;
-  readonly #parts: LiveParts;
+  readonly #sources: StreamSources;
   /** Aborts when the node stops, so that streams do not delay shutdown. */
   readonly #stopping: AbortSignal;
   readonly #streams = new Map<string, Stream>();
 
-  constructor(clock: Clock, { parts, stopping }: { readonly parts: LiveParts; readonly stopping: AbortSignal }) {
+  constructor(clock: Clock, { parts, stopping }: { readonly parts: StreamSources; readonly stopping: AbortSignal }) {
     this.#clock = clock;
-    this.#parts = parts;
+    this.#sources = parts;
     this.#stopping = stopping;
   }
 
@@ -91,7 +91,7 @@ export class LiveStreams {
       throw new ApiFailure('TOO_MANY', limit, {
         ...{ retryAfterS: 10, todo: 'Close a tab, or open the dashboard of another node.' },
       });
-    const { tellers, refused } = this.#begin(input, caller);
+    const { pollers, refused } = this.#start(input, caller);
     const stream: Stream = { id: randomUUID(), caller, confirmedMs: this.#clock.now(), pingedMs: undefined };
     this.#streams.set(stream.id, stream);
     const closed = new AbortController();
@@ -106,7 +106,7 @@ export class LiveStreams {
       });
       response.write('retry: 2000\n\n');
       for (const { body } of refused) response.write(eventOf('trouble', body));
-      if (response.req.method !== 'HEAD') await this.#run(tellers, { response, end, roleNow, stream });
+      if (response.req.method !== 'HEAD') await this.#run(pollers, { response, end, roleNow, stream });
     } finally {
       this.#streams.delete(stream.id);
     }
@@ -141,33 +141,33 @@ export class LiveStreams {
   }
 
   /** Starts all known parts of a stream. A newer dashboard may request parts that this server does not have. */
-  #begin(input: LiveInput, caller: Caller) {
-    const tellers: RunningPart[] = [];
+  #start(input: LiveInput, caller: Caller) {
+    const pollers: RunningSource[] = [];
     const refused: ApiFailure[] = [];
     for (const name of new Set(input.of))
       try {
-        tellers.push(this.#beginPart(name, input, caller));
+        pollers.push(this.#startSource(name, input, caller));
       } catch (error) {
         refused.push(asFailure(error));
       }
     const [first] = refused;
-    if (first !== undefined && tellers.length === 0) throw first;
-    return { tellers, refused };
+    if (first !== undefined && pollers.length === 0) throw first;
+    return { pollers, refused };
   }
 
-  #beginPart(name: string, input: LiveInput, caller: Caller): RunningPart {
+  #startSource(name: string, input: LiveInput, caller: Caller): RunningSource {
     const { success, data: part } = LivePart.safeParse(name);
-    const deps = success ? this.#parts[part] : undefined;
+    const deps = success ? this.#sources[part] : undefined;
     if (part === undefined || deps === undefined)
       throw new ApiFailure('WRONG_INPUT', `This server has no live part ${JSON.stringify(name)}.`, {
         todo: `It has: ${LivePart.options.join(', ')}.`,
       });
     if (deps.role !== undefined) checkRole(deps.role, caller);
-    return { part, everyMs: deps.everyMs, tell: deps.begin(input, caller), dueMs: 0, isBusy: false };
+    return { part, everyMs: deps.everyMs, poll: deps.start(input, caller), dueMs: 0, isBusy: false };
   }
 
   async #run(
-    parts: readonly RunningPart[],
+    parts: readonly RunningSource[],
     { response, end, roleNow, stream }: Listener & { readonly end: AbortSignal; readonly stream: Stream },
   ): Promise<void> {
     let writtenMs = this.#clock.now();
@@ -184,7 +184,7 @@ export class LiveStreams {
         one.dueMs = nowMs + one.everyMs;
         one.isBusy = true; // an unresponsive node blocks only this part
         void one
-          .tell()
+          .poll()
           .then((data) => {
             if (data !== undefined) write(eventOf(one.part, data));
           })
@@ -199,7 +199,7 @@ export class LiveStreams {
           });
         await nextTurn(this.#clock); // yield; a part's first poll takes milliseconds to compile
       }
-      if (nowMs - writtenMs >= SILENCE_MS && !response.writableNeedDrain) write(':\n\n');
+      if (nowMs - writtenMs >= KEEPALIVE_MS && !response.writableNeedDrain) write(':\n\n');
       const role = roleOf();
       if (role === undefined) write(eventOf('end', { say: 'You are logged out.' }));
       if (role !== stream.caller.role) return; // the browser reconnects with its new permissions
@@ -226,10 +226,10 @@ function watchRole(clock: Clock, first: Role, roleNow: Listener['roleNow']): () 
   };
 }
 
-interface RunningPart {
+interface RunningSource {
   readonly part: LivePart;
   readonly everyMs: number;
-  readonly tell: () => Promise<object | undefined>;
+  readonly poll: () => Promise<object | undefined>;
   dueMs: number;
   isBusy: boolean;
 }

@@ -6,43 +6,43 @@ import { CodedError } from '@robustmq/stdx/coded-error';
 import type { LoginRequest } from '../api-schemas/index.js';
 import { ApiFailure } from './api-error.js';
 import type { Identity } from './logins.js';
-import { Allowance } from './rate-limiter.js';
+import { RateLimiter } from './rate-limiter.js';
 
 /** The limit of failed logins from one address, per user name and for login codes. */
 const PER_ACCOUNT = { times: 10, periodMs: 60_000 } as const;
 /** The limit of wrong passwords from one address, across all user names. */
 const PER_ADDRESS = { times: 100, periodMs: 60_000 } as const;
-const FAMILIAR_MAX = 1000;
+const KNOWN_LOGINS_MAX = 1000;
 /** The maximum length of a user name. A header may contain a much longer one. */
 const NAME_CHARACTERS_MAX = 1024;
 
 type Check = () => Promise<Identity | undefined>;
 
 interface Limit {
-  readonly allowance: Allowance;
+  readonly limiter: RateLimiter;
   readonly key: string;
   /** The error message when the limit is exceeded. */
   readonly detail: string;
 }
 
 export class LoginThrottle {
-  readonly #accounts: Allowance;
-  readonly #addresses: Allowance;
+  readonly #accounts: RateLimiter;
+  readonly #addresses: RateLimiter;
   /** Accounts that have logged in from their address, oldest first. PER_ADDRESS does not apply to them. */
-  readonly #familiar = new Set<string>();
+  readonly #knownLogins = new Set<string>();
   /** Checks in flight. Concurrent requests with the same password count as one attempt. */
   readonly #inFlight = new Map<string, ReturnType<Check>>();
 
   constructor(clock: Clock) {
-    this.#accounts = new Allowance(clock, PER_ACCOUNT);
-    this.#addresses = new Allowance(clock, PER_ADDRESS);
+    this.#accounts = new RateLimiter(clock, PER_ACCOUNT);
+    this.#addresses = new RateLimiter(clock, PER_ADDRESS);
   }
 
   /** Runs `check`, which resolves to undefined for a wrong login. Errors: TOO_MANY; those of `check`. */
   attempt(address: string, given: LoginRequest, check: Check): ReturnType<Check> {
     if ('code' in given) {
       const detail = `${PER_ACCOUNT.times} links from your address were wrong.`;
-      return counted([{ allowance: this.#accounts, key: address, detail }], check);
+      return counted([{ limiter: this.#accounts, key: address, detail }], check);
     }
     const key = JSON.stringify([address, given.name, given.password]);
     const attempt =
@@ -56,28 +56,28 @@ export class LoginThrottle {
     const account = `${address} ${name.slice(0, NAME_CHARACTERS_MAX)}`;
     const forName = `${PER_ACCOUNT.times} logins with this name from your address were wrong.`;
     const forAll = `${PER_ADDRESS.times} logins from your address were wrong.`;
-    const limits = [{ allowance: this.#accounts, key: account, detail: forName }];
-    if (!this.#familiar.has(account)) limits.push({ allowance: this.#addresses, key: address, detail: forAll });
+    const limits = [{ limiter: this.#accounts, key: account, detail: forName }];
+    if (!this.#knownLogins.has(account)) limits.push({ limiter: this.#addresses, key: address, detail: forAll });
     const identity = await counted(limits, check);
     if (identity === undefined) return undefined;
-    this.#familiar.delete(account);
-    this.#familiar.add(account);
-    const [oldest = account] = this.#familiar;
-    if (this.#familiar.size > FAMILIAR_MAX) this.#familiar.delete(oldest);
+    this.#knownLogins.delete(account);
+    this.#knownLogins.add(account);
+    const [oldest = account] = this.#knownLogins;
+    if (this.#knownLogins.size > KNOWN_LOGINS_MAX) this.#knownLogins.delete(oldest);
     return identity;
   }
 }
 
 /** An attempt counts as soon as it starts; otherwise concurrent attempts would be unlimited. */
 async function counted(limits: readonly Limit[], check: Check): ReturnType<Check> {
-  for (const { allowance, key, detail } of limits) {
+  for (const { limiter: allowance, key, detail } of limits) {
     const retryAfterS = allowance.secondsLeft(key);
     if (retryAfterS !== undefined)
       throw new ApiFailure('TOO_MANY', detail, { retryAfterS, todo: `Try again in ${retryAfterS} s.` });
   }
-  for (const { allowance, key } of limits) allowance.use(key);
+  for (const { limiter: allowance, key } of limits) allowance.use(key);
   const refund = () => {
-    for (const { allowance, key } of limits) allowance.refund(key);
+    for (const { limiter: allowance, key } of limits) allowance.refund(key);
   };
   try {
     const identity = await check();

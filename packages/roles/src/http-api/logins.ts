@@ -46,7 +46,7 @@ export async function newCode(meta: MetaClient): Promise<string> {
 }
 
 /** The code is in the URL fragment, which browsers do not send, so no proxy logs it. */
-export const linkTo = (address: string, code: string): string => `http://${address}/#in=${code}`;
+export const loginUrl = (address: string, code: string): string => `http://${address}/#in=${code}`;
 
 /** Verifies login codes, passwords and cookies. */
 export class Logins {
@@ -62,7 +62,7 @@ export class Logins {
   }
 
   /** Consumes a login code. Returns undefined if it is wrong, expired or already used. Errors: MetaError. */
-  async takeCode(code: string): Promise<Identity | undefined> {
+  async redeemCode(code: string): Promise<Identity | undefined> {
     const key = keyOfCode(code);
     const { succeeded } = await this.#meta.transact({
       when: [{ key, target: 'version', is: 'greater', than: 0 }],

@@ -4,7 +4,7 @@
 // that move to another node raise no alarm.
 
 import type { Problem } from '../api-schemas/index.js';
-import type { Cluster } from './cluster-queries.js';
+import type { ClusterQueries } from './cluster-queries.js';
 import { int, sentence } from './display-text.js';
 
 const WITHIN_MS = 30_000;
@@ -46,11 +46,11 @@ export function findDrop(counts: readonly ClientCount[]): Drop | undefined {
 }
 
 export class MassDisconnects {
-  readonly #cluster: Cluster;
+  readonly #cluster: ClusterQueries;
   /** The cached cause, so that the events of a drop are read only once. */
   #explained: { readonly key: string; readonly cause: string } | undefined;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ClusterQueries) {
     this.#cluster = cluster;
   }
 
@@ -78,8 +78,10 @@ export class MassDisconnects {
   /** Describes the address and the reason that most of the clients have in common. */
   async #causeOf({ from, to, count }: Drop): Promise<string> {
     const query = { limit: EVENTS_MAX, sinceMs: from.atMs - MARGIN_MS, beforeMs: to.atMs + MARGIN_MS };
-    const asked = (['left', 'closed'] as const).map((kind) => this.#cluster.ask('events', { ...query, kind }));
-    const events = (await Promise.all(asked)).flatMap(({ answers }) => answers.flatMap((answer) => answer.events));
+    const request = (['left', 'closed'] as const).map((kind) => this.#cluster.query('events', { ...query, kind }));
+    const events = (await Promise.all(request)).flatMap(({ answers }) =>
+      answers.flatMap((response) => response.events),
+    );
     const host = majority(events.map(({ address }) => address?.replace(/:\d+$/, '')));
     const reason = majority(events.map((event) => event.reason));
     const share = (part: number) => (part === events.length && part >= count ? 'all' : 'most');

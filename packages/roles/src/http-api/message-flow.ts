@@ -1,33 +1,33 @@
 // GET /flow: publishers, topics and receivers, for the whole cluster, a branch or a topic.
 
 import type { Flow } from '../api-schemas/index.js';
-import type { Cluster } from './cluster-queries.js';
+import type { ClusterQueries } from './cluster-queries.js';
 import { int } from './display-text.js';
-import type { Answer, Fate } from './query-schemas.js';
+import type { DeliveryOutcome, QueryResult } from './query-schemas.js';
 
 const SIDE_MAX = 8;
 const GROUPS_MAX = 8;
 
-export async function flowNow(
-  cluster: Cluster,
+export async function currentFlow(
+  cluster: ClusterQueries,
   { filter, group: isGrouped }: { readonly filter: string; readonly group: boolean },
 ): Promise<Flow> {
   const by = filter === '#' ? 'first level' : 'filter';
-  const publishing = await cluster.ask('publishers', { filter, by, isGrouped });
+  const publishing = await cluster.query('publishers', { filter, by, isGrouped });
   const groupOf = (path: string) => (by === 'filter' ? filter : firstLevel(path));
-  const published = publishing.answers.flatMap((answer) => answer.published);
+  const published = publishing.answers.flatMap((response) => response.published);
   const topics = busiest(
     sums(published, ({ group }) => group),
     GROUPS_MAX,
   ).shown;
   const shown = new Set(topics.map(([path]) => path));
-  const asked = mergeTopics(publishing.answers)
+  const request = mergeTopics(publishing.answers)
     .map((topic) => ({ ...topic, group: groupOf(topic.path) }))
     .filter(({ group }) => shown.has(group));
-  const receiving = await cluster.ask('flow', { topics: asked });
+  const receiving = await cluster.query('flow', { topics: request });
   const received = receiving.answers.flatMap(({ receivers }) => receivers);
 
-  const publishers = publishing.answers.flatMap((answer) => answer.publishers);
+  const publishers = publishing.answers.flatMap((response) => response.publishers);
   const left = busiest(
     sums(publishers, ({ client }) => client),
     SIDE_MAX,
@@ -52,7 +52,7 @@ export async function flowNow(
     topics: topics.map(([path, rate]) => ({ path, rate: round(rate) })),
     receivers: right.shown.map(([client, rate]) => ({
       ...{ client, rate: round(rate) },
-      ...stateOf(received.filter((one) => one.client === client)),
+      ...deliveryStateOf(received.filter((one) => one.client === client)),
     })),
     moreReceivers: {
       count: receiving.answers.reduce((sum, { more }) => sum + more, right.more.count),
@@ -71,15 +71,15 @@ export async function flowNow(
 }
 
 /** Returns the cluster-wide client count if the name is a client id prefix. */
-function fleetOf(name: string, publishers: Answer<'publishers'>['publishers']): { readonly count?: number } {
+function fleetOf(name: string, publishers: QueryResult<'publishers'>['publishers']): { readonly count?: number } {
   const count = publishers.reduce((sum, one) => sum + (one.client === name ? (one.count ?? 0) : 0), 0);
   return count === 0 ? {} : { count };
 }
 
 /** Sums the rates of topics that are published on several nodes. */
-function mergeTopics(answers: readonly Answer<'publishers'>[]): Answer<'publishers'>['topics'] {
-  const byPath = new Map<string, Answer<'publishers'>['topics'][number]>();
-  for (const topic of answers.flatMap(({ topics }) => topics)) {
+function mergeTopics(responses: readonly QueryResult<'publishers'>[]): QueryResult<'publishers'>['topics'] {
+  const byPath = new Map<string, QueryResult<'publishers'>['topics'][number]>();
+  for (const topic of responses.flatMap(({ topics }) => topics)) {
     const known = byPath.get(topic.path);
     byPath.set(topic.path, known === undefined ? topic : { ...topic, rate: topic.rate + known.rate });
   }
@@ -126,10 +126,10 @@ function lines<Item extends { readonly group: string; readonly rate: number }>(
   return Array.from(byEnds.values(), (line) => ({ ...line, rate: round(line.rate) }));
 }
 
-const LOSING: ReadonlySet<Fate> = new Set(['queue full', 'slow', 'too large', 'revoked']);
+const LOSING: ReadonlySet<DeliveryOutcome> = new Set(['queue full', 'slow', 'too large', 'revoked']);
 
-function stateOf(
-  received: readonly { readonly fate: Fate; readonly waiting: number }[],
+function deliveryStateOf(
+  received: readonly { readonly fate: DeliveryOutcome; readonly waiting: number }[],
 ): Pick<Flow['receivers'][number], 'state' | 'say' | 'waiting' | 'isDiscarded'> {
   const waiting = Math.max(0, ...received.map((one) => one.waiting));
   const fates = new Set(received.map(({ fate }) => fate));

@@ -9,13 +9,13 @@ import type { Payload, TopicMessage } from '../api-schemas/index.js';
 export function payloadOf(payload: Buffer, bytes: number, bytesMax = Number.POSITIVE_INFINITY): Payload {
   const shown = payload.length > bytesMax ? payload.subarray(0, bytesMax) : payload;
   const isCut = shown.length < bytes;
-  const text = isCut ? wholeCharacters(shown) : shown;
+  const text = isCut ? trimToCharacterBoundary(shown) : shown;
   if (isUtf8(text)) return { bytes, text: text.toString('utf8'), isCut };
   return { bytes, hex: shown.toString('hex'), isCut };
 }
 
 /** Drops a truncated UTF-8 character at the end. */
-function wholeCharacters(bytes: Buffer): Buffer {
+function trimToCharacterBoundary(bytes: Buffer): Buffer {
   for (let end = bytes.length, back = 0; back < 4 && end > 0; back++) {
     const byte = bytes[--end] ?? 0;
     if ((byte & 0xc0) === 0x80) continue; // a continuation byte

@@ -3,17 +3,17 @@
 import type { EngineStats } from '@robustmq/mqtt-broker';
 import { RecordTime } from '@robustmq/stdx/record-time';
 import type { Node } from '../node/node.js';
-import type { Answer, Input } from './query-schemas.js';
-import { NumberOverTime, SPANS, wholeSteps } from './time-series.js';
-import { TopicNumbers } from './topic-value-recorder.js';
+import type { Input, QueryResult } from './query-schemas.js';
+import { SPANS, TimeSeries, wholeSteps } from './time-series.js';
+import { TopicValueRecorder } from './topic-value-recorder.js';
 
 /** All nodes sample at multiples of this interval, so that their samples can be summed. */
 const EVERY_MS = SPANS['15min'].everyMs;
 
-const FIGURES = ['clients', 'in', 'out', 'ackMs'] as const;
-type FigureName = (typeof FIGURES)[number];
-type Rates = Answer<'node'>['now'];
-type NodeWithNumbers = Pick<Node, 'clock' | 'facts' | 'recalled'>;
+const SERIES = ['clients', 'in', 'out', 'ackMs'] as const;
+type SeriesName = (typeof SERIES)[number];
+type Rates = QueryResult<'node'>['now'];
+type NodeWithMetrics = Pick<Node, 'clock' | 'facts' | 'recoveryRequested'>;
 type Counts = Pick<EngineStats, 'messagesFromClients' | 'messagesDelivered' | 'acks'>;
 
 interface Reading {
@@ -23,40 +23,40 @@ interface Reading {
 
 /** The metrics history of one run of a node. */
 export class History {
-  readonly topics: TopicNumbers;
-  readonly #node: NodeWithNumbers;
+  readonly topics: TopicValueRecorder;
+  readonly #node: NodeWithMetrics;
   readonly #time: RecordTime;
   readonly #sinceMs: number;
-  readonly #figures: Readonly<Record<FigureName, NumberOverTime>> = {
-    clients: new NumberOverTime(),
-    in: new NumberOverTime(),
-    out: new NumberOverTime(),
-    ackMs: new NumberOverTime(),
+  readonly #series: Readonly<Record<SeriesName, TimeSeries>> = {
+    clients: new TimeSeries(),
+    in: new TimeSeries(),
+    out: new TimeSeries(),
+    ackMs: new TimeSeries(),
   };
   /** The last two counter readings. */
   #readings: readonly (Reading | undefined)[] = [];
 
-  constructor(node: NodeWithNumbers) {
+  constructor(node: NodeWithMetrics) {
     this.#node = node;
     this.#time = new RecordTime(node.clock);
     this.#sinceMs = this.#time.now();
-    this.topics = new TopicNumbers(node.clock, this.#time);
+    this.topics = new TopicValueRecorder(node.clock, this.#time);
     this.#next();
   }
 
   /** Returns the node's metrics at each step of a span. */
-  of(span: Input<'history'>['span']): Answer<'history'> {
+  of(span: Input<'history'>['span']): QueryResult<'history'> {
     const nowMs = this.#time.now();
-    const behindMs = this.#time.behindMs();
-    const stepsBehindMs = wholeSteps(behindMs, span);
-    const valuesOf = (name: FigureName) =>
-      new Map(this.#figures[name].steps(span, nowMs).map(({ atMs, value }) => [atMs - stepsBehindMs, value]));
+    const lagMs = this.#time.behindMs();
+    const stepsBehindMs = wholeSteps(lagMs, span);
+    const valuesOf = (name: SeriesName) =>
+      new Map(this.#series[name].steps(span, nowMs).map(({ atMs, value }) => [atMs - stepsBehindMs, value]));
     const [inward, outward, ackMs] = [valuesOf('in'), valuesOf('out'), valuesOf('ackMs')];
     const points = Array.from(valuesOf('clients'), ([atMs, clients]) => ({
       ...{ atMs, clients, in: inward.get(atMs) ?? 0, out: outward.get(atMs) ?? 0 },
       ackMs: ackMs.get(atMs) ?? null,
     }));
-    return { sinceMs: this.#sinceMs - behindMs, nowMs: nowMs - behindMs, points };
+    return { sinceMs: this.#sinceMs - lagMs, nowMs: nowMs - lagMs, points };
   }
 
   /** Returns the rates over the last five to ten seconds. */
@@ -65,26 +65,26 @@ export class History {
   }
 
   #next(): void {
-    const { clock, recalled } = this.#node;
+    const { clock, recoveryRequested } = this.#node;
     const passedMs = clock.wallTime() % EVERY_MS;
     const leftMs = (passedMs > EVERY_MS / 2 ? 2 : 1) * EVERY_MS - passedMs; // a timer may fire slightly early
     clock.setTimer(leftMs, () => {
-      if (recalled.aborted) return;
-      this.#note();
+      if (recoveryRequested.aborted) return;
+      this.#record();
       this.#next();
     });
   }
 
-  #note(): void {
+  #record(): void {
     const { facts } = this.#node;
     const [, before] = this.#readings;
     const reading = this.#read();
     this.#readings = [before, reading];
     const atMs = Math.round(this.#time.now() / EVERY_MS) * EVERY_MS;
     const figures = { clients: facts.connections?.() ?? 0, ...ratesBetween(before, reading) };
-    for (const name of FIGURES) {
+    for (const name of SERIES) {
       const value = figures[name];
-      if (value !== null) this.#figures[name].add(value, atMs);
+      if (value !== null) this.#series[name].add(value, atMs);
     }
   }
 

@@ -6,14 +6,14 @@ import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
 import { healthProblems } from '../node/health-problems.js';
 import type { Node } from '../node/node.js';
 import type { History } from './metrics-history.js';
-import type { Answer } from './query-schemas.js';
+import type { QueryResult } from './query-schemas.js';
 
 export interface NodeWithHistory extends Pick<Node, 'app' | 'clock' | 'config' | 'facts' | 'health'> {
   readonly history: History;
   readonly summary: () => Promise<BrokerSummary>;
 }
 
-export async function nodeNow(node: NodeWithHistory): Promise<Answer<'node'>> {
+export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'node'>> {
   const { app, clock, config, facts, health, history, summary } = node;
   const [{ state, clients, sessions }, { checks }, diskUsed] = await Promise.all([
     summary(),
@@ -29,7 +29,7 @@ export async function nodeNow(node: NodeWithHistory): Promise<Answer<'node'>> {
     away: Math.max(0, sessions - (facts.broker?.stats.sessionsOnline ?? 0)),
     remarks: Object.values(checks).flatMap((check) => (check.ok && check.detail !== undefined ? [check.detail] : [])),
     problems: healthProblems({ checks }),
-    losing: facts.broker === undefined ? [] : losing(facts.broker, clock.wallTime()),
+    losing: facts.broker === undefined ? [] : clientsWithDrops(facts.broker, clock.wallTime()),
   };
 }
 
@@ -48,17 +48,17 @@ async function fullestDisk(directories: readonly string[]): Promise<number | und
  * Drop reasons which mean that a client cannot keep up or accept a message. Expired or withheld messages are not
  * problems.
  */
-const TROUBLES: ReadonlySet<string> = new Set(['congested', 'queueFull', 'tooLarge']);
-const TROUBLE_MS = 30_000;
+const DROP_EVENTS: ReadonlySet<string> = new Set(['congested', 'queueFull', 'tooLarge']);
+const DROP_WINDOW_MS = 30_000;
 const LOSING_MAX = 5;
 
-type Losing = NonNullable<Answer<'node'>['losing']>;
+type ClientDrops = NonNullable<QueryResult<'node'>['losing']>;
 
-function losing({ insight }: RunningBroker, nowMs: number): Losing {
-  const lost = insight.events({ kind: 'dropped', sinceMs: nowMs - TROUBLE_MS, limit: Number.POSITIVE_INFINITY });
-  const byClient = new Map<string, Losing[number]>();
+function clientsWithDrops({ insight }: RunningBroker, nowMs: number): ClientDrops {
+  const lost = insight.events({ kind: 'dropped', sinceMs: nowMs - DROP_WINDOW_MS, limit: Number.POSITIVE_INFINITY });
+  const byClient = new Map<string, ClientDrops[number]>();
   for (const { client, reason, count, atMs } of lost) {
-    if (client === undefined || !TROUBLES.has(reason)) continue;
+    if (client === undefined || !DROP_EVENTS.has(reason)) continue;
     const known = byClient.get(client);
     const sinceMs = Math.min(atMs, known?.sinceMs ?? atMs);
     byClient.set(client, { client, reason: known?.reason ?? reason, count: count + (known?.count ?? 0), sinceMs });

@@ -2,16 +2,16 @@
 
 import type { Config } from '@robustmq/node-runtime';
 import type { Figures, NodeRow, Overview, OverviewNow, Problem } from '../api-schemas/index.js';
-import type { SilentNode } from '../claim/silent-nodes.js';
+import type { UnreachableNode } from '../claim/silent-nodes.js';
 import type { MissingNode } from '../node/cluster-fan-out.js';
 import { listenersOf } from '../node/listeners.js';
-import { clientsInWords } from '../node/status-descriptions.js';
-import { fromHere } from '../rpc-clients/local-address.js';
-import type { Cluster } from './cluster-queries.js';
-import { typedIn } from './display-text.js';
+import { describeClients } from '../node/status-descriptions.js';
+import { localAddress } from '../rpc-clients/local-address.js';
+import type { ClusterQueries } from './cluster-queries.js';
+import { withProgramName } from './display-text.js';
 import type { MassDisconnects } from './mass-disconnect.js';
 import { problemsOf } from './problems.js';
-import type { Answer, Input } from './query-schemas.js';
+import type { Input, QueryResult } from './query-schemas.js';
 import { SPANS, wholeSteps } from './time-series.js';
 
 export interface OverviewDeps {
@@ -19,72 +19,74 @@ export interface OverviewDeps {
   readonly program: string;
   readonly config: Config;
   readonly addresses: Map<string, string>;
-  readonly cluster: Cluster;
+  readonly cluster: ClusterQueries;
   readonly disconnects: MassDisconnects;
   readonly wallTime: () => number;
   /** Returns the brokers that became unreachable without a graceful shutdown. */
-  readonly silentNodes: () => Promise<readonly SilentNode[]>;
+  readonly silentNodes: () => Promise<readonly UnreachableNode[]>;
 }
 
-type NodeAnswer = Answer<'node'> & { readonly node: number };
+type NodeResponse = QueryResult<'node'> & { readonly node: number };
 
-interface Look {
-  readonly answers: readonly NodeAnswer[];
+interface ClusterSnapshot {
+  readonly answers: readonly NodeResponse[];
   readonly missing: readonly MissingNode[];
-  readonly silent: readonly SilentNode[];
+  readonly silent: readonly UnreachableNode[];
 }
 
-export async function overviewNow(deps: OverviewDeps): Promise<OverviewNow> {
-  return await nowOf(await look(deps), deps);
+export async function currentOverview(deps: OverviewDeps): Promise<OverviewNow> {
+  return await toOverviewNow(await queryNodes(deps), deps);
 }
 
 export async function overview(deps: OverviewDeps, span: Input<'history'>['span']): Promise<Overview> {
   const { config, addresses, cluster, wallTime } = deps;
-  const [found, asked] = await Promise.all([look(deps), cluster.ask('history', { span }, 'everybody')]);
+  const [found, asked] = await Promise.all([queryNodes(deps), cluster.query('history', { span }, 'everybody')]);
   const nowMs = wallTime();
-  const answers = asked.answers.map((answer) => byClockOfHere(answer, wholeSteps(nowMs - answer.nowMs, span)));
-  const points = addUp(answers);
+  const responses = asked.answers.map((response) => toLocalClock(response, wholeSteps(nowMs - response.nowMs, span)));
+  const points = sumSamples(responses);
   const { everyMs, steps } = SPANS[span];
   const beginMs = nowMs - everyMs * steps;
   return {
-    ...(await nowOf(found, deps)),
+    ...(await toOverviewNow(found, deps)),
     answeredBy: config.node_id,
     cluster: config.cluster_name,
     mqtt: listenersOf({ config, addresses }).map(
-      ({ scheme, address, path }) => `${scheme}://${fromHere(address)}${path}`,
+      ({ scheme, address, path }) => `${scheme}://${localAddress(address)}${path}`,
     ),
-    anonymous: clientsInWords(config),
+    anonymous: describeClients(config),
     history: {
       everyMs,
       endMs: points.at(-1)?.atMs ?? nowMs,
       points: evenly(points, everyMs),
-      begins: answers.flatMap(({ node, sinceMs }) => (sinceMs > beginMs ? [{ node, atMs: sinceMs }] : [])),
+      begins: responses.flatMap(({ node, sinceMs }) => (sinceMs > beginMs ? [{ node, atMs: sinceMs }] : [])),
     },
   };
 }
 
-async function look({ cluster, silentNodes }: OverviewDeps): Promise<Look> {
-  const [{ answers, missing }, silent] = await Promise.all([cluster.ask('node', {}, 'everybody'), silentNodes()]);
+async function queryNodes({ cluster, silentNodes }: OverviewDeps): Promise<ClusterSnapshot> {
+  const [{ answers, missing }, silent] = await Promise.all([cluster.query('node', {}, 'everybody'), silentNodes()]);
   const answered = new Set(answers.map(({ node }) => node)); // such a node has only lost the metadata
   return { answers, missing, silent: silent.filter(({ node }) => !answered.has(node)) };
 }
 
 /** Compares only nodes that report both their current and their past client counts. */
 async function massDisconnects(
-  now: readonly NodeAnswer[],
+  now: readonly NodeResponse[],
   { cluster, disconnects, wallTime }: OverviewDeps,
 ): Promise<Problem[]> {
   const atMs = wallTime();
-  const { answers } = await cluster.ask('history', { span: '15min' }, 'everybody');
+  const { answers } = await cluster.query('history', { span: '15min' }, 'everybody');
   const clientsOf = new Map(now.map(({ node, clients }) => [node, clients]));
   const known = answers.filter(({ node }) => clientsOf.has(node));
-  const moments = addUp(known.map((answer) => byClockOfHere(answer, wholeSteps(atMs - answer.nowMs, '15min'))));
+  const moments = sumSamples(
+    known.map((response) => toLocalClock(response, wholeSteps(atMs - response.nowMs, '15min'))),
+  );
   const clients = known.reduce((sum, { node }) => sum + (clientsOf.get(node) ?? 0), 0);
   const before = moments.map((moment) => ({ atMs: moment.atMs, clients: moment.clients ?? 0 }));
   return await disconnects.problems([...before.filter((count) => count.atMs < atMs), { atMs, clients }]);
 }
 
-async function nowOf({ answers, missing, silent }: Look, deps: OverviewDeps): Promise<OverviewNow> {
+async function toOverviewNow({ answers, missing, silent }: ClusterSnapshot, deps: OverviewDeps): Promise<OverviewNow> {
   const { program, wallTime } = deps;
   const nodes = nodeRows({ answers, missing, silent });
   const clients = answers.reduce((sum, one) => sum + one.clients, 0);
@@ -96,7 +98,7 @@ async function nowOf({ answers, missing, silent }: Look, deps: OverviewDeps): Pr
     atMs: wallTime(),
     problems: problems.map((one) => ({
       ...one,
-      todo: one.todo.map((advice) => typedIn(program, advice)),
+      todo: one.todo.map((advice) => withProgramName(program, advice)),
     })),
     now: { clients, in: add('in'), out: add('out'), ackMs: ackMs.length === 0 ? null : Math.max(...ackMs) },
     away: answers.reduce((sum, { away }) => sum + away, 0),
@@ -105,15 +107,15 @@ async function nowOf({ answers, missing, silent }: Look, deps: OverviewDeps): Pr
   };
 }
 
-type StateOfNode = Pick<NodeRow, 'state'> & Partial<Pick<NodeRow, 'sinceMs' | 'roles'>>;
+type NodeState = Pick<NodeRow, 'state'> & Partial<Pick<NodeRow, 'sinceMs' | 'roles'>>;
 
-function nodeRows({ answers, missing, silent }: Look): NodeRow[] {
+function nodeRows({ answers, missing, silent }: ClusterSnapshot): NodeRow[] {
   const answering = answers.map(({ node, isReady, state, roles, version, clients, diskUsed, isDrained }) => ({
     ...{ node, isReady, state, roles, version, clients },
     ...(diskUsed === undefined ? {} : { diskUsed }),
     ...(isDrained ? { isDrained } : {}),
   }));
-  const absent = new Map<number, StateOfNode>();
+  const absent = new Map<number, NodeState>();
   for (const { node, reason } of missing) absent.set(node, { state: `silent: ${reason}` });
   for (const { node, since, roles } of silent)
     absent.set(node, { state: 'silent', sinceMs: Date.parse(since), roles: [...roles] });
@@ -122,18 +124,18 @@ function nodeRows({ answers, missing, silent }: Look): NodeRow[] {
 }
 
 /** Shifts a node's history to the local clock, because that node's clock may be wrong. */
-function byClockOfHere<Of extends Answer<'history'>>(answer: Of, aheadMs: number): Of {
-  const points = answer.points.map((point) => ({ ...point, atMs: point.atMs + aheadMs }));
-  return { ...answer, sinceMs: answer.sinceMs + aheadMs, points };
+function toLocalClock<Of extends QueryResult<'history'>>(response: Of, aheadMs: number): Of {
+  const points = response.points.map((point) => ({ ...point, atMs: point.atMs + aheadMs }));
+  return { ...response, sinceMs: response.sinceMs + aheadMs, points };
 }
 
-type Moment = Figures & { readonly atMs: number };
+type Sample = Figures & { readonly atMs: number };
 
 /** Sums the samples of all nodes, up to the latest time that every node has recorded. */
-function addUp(answers: readonly Answer<'history'>[]): Moment[] {
-  const sums = new Map<number, Moment>();
-  const newest = Math.min(...answers.map(({ points }) => points.at(-1)?.atMs ?? Number.POSITIVE_INFINITY));
-  for (const { points } of answers)
+function sumSamples(responses: readonly QueryResult<'history'>[]): Sample[] {
+  const sums = new Map<number, Sample>();
+  const newest = Math.min(...responses.map(({ points }) => points.at(-1)?.atMs ?? Number.POSITIVE_INFINITY));
+  for (const { points } of responses)
     for (const { atMs, ...point } of points) {
       if (atMs > newest) continue; // not yet recorded by all nodes
       const sum = sums.get(atMs);
@@ -151,7 +153,7 @@ function addUp(answers: readonly Answer<'history'>[]): Moment[] {
 const UNKNOWN: Figures = { clients: null, in: null, out: null, ackMs: null };
 
 /** Returns one point per step. Steps during which no node was running are unknown. */
-function evenly(moments: readonly Moment[], everyMs: number): Figures[] {
+function evenly(moments: readonly Sample[], everyMs: number): Figures[] {
   const points: Figures[] = [];
   let beforeMs = moments[0]?.atMs ?? 0;
   for (const { atMs, ...figures } of moments) {

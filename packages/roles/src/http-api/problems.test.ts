@@ -23,11 +23,11 @@ it('says whether the cluster goes on by the nodes that have the metadata', () =>
 });
 
 it('shows failing writes once for all nodes that share the cause, with what to do', () => {
-  const told = [1, 2].map((node) => {
+  const reports = [1, 2].map((node) => {
     const text = `writes have stalled for ${node + 5} s. Start the standby`;
     return { node, problems: [text], remarks: [text] };
   });
-  expect(problemsOf([there(1, BROKER), there(2, BROKER)], told)).toMatchObject([
+  expect(problemsOf([there(1, BROKER), there(2, BROKER)], reports)).toMatchObject([
     { grave: true, say: 'Nodes 1, 2: writes have stalled for 6 s', todo: [{ say: 'Start the standby.' }] },
   ]);
 });

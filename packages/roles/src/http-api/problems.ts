@@ -1,28 +1,28 @@
 // Builds the problem list at the top of the overview. Each problem has a cause, a consequence and a remedy.
 
 import type { NodeRow, Problem } from '../api-schemas/index.js';
-import { DROPS, DROPS_TODO, sentence } from './display-text.js';
-import type { Answer } from './query-schemas.js';
+import { DROP_ADVICE, DROPS, sentence } from './display-text.js';
+import type { QueryResult } from './query-schemas.js';
 
 /** The fields of a node's report that problems are derived from. */
-type Told = Pick<Answer<'node'>, 'remarks' | 'problems' | 'losing'> & { readonly node: number };
+type NodeReport = Pick<QueryResult<'node'>, 'remarks' | 'problems' | 'losing'> & { readonly node: number };
 
 /** The disk usage above which a problem is reported. */
 const FULL = 0.9;
 const LOSING_MAX = 5;
 
 /** Returns the problems, most serious first. */
-export function problemsOf(nodes: readonly NodeRow[], told: readonly Told[]): Problem[] {
+export function problemsOf(nodes: readonly NodeRow[], reports: readonly NodeReport[]): Problem[] {
   const full = nodes.filter(({ diskUsed = 0 }) => diskUsed > FULL);
-  const losing = told.flatMap((one) => one.losing ?? []).sort((one, other) => other.count - one.count);
+  const losing = reports.flatMap((one) => one.losing ?? []).sort((one, other) => other.count - one.count);
   return [
-    ...badNodes(nodes, told),
-    ...degradedNodes(nodes, told),
+    ...failingNodes(nodes, reports),
+    ...degradedNodes(nodes, reports),
     ...full.map(diskFull),
-    ...told.flatMap(({ node, remarks = [], problems = [] }) =>
-      remarks.filter((text) => !problems.includes(text)).map((text) => remarked(node, text)),
+    ...reports.flatMap(({ node, remarks = [], problems = [] }) =>
+      remarks.filter((text) => !problems.includes(text)).map((text) => healthWarnings(node, text)),
     ),
-    ...losing.slice(0, LOSING_MAX).map(clientLoses),
+    ...losing.slice(0, LOSING_MAX).map(clientDropProblem),
   ];
 }
 
@@ -35,7 +35,7 @@ const diskFull = ({ node, diskUsed = 0 }: NodeRow): Problem => ({
 });
 
 /** A health check detail may end with a suggested command. */
-function remarked(node: number, text: string): Problem {
+function healthWarnings(node: number, text: string): Problem {
   const [, found = text, command] = /^(.*): ((?:robust-server|broker-only) .*)$/.exec(text) ?? [];
   const { say, todo } = splitAdvice(found);
   return {
@@ -53,10 +53,10 @@ function splitAdvice(text: string): Pick<Problem, 'say' | 'todo'> {
 }
 
 /** Nodes that share a failure, such as that of their database, appear as one problem. */
-function degradedNodes(nodes: readonly NodeRow[], told: readonly Told[]): Problem[] {
+function degradedNodes(nodes: readonly NodeRow[], reports: readonly NodeReport[]): Problem[] {
   const byCause = new Map<string, { readonly text: string; readonly affected: number[] }>();
-  for (const { node, problems = [] } of told) {
-    if (nodes.some((row) => row.node === node && isBad(row))) continue;
+  for (const { node, problems = [] } of reports) {
+    if (nodes.some((row) => row.node === node && isFailing(row))) continue;
     for (const text of problems) {
       const cause = splitAdvice(text).say.replaceAll(/\d+/g, 'n');
       const known = byCause.get(cause);
@@ -70,30 +70,30 @@ function degradedNodes(nodes: readonly NodeRow[], told: readonly Told[]): Proble
   });
 }
 
-function clientLoses({ client, reason, sinceMs }: NonNullable<Told['losing']>[number]): Problem {
+function clientDropProblem({ client, reason, sinceMs }: NonNullable<NodeReport['losing']>[number]): Problem {
   return {
     ...{ id: `client-${client}-loses`, grave: false, client, sinceMs },
     say: `${client} loses messages`,
     more: sentence(DROPS[reason] ?? reason),
-    todo: DROPS_TODO[reason] ?? [],
+    todo: DROP_ADVICE[reason] ?? [],
   };
 }
 
-const isBad = ({ isReady, state }: NodeRow): boolean => !isReady && !state.startsWith('standing by');
+const isFailing = ({ isReady, state }: NodeRow): boolean => !isReady && !state.startsWith('standing by');
 
-function badNodes(nodes: readonly NodeRow[], told: readonly Told[]): Problem[] {
-  const bad = nodes.filter(isBad);
+function failingNodes(nodes: readonly NodeRow[], reports: readonly NodeReport[]): Problem[] {
+  const bad = nodes.filter(isFailing);
   const silent = bad.filter(({ version }) => version === undefined);
   return [
-    ...(silent.length === 0 ? [] : [silentNodes(silent, nodes)]),
-    ...bad.filter((node) => !silent.includes(node)).map((row) => notReady(row, told)),
+    ...(silent.length === 0 ? [] : [unreachableNodes(silent, nodes)]),
+    ...bad.filter((node) => !silent.includes(node)).map((row) => notReady(row, reports)),
   ];
 }
 
 const NAMED_MAX = 4;
 
 /** Reports all unreachable nodes as one problem, because the cause may be that this node is partitioned. */
-function silentNodes(silent: readonly NodeRow[], all: readonly NodeRow[]): Problem {
+function unreachableNodes(silent: readonly NodeRow[], all: readonly NodeRow[]): Problem {
   const sinceMs = silent.flatMap((node) => node.sinceMs ?? []);
   const isOne = silent.length === 1;
   const names = silent.map(({ node }) => node).join(', ');
@@ -105,7 +105,7 @@ function silentNodes(silent: readonly NodeRow[], all: readonly NodeRow[]): Probl
     id: isOne ? `node-${names}-silent` : 'nodes-silent',
     grave: true,
     say: isOne ? `Node ${names} is silent` : `${these} are silent`,
-    more: whatFollows(silent, all),
+    more: describeConsequence(silent, all),
     ...(sinceMs.length === 0 ? {} : { sinceMs: Math.min(...sinceMs) }),
     todo: [
       { say: 'Look whether the machine and the server on it run.', command: 'robust-server status' },
@@ -117,8 +117,8 @@ function silentNodes(silent: readonly NodeRow[], all: readonly NodeRow[]): Probl
   };
 }
 
-function notReady({ node, state }: NodeRow, told: readonly Told[]): Problem {
-  const cause = told.find((one) => one.node === node)?.problems?.[0];
+function notReady({ node, state }: NodeRow, reports: readonly NodeReport[]): Problem {
+  const cause = reports.find((one) => one.node === node)?.problems?.[0];
   const { say, todo } = splitAdvice(cause ?? state.replace(/^not ready: /, ''));
   return {
     id: `node-${node}-not-ready`,
@@ -129,9 +129,9 @@ function notReady({ node, state }: NodeRow, told: readonly Told[]): Problem {
 }
 
 /** Describes the effect on the metadata quorum. The roles of a node that has just become unreachable are unknown. */
-function whatFollows(silent: readonly NodeRow[], all: readonly NodeRow[]): string {
+function describeConsequence(silent: readonly NodeRow[], all: readonly NodeRow[]): string {
   const voters = all.filter(({ roles }) => roles.length === 0 || roles.includes('meta'));
-  const left = voters.filter((node) => !isBad(node)).length;
+  const left = voters.filter((node) => !isFailing(node)).length;
   const majority = Math.floor(voters.length / 2) + 1;
   if (left < majority)
     return `${left} of ${voters.length} nodes with metadata are there: the cluster needs ${majority} to go on.`;

@@ -4,11 +4,11 @@ import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { retryBridge } from '../node/retry-bridge.js';
-import { nearestText } from './closest-match.js';
+import { closestMatch } from './closest-match.js';
 import { firstLevel } from './message-flow.js';
 import { messageOf, payloadOf } from './message-json.js';
-import { type NodeWithHistory, nodeNow } from './node-status.js';
-import { type Answer, type Input, QUESTIONS, type QuestionName } from './query-schemas.js';
+import { type NodeWithHistory, nodeStatus } from './node-status.js';
+import { type Input, QUERIES, type QueryName, type QueryResult } from './query-schemas.js';
 
 /** The maximum size of a payload in the topic tree. */
 const ROW_VALUE_BYTES_MAX = 1024;
@@ -20,12 +20,14 @@ const TOPICS_COMPARED_MAX = 1_000;
 
 type ClientReport = Awaited<ReturnType<RunningBroker['insight']['clients']>>['clients'][number];
 
-type Answerers = { readonly [Name in QuestionName]: (input: Input<Name>) => Answer<Name> | Promise<Answer<Name>> };
+type QueryHandlers = {
+  readonly [Name in QueryName]: (input: Input<Name>) => QueryResult<Name> | Promise<QueryResult<Name>>;
+};
 
 /** Errors: RuntimeError USAGE for a query from a later version, or for a broker query while no broker runs. */
-export function ownNode(node: NodeWithHistory): (question: string, input: unknown) => Promise<object> {
-  const answerers: Answerers = {
-    node: () => nodeNow(node),
+export function createQueryHandler(node: NodeWithHistory): (query: string, input: unknown) => Promise<object> {
+  const handlers: QueryHandlers = {
+    node: () => nodeStatus(node),
     bridges: async () => ({
       bridges: [...((await node.facts.bridges?.()) ?? [])],
       orphaned: await node.facts.orphanedQueues?.(),
@@ -33,26 +35,26 @@ export function ownNode(node: NodeWithHistory): (question: string, input: unknow
     'retry bridge': (input) => retryBridge(node.facts.startedBridges ?? [], input),
     history: ({ span }) => node.history.of(span),
     numbers: (input) => node.history.topics.of(brokerOf(node), input),
-    ...aboutTopics(node),
-    ...aboutClients(node),
-    ...aboutEvents(node),
-    ...aboutRights(node),
-    ...aboutFlow(node),
+    ...topicHandlers(node),
+    ...clientHandlers(node),
+    ...eventHandlers(node),
+    ...permissionHandlers(node),
+    ...flowHandlers(node),
   };
   let turnBefore = Promise.resolve();
-  return async (question, input) => {
-    if (!(question in QUESTIONS)) throw new RuntimeError('USAGE', 'its version cannot say it');
-    const name = question as QuestionName; // checked above
+  return async (query, input) => {
+    if (!(query in QUERIES)) throw new RuntimeError('USAGE', 'its version cannot say it');
+    const name = query as QueryName; // checked above
     // Start each query in its own event-loop iteration, so that a burst of queries does not delay MQTT clients.
     const turn = turnBefore.then(() => nextTurn(node.clock));
     turnBefore = turn;
     await turn;
-    return await answerers[name](QUESTIONS[name].input.parse(input) as never); // the same query's schema
+    return await handlers[name](QUERIES[name].input.parse(input) as never); // the same query's schema
   };
 }
 
 /** Queries about topics and their messages. */
-const aboutTopics = (node: NodeWithHistory): Pick<Answerers, 'topics' | 'topic' | 'messages' | 'receivers'> => ({
+const topicHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'topics' | 'topic' | 'messages' | 'receivers'> => ({
   topics: (input) => topics(brokerOf(node), input),
   topic: ({ name }) => {
     const { rate, countedMs, last, retained } = brokerOf(node).insight.topic(name);
@@ -78,7 +80,7 @@ const aboutTopics = (node: NodeWithHistory): Pick<Answerers, 'topics' | 'topic' 
 });
 
 /** Queries that list and disconnect clients. */
-const aboutClients = (node: NodeWithHistory): Pick<Answerers, 'clients' | 'client' | 'end client'> => ({
+const clientHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'clients' | 'client' | 'end client'> => ({
   clients: async ({ top, ...query }) => {
     const sorted = top === 'in' ? 'publishes' : top === 'out' ? 'gets' : top;
     const { total, clients } = await brokerOf(node).insight.clients({ ...query, top: sorted });
@@ -101,9 +103,9 @@ const aboutClients = (node: NodeWithHistory): Pick<Answerers, 'clients' | 'clien
 });
 
 /** Queries about events and traces. */
-const aboutEvents = (
+const eventHandlers = (
   node: NodeWithHistory,
-): Pick<Answerers, 'events' | 'begin trace' | 'end trace' | 'traces' | 'trace'> => ({
+): Pick<QueryHandlers, 'events' | 'begin trace' | 'end trace' | 'traces' | 'trace'> => ({
   events: (query) => {
     const { insight } = brokerOf(node);
     const completeSinceMs = insight.eventsCompleteSinceMs(query.kind);
@@ -127,7 +129,7 @@ const aboutEvents = (
 });
 
 /** Queries that explain why a request would be denied, or why a message would reach no subscriber. */
-const aboutRights = (node: NodeWithHistory): Pick<Answerers, 'judge' | 'try rules' | 'nearest'> => ({
+const permissionHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'judge' | 'try rules' | 'nearest'> => ({
   judge: async ({ client: clientId, user: username, action, topic }) => {
     const broker = brokerOf(node);
     const ban = broker.banOf({ clientId, username });
@@ -144,18 +146,18 @@ const aboutRights = (node: NodeWithHistory): Pick<Answerers, 'judge' | 'try rule
   nearest: async ({ topic }) => {
     const { insight } = brokerOf(node);
     const filters = await insight.filters();
-    const filter = nearestText(topic, filters.keys());
+    const filter = closestMatch(topic, filters.keys());
     const query = { open: [], matching: '#', sort: 'rate', limit: TOPICS_COMPARED_MAX } as const;
     const paths = (await insight.topics(query)).rows.map(({ path }) => path);
     return {
       filter: filter && { ...filter, count: filters.get(filter.text) ?? 0 },
-      topic: nearestText(topic, paths),
+      topic: closestMatch(topic, paths),
     };
   },
 });
 
 /** Queries for the flow diagram. */
-const aboutFlow = (node: NodeWithHistory): Pick<Answerers, 'publishers' | 'flow'> => ({
+const flowHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'publishers' | 'flow'> => ({
   publishers: async ({ filter, by, isGrouped }) => {
     const groupOf = (path: string) => (by === 'filter' ? filter : firstLevel(path));
     const found = await brokerOf(node).insight.publishers({ filter, groupOf, isGrouped, topicsMax: FLOW_TOPICS_MAX });
@@ -177,7 +179,7 @@ const aboutFlow = (node: NodeWithHistory): Pick<Answerers, 'publishers' | 'flow'
 
 const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
 
-function clientRow(client: ClientReport): Answer<'clients'>['clients'][number] {
+function clientRow(client: ClientReport): QueryResult<'clients'>['clients'][number] {
   const { clientId, username, version, publishes, gets, state, address, sinceMs, waiting } = client;
   return {
     ...{ id: clientId, user: username, in: publishes, out: gets, state, address, sinceMs, waiting },
@@ -193,13 +195,13 @@ function brokerOf({ facts }: NodeWithHistory): RunningBroker {
 async function topics(
   { insight }: RunningBroker,
   { open, after, since, matching, limitAll, ...input }: Input<'topics'>,
-): Promise<Answer<'topics'>> {
+): Promise<QueryResult<'topics'>> {
   const found = await insight.topics({
     ...input,
     open: open.map((branch) => branch ?? undefined),
     ...{ after, since, matching, limitAll },
   });
-  const rows: Answer<'topics'>['rows'] = [];
+  const rows: QueryResult<'topics'>['rows'] = [];
   await insight.portions.visit(found.rows, ({ last, sample, ...row }) => {
     const value = last && payloadOf(last.payload, last.payloadBytes, ROW_VALUE_BYTES_MAX);
     rows.push({ ...row, value, atMs: last?.atMs, ...(sample === undefined ? {} : { sample: [...sample] }) });

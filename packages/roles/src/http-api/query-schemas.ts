@@ -22,7 +22,7 @@ const topicRow = z.object({
 /** Messages per second, and the acknowledgement latency. */
 const rates = z.object({ in: z.number(), out: z.number(), ackMs: z.number().nullable() });
 
-const fate = z.enum([
+const deliveryOutcome = z.enum([
   'got',
   'behind',
   'away',
@@ -66,19 +66,19 @@ const brokerEvent = z.object({
   reason: z.string(),
 });
 
-const rightAnswer = z.enum(['allow', 'deny', 'part']);
+const permissionResult = z.enum(['allow', 'deny', 'part']);
 
-const rightChange = z.object({
+const permissionChange = z.object({
   client: z.string(),
   user: z.string().optional(),
   action: z.enum(['publish', 'subscribe']),
   topic: z.string(),
-  was: rightAnswer,
-  becomes: rightAnswer,
+  was: permissionResult,
+  becomes: permissionResult,
   why: z.string().optional(),
 });
 
-export const QUESTIONS = {
+export const QUERIES = {
   /** The status of the node. */
   node: {
     input: z.object({}),
@@ -201,7 +201,7 @@ export const QUESTIONS = {
       receivers: z.array(
         z.object({
           client: z.string(),
-          fate,
+          fate: deliveryOutcome,
           waiting: z.number(),
           group: z.object({ name: z.string(), members: z.number() }).optional(),
         }),
@@ -287,7 +287,7 @@ export const QUESTIONS = {
   /** The clients that would lose or gain a permission if these rules replaced the named rule set. */
   'try rules': {
     input: z.object({ name: z.string(), rules: z.array(z.string()), limit: z.number() }),
-    answer: z.object({ lost: z.array(rightChange), gained: z.array(rightChange), more: z.number() }),
+    answer: z.object({ lost: z.array(permissionChange), gained: z.array(permissionChange), more: z.number() }),
   },
   /** The filter and the topic that are spelled most like this topic. */
   nearest: {
@@ -318,7 +318,13 @@ export const QUESTIONS = {
     }),
     answer: z.object({
       receivers: z.array(
-        z.object({ group: z.string(), client: z.string(), rate: z.number(), fate, waiting: z.number() }),
+        z.object({
+          group: z.string(),
+          client: z.string(),
+          rate: z.number(),
+          fate: deliveryOutcome,
+          waiting: z.number(),
+        }),
       ),
       /** The number of receivers omitted. */
       more: z.number(),
@@ -326,10 +332,10 @@ export const QUESTIONS = {
   },
 } as const;
 
-export type Questions = typeof QUESTIONS;
-export type QuestionName = keyof Questions;
-export type Input<Name extends QuestionName> = z.output<Questions[Name]['input']>;
-export type Answer<Name extends QuestionName> = z.output<Questions[Name]['answer']>;
-export type RightChange = z.output<typeof rightChange>;
+export type Queries = typeof QUERIES;
+export type QueryName = keyof Queries;
+export type Input<Name extends QueryName> = z.output<Queries[Name]['input']>;
+export type QueryResult<Name extends QueryName> = z.output<Queries[Name]['answer']>;
+export type PermissionChange = z.output<typeof permissionChange>;
 export type BrokerEvent = z.output<typeof brokerEvent>;
-export type Fate = z.output<typeof fate>;
+export type DeliveryOutcome = z.output<typeof deliveryOutcome>;

@@ -4,7 +4,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 const NAMES_MAX = 10_000;
 
 /** A fixed-window rate limiter, keyed by a name such as an address or a user. */
-export class Allowance {
+export class RateLimiter {
   readonly #clock: Clock;
   readonly #times: number;
   readonly #periodMs: number;

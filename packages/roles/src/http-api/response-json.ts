@@ -12,10 +12,10 @@ const SHOWN = { begin: 100, end: 20 } as const;
 const FIELDS = Array.from(SENTENCES, (name) => `"${name}":`);
 const RARE = /[\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]|[^\s"]{200}/;
 
-export function jsonText(answer: object): string {
-  const text = JSON.stringify(answer);
+export function jsonText(response: object): string {
+  const text = JSON.stringify(response);
   if (!FIELDS.some((field) => text.includes(field)) || !RARE.test(text)) return text;
-  return JSON.stringify(answer, (name: string, value: unknown) =>
+  return JSON.stringify(response, (name: string, value: unknown) =>
     typeof value === 'string' && SENTENCES.has(name) ? readable(value) : value,
   );
 }

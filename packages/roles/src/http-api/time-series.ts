@@ -13,7 +13,7 @@ export const wholeSteps = (differenceMs: number, span: Span): number =>
   Math.trunc(differenceMs / SPANS[span].everyMs) * SPANS[span].everyMs;
 
 /** The aggregate of one step. */
-export interface NumberStep {
+export interface TimeSeriesStep {
   /** The start of the step. It is a multiple of the step length, so that the steps of different nodes align. */
   readonly atMs: number;
   /** The mean. */
@@ -24,7 +24,7 @@ export interface NumberStep {
   readonly count: number;
 }
 
-export class NumberOverTime {
+export class TimeSeries {
   readonly #rings = { '15min': new Ring(SPANS['15min']), hour: new Ring(SPANS.hour), day: new Ring(SPANS.day) };
 
   add(value: number, atMs: number): void {
@@ -34,12 +34,12 @@ export class NumberOverTime {
   }
 
   /** Returns the steps that have samples, oldest first. */
-  steps(span: Span, nowMs: number): NumberStep[] {
+  steps(span: Span, nowMs: number): TimeSeriesStep[] {
     return [...this.#rings[span].steps(nowMs)];
   }
 
   /** Returns one day, each period at the finest available resolution. */
-  allSteps(nowMs: number): NumberStep[] {
+  allSteps(nowMs: number): TimeSeriesStep[] {
     /** Returns the first step of the longer span that the shorter span covers completely. */
     const fromMs = (shorter: Span, longer: Span): number => {
       const { everyMs, steps } = SPANS[shorter];
@@ -70,21 +70,21 @@ class Ring {
 
   add(value: number, atMs: number): void {
     const step = Math.floor(atMs / this.#everyMs);
-    const place = (step % this.#length) * WIDTH;
-    const [known, sum = 0, least = 0, most = 0, count = 0] = this.#rows.subarray(place, place + WIDTH);
+    const slot = (step % this.#length) * WIDTH;
+    const [known, sum = 0, least = 0, most = 0, count = 0] = this.#rows.subarray(slot, slot + WIDTH);
     this.#rows.set(
       known === step && count > 0
         ? [step, sum + value, Math.min(least, value), Math.max(most, value), count + 1]
         : [step, value, value, value, 1],
-      place,
+      slot,
     );
   }
 
-  *steps(nowMs: number): Generator<NumberStep> {
+  *steps(nowMs: number): Generator<TimeSeriesStep> {
     const newest = Math.floor(nowMs / this.#everyMs);
     for (let step = newest - this.#length + 1; step <= newest; step++) {
-      const place = (step % this.#length) * WIDTH;
-      const [known, sum = 0, least = 0, most = 0, count = 0] = this.#rows.subarray(place, place + WIDTH);
+      const slot = (step % this.#length) * WIDTH;
+      const [known, sum = 0, least = 0, most = 0, count = 0] = this.#rows.subarray(slot, slot + WIDTH);
       if (known === step && count > 0) yield { atMs: step * this.#everyMs, value: sum / count, least, most, count };
     }
   }

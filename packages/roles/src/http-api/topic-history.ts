@@ -5,9 +5,9 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { type HistoryPoint, HistoryQuery, TopicHistory } from '../api-schemas/index.js';
 import { ApiFailure } from './api-error.js';
 import { type ApiRoute, route } from './api-server.js';
-import type { Cluster } from './cluster-queries.js';
+import type { ClusterQueries } from './cluster-queries.js';
 import { numberIn } from './payload-number.js';
-import { type NumberStep, SPANS, wholeSteps } from './time-series.js';
+import { SPANS, type TimeSeriesStep, wholeSteps } from './time-series.js';
 
 const POINTS_MAX = 500;
 /** The maximum messages read per response. This takes at most a second, and yields between pages. */
@@ -15,12 +15,12 @@ const MESSAGES_MAX = 200_000;
 
 interface Deps {
   readonly clock: Clock;
-  readonly cluster: Cluster;
+  readonly cluster: ClusterQueries;
   /** Errors: NOT_READY. */
   readonly broker: () => RunningBroker;
 }
 
-interface Asked {
+interface HistoryRequest {
   readonly topic: string;
   readonly field: readonly string[];
   readonly sinceMs: number;
@@ -32,15 +32,15 @@ export function historyRoute({ clock, cluster, broker }: Deps): ApiRoute {
     ...{ input: HistoryQuery, output: TopicHistory },
     answer: async ({ topic, field, since: sinceMs }) => {
       const untilMs = clock.wallTime();
-      if (sinceMs >= untilMs) throw wrong('since', 'it lies ahead');
-      if (/[+#]/.test(topic)) throw wrong('topic', 'name one topic, without + and #');
-      const asked = { topic, field, sinceMs };
-      const remembered = await fromMemory(cluster, asked, untilMs);
+      if (sinceMs >= untilMs) throw invalidField('since', 'it lies ahead');
+      if (/[+#]/.test(topic)) throw invalidField('topic', 'name one topic, without + and #');
+      const request = { topic, field, sinceMs };
+      const recorded = await fromMemory(cluster, request, untilMs);
       // A stream has a finer resolution than the in-memory history, except for the last 15 minutes.
       const isRecent = sinceMs > untilMs - SPANS['15min'].everyMs * SPANS['15min'].steps;
-      const { sinceMs: rememberedMs, ...whole } = remembered;
+      const { sinceMs: rememberedMs, ...whole } = recorded;
       if (isRecent && rememberedMs <= sinceMs) return whole;
-      return (await fromStream(broker(), asked, untilMs)) ?? remembered;
+      return (await fromStream(broker(), request, untilMs)) ?? recorded;
     },
   });
 }
@@ -48,10 +48,10 @@ export function historyRoute({ clock, cluster, broker }: Deps): ApiRoute {
 /** Returns undefined if no stream stores the topic. */
 async function fromStream(
   broker: RunningBroker,
-  { topic, field, sinceMs }: Asked,
+  { topic, field, sinceMs }: HistoryRequest,
   untilMs: number,
 ): Promise<TopicHistory | undefined> {
-  const steps = new Map<number, NumberStep>();
+  const steps = new Map<number, TimeSeriesStep>();
   const stepMs = (untilMs - sinceMs) / POINTS_MAX;
   let read = 0;
   let cutMs: number | undefined;
@@ -66,47 +66,47 @@ async function fromStream(
       }
       const value = numberIn(payload, field);
       if (value === undefined || atMs < sinceMs) continue;
-      const place = Math.min(POINTS_MAX - 1, Math.floor((atMs - sinceMs) / stepMs));
-      steps.set(place, together(steps.get(place), { atMs, value, least: value, most: value, count: 1 }));
+      const position = Math.min(POINTS_MAX - 1, Math.floor((atMs - sinceMs) / stepMs));
+      steps.set(position, mergeSteps(steps.get(position), { atMs, value, least: value, most: value, count: 1 }));
     }
   } catch (error) {
     if (!(error instanceof MqttError)) throw error;
     if (error.code === 'STREAM_NOT_KEPT') return undefined;
-    throw wrong('topic', error.message);
+    throw invalidField('topic', error.message);
   }
   return { ...historyOf(steps), ...(cutMs === undefined ? {} : { untilMs: cutMs }) };
 }
 
 /** Merges the histories of all nodes, because each node records only the messages published to it. */
 async function fromMemory(
-  cluster: Cluster,
-  { topic, field, sinceMs }: Asked,
+  cluster: ClusterQueries,
+  { topic, field, sinceMs }: HistoryRequest,
   nowMs: number,
 ): Promise<TopicHistory & { readonly sinceMs: number }> {
-  const { answers } = await cluster.ask('numbers', { topic, field: [...field] });
-  const found: NumberStep[] = [];
-  let begunMs = 0;
+  const { answers } = await cluster.query('numbers', { topic, field: [...field] });
+  const found: TimeSeriesStep[] = [];
+  let startedMs = 0;
   let isSampled = false;
-  for (const answer of answers) {
-    const aheadMs = wholeSteps(nowMs - answer.nowMs, '15min'); // corrects that node's clock skew
-    begunMs = Math.max(begunMs, answer.sinceMs + aheadMs);
-    isSampled ||= answer.skippedMs !== undefined && answer.skippedMs + aheadMs >= sinceMs;
-    for (const step of answer.steps)
+  for (const response of answers) {
+    const aheadMs = wholeSteps(nowMs - response.nowMs, '15min'); // corrects that node's clock skew
+    startedMs = Math.max(startedMs, response.sinceMs + aheadMs);
+    isSampled ||= response.skippedMs !== undefined && response.skippedMs + aheadMs >= sinceMs;
+    for (const step of response.steps)
       if (step.atMs + aheadMs >= sinceMs) found.push({ ...step, atMs: step.atMs + aheadMs });
   }
   const firstMs = found.reduce((first, { atMs }) => Math.min(first, atMs), nowMs);
   const stepMs = (nowMs - firstMs + 1) / POINTS_MAX;
   // Steps are aligned, so the first step may start before any node began recording the topic.
   const readMs = Math.min(nowMs, ...answers.map((one) => one.sinceMs + wholeSteps(nowMs - one.nowMs, '15min')));
-  const steps = new Map<number, NumberStep>();
+  const steps = new Map<number, TimeSeriesStep>();
   for (const step of found) {
     const index = Math.min(POINTS_MAX - 1, Math.floor((step.atMs - firstMs) / stepMs));
-    steps.set(index, together(steps.get(index), { ...step, atMs: Math.max(step.atMs, readMs) }));
+    steps.set(index, mergeSteps(steps.get(index), { ...step, atMs: Math.max(step.atMs, readMs) }));
   }
-  return { ...historyOf(steps), sinceMs: begunMs, ...(isSampled ? { isSampled } : {}) };
+  return { ...historyOf(steps), sinceMs: startedMs, ...(isSampled ? { isSampled } : {}) };
 }
 
-function together(one: NumberStep | undefined, other: NumberStep): NumberStep {
+function mergeSteps(one: TimeSeriesStep | undefined, other: TimeSeriesStep): TimeSeriesStep {
   if (one === undefined) return other;
   const count = one.count + other.count;
   return {
@@ -118,7 +118,7 @@ function together(one: NumberStep | undefined, other: NumberStep): NumberStep {
   };
 }
 
-function historyOf(steps: ReadonlyMap<number, NumberStep>): Pick<TopicHistory, 'points' | 'messages'> {
+function historyOf(steps: ReadonlyMap<number, TimeSeriesStep>): Pick<TopicHistory, 'points' | 'messages'> {
   const sorted = [...steps].sort(([one], [other]) => one - other).map(([, step]) => step);
   return {
     points: sorted.map(({ count: _, ...point }): HistoryPoint => point),
@@ -126,5 +126,5 @@ function historyOf(steps: ReadonlyMap<number, NumberStep>): Pick<TopicHistory, '
   };
 }
 
-const wrong = (field: string, say: string): ApiFailure =>
+const invalidField = (field: string, say: string): ApiFailure =>
   new ApiFailure('WRONG_INPUT', `${field}: ${say}`, { fields: [{ field, say }] });

@@ -1,14 +1,14 @@
 import { getHeapSpaceStatistics } from 'node:v8';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { ageLiveObjects, ageNewClients } from './gc-tuning.js';
+import { promoteLiveObjects, promoteNewClients } from './gc-tuning.js';
 
 const usedBy = (name: string) =>
   getHeapSpaceStatistics().find(({ space_name }) => space_name === name)?.space_used_size ?? 0;
 
 it('what lives is old afterwards', () => {
   const made = Array.from({ length: 20_000 }, (_, number) => ({ number }));
-  ageLiveObjects();
+  promoteLiveObjects();
   expect(usedBy('new_space')).toBeLessThan(made.length * 4);
 });
 
@@ -22,8 +22,8 @@ it('what clients leave is old when some hundred more have come', () => {
       for (let i = 0; i < 100; i++) made.push({ client: clients });
     clock.advance(100);
   };
-  ageLiveObjects();
-  ageNewClients(clock, () => clients, stop.signal);
+  promoteLiveObjects();
+  promoteNewClients(clock, () => clients, stop.signal);
   come(80);
   expect(usedBy('new_space')).toBeGreaterThan(made.length * 16);
   come(80);

@@ -3,9 +3,9 @@ import { runInNewContext } from 'node:vm';
 import type { Clock } from '@robustmq/stdx/clock';
 
 /** The poll intervals for the client count, while clients are connecting and otherwise. */
-const LOOK_EVERY_MS = { busy: 100, idle: 250 };
+const POLL_INTERVAL_MS = { busy: 100, idle: 250 };
 /** The number of new clients that triggers a minor GC. Copying their objects takes a few milliseconds. */
-const CLIENTS_TOGETHER = 100;
+const CLIENT_BATCH_SIZE = 100;
 
 export type Steps = 'large steps' | 'small steps';
 
@@ -32,7 +32,7 @@ export function growHeapIn(steps: Steps): void {
  * generation. Otherwise V8 would do so while clients wait, in pauses of about 40 ms with 100,000 retained messages.
  * Takes about 30 ms on an empty server.
  */
-export function ageLiveObjects(): void {
+export function promoteLiveObjects(): void {
   collector()();
 }
 
@@ -40,18 +40,18 @@ export function ageLiveObjects(): void {
  * Runs a minor GC after every 100 new clients. Otherwise V8 waits until the young generation is full and copies all
  * survivors at once, which pauses the server for 20 to 40 ms after a few thousand clients.
  */
-export function ageNewClients(clock: Clock, clients: () => number, signal: AbortSignal): void {
+export function promoteNewClients(clock: Clock, clients: () => number, signal: AbortSignal): void {
   const collect = collector();
   let before = clients();
-  const look = (): void => {
+  const poll = (): void => {
     if (signal.aborted) return;
     const now = clients();
     const pace = now > before ? 'busy' : 'idle';
-    if (now - before >= CLIENTS_TOGETHER) collect({ type: 'minor' });
-    if (now < before || now - before >= CLIENTS_TOGETHER) before = now;
-    clock.setTimer(LOOK_EVERY_MS[pace], look);
+    if (now - before >= CLIENT_BATCH_SIZE) collect({ type: 'minor' });
+    if (now < before || now - before >= CLIENT_BATCH_SIZE) before = now;
+    clock.setTimer(POLL_INTERVAL_MS[pace], poll);
   };
-  clock.setTimer(LOOK_EVERY_MS.idle, look);
+  clock.setTimer(POLL_INTERVAL_MS.idle, poll);
 }
 
 /** Returns a function that runs a full or minor GC. */

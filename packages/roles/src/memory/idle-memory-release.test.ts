@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { returnMemory } from './idle-memory-release.js';
+import { releaseIdleMemory } from './idle-memory-release.js';
 
 it('while little is allocated, the young generation is collected until it is small, and the old one grows in small steps', () => {
   const clock = new ManualClock();
@@ -26,7 +26,7 @@ it('while little is allocated, the young generation is collected until it is sma
       collected = listener;
     },
   };
-  returnMemory(clock, stop.signal, heap);
+  releaseIdleMemory(clock, stop.signal, heap);
   const allocate = (bytes: number) => {
     used += bytes;
     clock.advance(2000);

@@ -5,11 +5,11 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { collector, growHeapIn, type Steps } from './gc-tuning.js';
 
-const LOOK_EVERY_MS = 2000;
+const POLL_INTERVAL_MS = 2000;
 /** A server that allocates less per interval is idle. V8 shrinks the young generation below 1 MB/s. */
-const QUIET_BYTES = 2 * MiB;
+const IDLE_BYTES = 2 * MiB;
 /** A smaller young generation is not worth shrinking, because an idle server allocates this much in a minute. */
-const WORTH_RETURNING_BYTES = 8 * MiB;
+const RELEASE_BYTES_MIN = 8 * MiB;
 
 /**
  * Larger heaps always grow in large steps. In small steps, a burst that reaches the limit makes V8 mark the whole heap
@@ -37,7 +37,7 @@ export interface Heap {
  * In small steps a burst costs a third more CPU time, so the first collection of a burst switches back to large steps.
  * This avoids waking an idle process to poll for bursts.
  */
-export function returnMemory(clock: Clock, signal: AbortSignal, heap = ofThisProcess()): void {
+export function releaseIdleMemory(clock: Clock, signal: AbortSignal, heap = processHeap()): void {
   let before = heap.young().usedBytes;
   let steps: Steps = 'large steps';
   heap.growIn(steps);
@@ -47,23 +47,23 @@ export function returnMemory(clock: Clock, signal: AbortSignal, heap = ofThisPro
   };
   const isQuiet = (): boolean => {
     const allocatedBytes = heap.young().usedBytes - before; // negative after a GC, which implies load
-    return allocatedBytes >= 0 && allocatedBytes < QUIET_BYTES;
+    return allocatedBytes >= 0 && allocatedBytes < IDLE_BYTES;
   };
-  const look = (): void => {
+  const poll = (): void => {
     if (signal.aborted) return;
     const steady = isQuiet();
     growIn(steady && heap.usedBytes() < SMALL_HEAP_BYTES ? 'small steps' : 'large steps');
-    if (steady && heap.young().residentBytes > WORTH_RETURNING_BYTES) heap.collectYoung();
+    if (steady && heap.young().residentBytes > RELEASE_BYTES_MIN) heap.collectYoung();
     before = heap.young().usedBytes;
-    clock.setTimer(LOOK_EVERY_MS, look);
+    clock.setTimer(POLL_INTERVAL_MS, poll);
   };
-  clock.setTimer(LOOK_EVERY_MS, look);
+  clock.setTimer(POLL_INTERVAL_MS, poll);
   heap.onCollected(() => {
     if (steps === 'small steps' && !isQuiet()) growIn('large steps');
   }, signal);
 }
 
-function ofThisProcess(): Heap {
+function processHeap(): Heap {
   const collect = collector();
   return {
     usedBytes: () => getHeapStatistics().used_heap_size,

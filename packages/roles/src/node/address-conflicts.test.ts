@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { loadConfig } from '@robustmq/node-runtime';
-import { SharedAddress } from './address-conflicts.js';
+import { AddressConflicts } from './address-conflicts.js';
 
 const at = (nodeId: number, grpc: string) => ({ nodeId, addresses: { grpc } });
 
@@ -25,13 +25,13 @@ it.each([
     undefined,
   ],
 ])('of %s a node says once what is wrong, where anything is', (_, set, nodes, wanted) => {
-  const said: string[] = [];
+  const logged: string[] = [];
   const { config } = loadConfig({ set: ['node_id=1', ...set] });
-  const address = new SharedAddress(config, (text) => said.push(text));
-  address.look(nodes);
-  address.look(nodes.slice(0, 1)); // the other one was a process that has ended
-  for (let look = 0; look < 2; look++) address.look(nodes);
-  expect(said).toEqual([]);
-  for (let look = 0; look < 5; look++) address.look(nodes);
-  expect(said).toEqual(wanted === undefined ? [] : [expect.stringMatching(wanted)]);
+  const address = new AddressConflicts(config, (text) => logged.push(text));
+  address.check(nodes);
+  address.check(nodes.slice(0, 1)); // the other one was a process that has ended
+  for (let poll = 0; poll < 2; poll++) address.check(nodes);
+  expect(logged).toEqual([]);
+  for (let poll = 0; poll < 5; poll++) address.check(nodes);
+  expect(logged).toEqual(wanted === undefined ? [] : [expect.stringMatching(wanted)]);
 });

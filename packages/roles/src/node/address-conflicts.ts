@@ -3,18 +3,18 @@
 
 import { type Config, formatAddress, isLoopback, parseAddress } from '@robustmq/node-runtime';
 
-export interface Placed {
+export interface RegisteredNode {
   readonly nodeId: number;
   readonly addresses: Readonly<Record<string, string>>;
 }
 
 /** The number of consecutive checks before a warning. The registration of an exited process expires sooner. */
-const LOOKS = 3;
+const CHECKS_BEFORE_WARNING = 3;
 
-export class SharedAddress {
+export class AddressConflicts {
   readonly #config: Config;
   readonly #warn: (text: string) => void;
-  #last: { readonly text: string; looks: number } = { text: '', looks: 0 };
+  #last: { readonly text: string; checks: number } = { text: '', checks: 0 };
 
   constructor(config: Config, warn: (text: string) => void) {
     this.#config = config;
@@ -22,23 +22,23 @@ export class SharedAddress {
   }
 
   /** Called every few seconds with the registered nodes. Warns once if a problem persists. */
-  look(nodes: readonly Placed[]): void {
-    const text = this.#whyApart(nodes) ?? '';
-    if (text !== this.#last.text) this.#last = { text, looks: 0 };
-    if (++this.#last.looks === LOOKS && text !== '') this.#warn(text);
+  check(nodes: readonly RegisteredNode[]): void {
+    const text = this.#findConflict(nodes) ?? '';
+    if (text !== this.#last.text) this.#last = { text, checks: 0 };
+    if (++this.#last.checks === CHECKS_BEFORE_WARNING && text !== '') this.#warn(text);
   }
 
-  #whyApart(nodes: readonly Placed[]): string | undefined {
+  #findConflict(nodes: readonly RegisteredNode[]): string | undefined {
     const { node_id: here, grpc } = this.#config;
     const own = nodes.find(({ nodeId }) => nodeId === here)?.addresses['grpc'];
-    const placeOf = ({ addresses }: Placed) => addresses['grpc'];
-    const others = nodes.filter((node) => node.nodeId !== here && placeOf(node) !== undefined);
-    const todo = `On all nodes, set grpc.bind to 0.0.0.0:${grpc.bind.port} with a grpc.secret, and advertise_host to a name or an address that the others know`;
-    const twin = others.find((node) => placeOf(node) === own);
-    if (own !== undefined && twin !== undefined)
-      return `node ${twin.nodeId} and this one are both registered at ${own}, so that neither reaches the other. ${todo}`;
-    const elsewhere = others.find((node) => !isLoopback(parseAddress(placeOf(node) ?? '')?.host ?? 'localhost'));
+    const addressOf = ({ addresses }: RegisteredNode) => addresses['grpc'];
+    const others = nodes.filter((node) => node.nodeId !== here && addressOf(node) !== undefined);
+    const advice = `On all nodes, set grpc.bind to 0.0.0.0:${grpc.bind.port} with a grpc.secret, and advertise_host to a name or an address that the others know`;
+    const duplicate = others.find((node) => addressOf(node) === own);
+    if (own !== undefined && duplicate !== undefined)
+      return `node ${duplicate.nodeId} and this one are both registered at ${own}, so that neither reaches the other. ${advice}`;
+    const elsewhere = others.find((node) => !isLoopback(parseAddress(addressOf(node) ?? '')?.host ?? 'localhost'));
     if (!isLoopback(grpc.bind.host) || elsewhere === undefined) return undefined;
-    return `grpc.bind is ${formatAddress(grpc.bind)}, which only this machine reaches, and not node ${elsewhere.nodeId} (${placeOf(elsewhere)}). Unless a tunnel leads here: ${todo.replace('On', 'on')}`;
+    return `grpc.bind is ${formatAddress(grpc.bind)}, which only this machine reaches, and not node ${elsewhere.nodeId} (${addressOf(elsewhere)}). Unless a tunnel leads here: ${advice.replace('On', 'on')}`;
   }
 }

@@ -8,9 +8,9 @@ import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
 
 const PREFIX = 'dashboard/changes/';
-const KEPT_MAX = 10_000;
+const ENTRIES_MAX = 10_000;
 /** The number of old entries deleted at a time when the log exceeds its limit. */
-const PORTION = 100;
+const DELETE_BATCH_SIZE = 100;
 
 /** The maximum length of a description. Longer descriptions are truncated with "…". */
 const LENGTH_MAX = 1000;
@@ -21,7 +21,7 @@ export interface Change extends z.output<typeof entry> {
   readonly atMs: number;
 }
 
-export class ChangeLog {
+export class AuditLog {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
 
@@ -36,8 +36,8 @@ export class ChangeLog {
     const short = what.length > LENGTH_MAX ? `${what.slice(0, LENGTH_MAX)}…` : what;
     const value = Buffer.from(JSON.stringify({ who, from, what: short }));
     await this.#meta.put(`${PREFIX}${time}-${randomBytes(4).toString('hex')}`, value);
-    const { count, kvs: oldest } = await this.#meta.range({ prefix: PREFIX }, { limit: PORTION });
-    if (count < KEPT_MAX + PORTION) return;
+    const { count, kvs: oldest } = await this.#meta.range({ prefix: PREFIX }, { limit: DELETE_BATCH_SIZE });
+    if (count < ENTRIES_MAX + DELETE_BATCH_SIZE) return;
     await this.#meta.transact({ when: [], then: oldest.map(({ key }) => ({ delete: { key } })) });
   }
 

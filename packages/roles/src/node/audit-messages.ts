@@ -19,17 +19,17 @@ export const rulesRemoved = (name: string): string => `removed the rules ${name}
 
 export const banAdded = ({ kind, value }: Pick<Ban, 'kind' | 'value'>): string => `banned the ${kind} ${value}`;
 
-export const banLifted = ({ kind, value }: Pick<Ban, 'kind' | 'value'>): string =>
+export const banRemoved = ({ kind, value }: Pick<Ban, 'kind' | 'value'>): string =>
   `lifted the ban of the ${kind} ${value}`;
 
-export const nodeOrdered = ({ node, does }: { readonly node: number; readonly does: 'drain' | 'serve' }): string =>
+export const nodeCommandSent = ({ node, does }: { readonly node: number; readonly does: 'drain' | 'serve' }): string =>
   does === 'drain' ? `drained node ${node}` : `had node ${node} take clients again`;
 
-export const clientEnded = ({ id, session }: { readonly id: string; readonly session: boolean }): string =>
+export const clientDisconnected = ({ id, session }: { readonly id: string; readonly session: boolean }): string =>
   session ? `ended the session of the client ${id}` : `disconnected the client ${id}`;
 
 export const retainedRemoved = ({ filter, confirm }: { readonly filter: string; readonly confirm: number }): string =>
   `removed ${confirm} retained ${confirm === 1 ? 'message' : 'messages'} of ${filter}`;
 
-export const traceBegun = ({ of, value }: { readonly of: string; readonly value: string }): string =>
+export const traceStarted = ({ of, value }: { readonly of: string; readonly value: string }): string =>
   `began a trace of the ${of} ${value}`;

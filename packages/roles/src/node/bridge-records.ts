@@ -45,7 +45,7 @@ export class BridgeRecords implements QueueRecords {
   }
 
   async names(): Promise<string[]> {
-    return [...(await this.#below(QUEUES)).keys()];
+    return [...(await this.#readPrefix(QUEUES)).keys()];
   }
 
   async assign(removed: string, to: string): Promise<void> {
@@ -54,7 +54,7 @@ export class BridgeRecords implements QueueRecords {
 
   /** Maps the name of each removed bridge to the bridge that delivers its queue. */
   assignments(): Promise<ReadonlyMap<string, string>> {
-    return this.#below(ASSIGNED);
+    return this.#readPrefix(ASSIGNED);
   }
 
   async assignedTo(name: string): Promise<string[]> {
@@ -63,7 +63,7 @@ export class BridgeRecords implements QueueRecords {
 
   /** Maps each node id to the bridges that the node was last started with. */
   async configured(): Promise<ReadonlyMap<number, readonly string[]>> {
-    return new Map(Array.from(await this.#below(NODES), ([node, names]) => [Number(node), names.split(',')]));
+    return new Map(Array.from(await this.#readPrefix(NODES), ([node, names]) => [Number(node), names.split(',')]));
   }
 
   /** Stores the bridge names of a node. A bridge that is configured again takes its queue back. */
@@ -75,7 +75,7 @@ export class BridgeRecords implements QueueRecords {
       if (names.includes(name)) await this.#meta.delete({ key: `${ASSIGNED}${name}` });
   }
 
-  async #below(prefix: string): Promise<ReadonlyMap<string, string>> {
+  async #readPrefix(prefix: string): Promise<ReadonlyMap<string, string>> {
     const { kvs } = await this.#meta.range({ prefix });
     return new Map(kvs.map(({ key, value }) => [key.slice(prefix.length), String(value)]));
   }

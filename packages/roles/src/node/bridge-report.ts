@@ -32,7 +32,7 @@ export async function bridgeReports(
         name,
         state: state.kind,
         ...failed,
-        behindMs: await behindMsOf(name, { broker, clock }),
+        behindMs: await lagMsOf(name, { broker, clock }),
         acknowledgedMs,
         refused,
       },
@@ -42,7 +42,7 @@ export async function bridgeReports(
 }
 
 /** Returns the age of the oldest message queued for a bridge. */
-export async function behindMsOf(
+export async function lagMsOf(
   name: string,
   { broker, clock }: { readonly broker: RunningBroker; readonly clock: Clock },
 ): Promise<number> {
@@ -51,22 +51,22 @@ export async function behindMsOf(
 }
 
 /** Formats a bridge report as one line. */
-export function bridgeInWords(
+export function describeBridge(
   { name, state, nextMs = 0, why, behindMs, acknowledgedMs, refused }: BridgeReport,
   node: number | undefined,
 ): string {
-  const next = `next try in ${durationInWords(nextMs)}`;
+  const next = `next try in ${formatDuration(nextMs)}`;
   return [
     ...[name, ...(node === undefined ? [] : [`node ${node}`])],
     state === 'held' ? `held, ${next}` : state === 'waiting' ? next : state,
-    `${durationInWords(behindMs)} behind`,
+    `${formatDuration(behindMs)} behind`,
     ...(refused === 0 ? [] : [`${refused} refused`]),
     ...(why === undefined ? [] : [why]),
-    ...(acknowledgedMs === undefined ? [] : [`last acknowledged ${durationInWords(acknowledgedMs)} ago`]),
+    ...(acknowledgedMs === undefined ? [] : [`last acknowledged ${formatDuration(acknowledgedMs)} ago`]),
   ].join('  ');
 }
 
-export function durationInWords(ms: number): string {
+export function formatDuration(ms: number): string {
   if (ms > 0 && ms < 1000) return `${Math.round(ms)} ms`;
   const seconds = Math.round(ms / 1000);
   if (seconds < 120) return `${seconds} s`;

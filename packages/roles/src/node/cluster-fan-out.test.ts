@@ -4,7 +4,7 @@ import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { Config } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { AllNodes } from './cluster-fan-out.js';
+import { ClusterFanOut } from './cluster-fan-out.js';
 
 it('a node that has not heard the metadata yet does not answer for the others', async () => {
   const address = { host: '127.0.0.1', port: 1228 };
@@ -16,7 +16,7 @@ it('a node that has not heard the metadata yet does not answer for the others', 
     ask: () => Promise.reject(new Error('nobody asks')),
   };
   const reason = expect.stringContaining('the metadata has not yet told');
-  expect(await new AllNodes({ config, tls: undefined, clock: new ManualClock() }, own).clients('')).toEqual({
+  expect(await new ClusterFanOut({ config, tls: undefined, clock: new ManualClock() }, own).clients('')).toEqual({
     total: 0,
     clients: [],
     missing: [
@@ -44,7 +44,7 @@ it('a node that has fallen silent is named while it may still have clients, and 
     clients: () => ({ total: 0, clients: [] }),
     ask: () => Promise.reject(new Error('nobody asks')),
   };
-  const all = new AllNodes({ config, tls: undefined, clock }, own, meta);
+  const all = new ClusterFanOut({ config, tls: undefined, clock }, own, meta);
   const end = new AbortController();
   const following = all.follow(end.signal);
   const whoIsMissing = async () => (await all.clients('')).missing.map(({ node }) => node);
@@ -68,7 +68,7 @@ it('waits for unavailable metadata in the first question only', async () => {
   const config = { node_id: 1, grpc: {}, meta: { peers: new Map() } } as unknown as Config; // what is read of it
   const unasked = () => Promise.reject(new Error('nobody asks'));
   const own = { broker: unasked, clients: () => ({ total: 7, clients: [] }), ask: unasked };
-  const all = new AllNodes({ config, tls: undefined, clock }, own, meta);
+  const all = new ClusterFanOut({ config, tls: undefined, clock }, own, meta);
   expect((await all.clients('')).total).toBe(7);
   range.mockReturnValue(new Promise(() => {}));
   expect((await all.clients('')).total).toBe(7);

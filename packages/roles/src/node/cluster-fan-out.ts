@@ -18,12 +18,12 @@ export interface MissingNode {
   readonly reason: string;
 }
 
-export interface OfAllNodes<Answer> {
+export interface ClusterResponses<Answer> {
   readonly answers: readonly (Answer & { readonly node: number })[];
   readonly missing: readonly MissingNode[];
 }
 
-export interface ClientsOfAll {
+export interface ClusterClients {
   /** The total number of matching clients. */
   readonly total: number;
   /** The first clients of each node. `node` is set if the cluster has several nodes. */
@@ -32,21 +32,21 @@ export interface ClientsOfAll {
 }
 
 /** The handlers for requests to the local node. */
-export interface OwnAnswers {
+export interface LocalHandlers {
   readonly broker: () => Promise<BrokerSummary>;
   readonly clients: (matching: string) => ConnectedClients;
   /** Runs the named dashboard query. */
-  readonly ask: (question: string, input: unknown) => Promise<object>;
+  readonly ask: (query: string, input: unknown) => Promise<object>;
 }
 
 /** The target nodes of a dashboard query. */
-export interface AskedNodes {
-  readonly whom: 'brokers' | 'everybody';
+export interface QueryTargets {
+  readonly targets: 'brokers' | 'everybody';
   /** Nodes to exclude. */
   readonly without: readonly number[];
 }
 
-interface AskingNode {
+interface QueryingNode {
   readonly config: Config;
   readonly tls: RpcTls | undefined;
   readonly clock: Clock;
@@ -60,18 +60,18 @@ const isBroker = ({ roles }: KnownNode): boolean => roles === undefined || roles
 /** The timeout for listing the registered nodes. */
 const LIST_MS_MAX = 1_000;
 /** The poll interval for the registered nodes. */
-const LOOK_EVERY_MS = 5_000;
+const POLL_INTERVAL_MS = 5_000;
 /**
  * How long a node is still queried after it was last seen. A partitioned node may serve its clients for 15 s after its
  * registration has expired.
  */
-const MAY_SERVE_MS = LOOK_EVERY_MS + 15_000;
-const UNKNOWN_PLACE = 'it was not asked, because the metadata has not yet told this node where others listen';
+const MAY_SERVE_MS = POLL_INTERVAL_MS + 15_000;
+const UNKNOWN_ADDRESS = 'it was not asked, because the metadata has not yet told this node where others listen';
 
-export class AllNodes {
+export class ClusterFanOut {
   /** The id of this node. */
-  readonly here: number;
-  readonly #own: OwnAnswers;
+  readonly local: number;
+  readonly #local: LocalHandlers;
   readonly #deps: { readonly meta: MetaClient | undefined; readonly clock: Clock; readonly calls: NodeCalls };
   /**
    * The last node list read from the metadata, initially the nodes of meta.peers. It is cached because operators need
@@ -84,9 +84,9 @@ export class AllNodes {
   /** When listing the nodes last failed. Reset by the next success. */
   #unavailableMs = Number.NEGATIVE_INFINITY;
 
-  constructor({ config, tls, clock }: AskingNode, own: OwnAnswers, meta?: MetaClient) {
-    this.here = config.node_id;
-    this.#own = own;
+  constructor({ config, tls, clock }: QueryingNode, own: LocalHandlers, meta?: MetaClient) {
+    this.local = config.node_id;
+    this.#local = own;
     this.#deps = { meta, clock, calls: new NodeCalls({ secret: config.grpc.secret, credentials: tls?.client }) };
     const known = new Set([config.node_id, ...config.meta.peers.keys()]);
     this.#registered = Array.from(known, (nodeId) => ({ nodeId, addresses: {} }));
@@ -96,40 +96,40 @@ export class AllNodes {
    * Polls the registered nodes until the signal aborts, so that a node stays known for a while after it becomes
    * unreachable. Calls `onLook` after each poll.
    */
-  async follow(signal: AbortSignal, onLook: (nodes: readonly KnownNode[]) => void = () => {}): Promise<void> {
+  async follow(signal: AbortSignal, onPoll: (nodes: readonly KnownNode[]) => void = () => {}): Promise<void> {
     while (!signal.aborted) {
       await this.#list();
-      onLook(this.#registered);
-      await pause(this.#deps.clock, LOOK_EVERY_MS, signal);
+      onPoll(this.#registered);
+      await pause(this.#deps.clock, POLL_INTERVAL_MS, signal);
     }
   }
 
-  brokers(): Promise<OfAllNodes<BrokerSummary>> {
-    return this.#ask(this.#own.broker, (address, node) => this.#deps.calls.broker(address, node));
+  brokers(): Promise<ClusterResponses<BrokerSummary>> {
+    return this.#query(this.#local.broker, (address, node) => this.#deps.calls.broker(address, node));
   }
 
-  async clients(matching: string): Promise<ClientsOfAll> {
-    const own = async () => this.#own.clients(matching);
-    const { answers, missing } = await this.#ask(own, (address, node) =>
+  async clients(matching: string): Promise<ClusterClients> {
+    const own = async () => this.#local.clients(matching);
+    const { answers, missing } = await this.#query(own, (address, node) =>
       this.#deps.calls.clients(address, matching, node),
     );
-    const isAlone = answers.length + missing.length === 1;
+    const isStandalone = answers.length + missing.length === 1;
     return {
       total: answers.reduce((sum, { total }) => sum + total, 0),
       clients: answers.flatMap(({ node, clients }) =>
-        isAlone ? clients : clients.map((client) => ({ ...client, node })),
+        isStandalone ? clients : clients.map((client) => ({ ...client, node })),
       ),
       missing,
     };
   }
 
   /** Queries all nodes. The responses are not validated. `input` may differ per node. */
-  ask(question: string, input: (node: number) => object, asked: AskedNodes): Promise<OfAllNodes<object>> {
-    const own = () => this.#own.ask(question, input(this.here));
-    return this.#ask(
+  query(query: string, input: (node: number) => object, request: QueryTargets): Promise<ClusterResponses<object>> {
+    const own = () => this.#local.ask(query, input(this.local));
+    return this.#query(
       own,
-      (address, node) => this.#deps.calls.ask(address, { question, input: input(node) }, node),
-      asked,
+      (address, node) => this.#deps.calls.ask(address, { question: query, input: input(node) }, node),
+      request,
     );
   }
 
@@ -140,29 +140,29 @@ export class AllNodes {
     await this.#deps.calls.change(address, order, node);
   }
 
-  async #ask<Answer extends object>(
+  async #query<Answer extends object>(
     own: () => Promise<Answer>,
-    ask: (address: string, node: number) => Promise<Answer>,
-    { whom, without }: AskedNodes = { whom: 'brokers', without: [] },
-  ): Promise<OfAllNodes<Answer>> {
-    const answers: (Answer & { readonly node: number })[] = [];
+    query: (address: string, node: number) => Promise<Answer>,
+    { targets, without }: QueryTargets = { targets: 'brokers', without: [] },
+  ): Promise<ClusterResponses<Answer>> {
+    const responses: (Answer & { readonly node: number })[] = [];
     const missing: MissingNode[] = [];
-    const known = (await this.#list()).filter((node) => whom === 'everybody' || isBroker(node));
+    const known = (await this.#list()).filter((node) => targets === 'everybody' || isBroker(node));
     const nodes = known.filter(({ nodeId }) => !without.includes(nodeId));
-    const asked = nodes.map(async ({ nodeId: node, addresses: { grpc } }) => {
+    const request = nodes.map(async ({ nodeId: node, addresses: { grpc } }) => {
       try {
-        if (node === this.here) answers.push({ ...(await own()), node });
-        else if (grpc === undefined) missing.push({ node, reason: UNKNOWN_PLACE });
-        else answers.push({ ...(await ask(grpc, node)), node });
+        if (node === this.local) responses.push({ ...(await own()), node });
+        else if (grpc === undefined) missing.push({ node, reason: UNKNOWN_ADDRESS });
+        else responses.push({ ...(await query(grpc, node)), node });
       } catch (error) {
         const reason = errorMessage(error);
         const hasEnded = !this.#registered.some(({ nodeId }) => nodeId === node) && reason.includes('ECONNREFUSED');
         if (!hasEnded) missing.push({ node, reason });
       }
     });
-    await Promise.all(asked);
+    await Promise.all(request);
     const byNode = (one: { readonly node: number }, other: { readonly node: number }) => one.node - other.node;
-    return { answers: answers.sort(byNode), missing: missing.sort(byNode) };
+    return { answers: responses.sort(byNode), missing: missing.sort(byNode) };
   }
 
   async #list(): Promise<readonly KnownNode[]> {
@@ -171,7 +171,7 @@ export class AllNodes {
     const listed = this.#read(meta);
     // While the metadata is unavailable, use the cached list. Otherwise every query of a request would wait for the
     // timeout.
-    return clock.now() - this.#unavailableMs < LOOK_EVERY_MS ? this.#registered : await listed;
+    return clock.now() - this.#unavailableMs < POLL_INTERVAL_MS ? this.#registered : await listed;
   }
 
   /** Never rejects. */

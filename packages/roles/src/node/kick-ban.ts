@@ -5,14 +5,14 @@ import type { Clock } from '@robustmq/stdx/clock';
 /** The duration of a ban that disconnects a client but allows it to reconnect. */
 export const KICK_MS = 3_000;
 
-export const shortBan = (client: string, clock: Clock): Ban => ({
+export const kickBan = (client: string, clock: Clock): Ban => ({
   ...{ kind: 'client', value: client, reason: 'disconnected by an operator' },
   untilMs: clock.wallTime() + KICK_MS,
 });
 
 /** Bans a client for KICK_MS, unless it is already banned. Errors: MetaError. */
-export async function banShortly(client: string, meta: MetaClient, clock: Clock): Promise<void> {
+export async function addKickBan(client: string, meta: MetaClient, clock: Clock): Promise<void> {
   const store = new BanStore(meta, clock);
   const isBanned = (await store.list()).some(({ kind, value }) => kind === 'client' && value === client);
-  if (!isBanned) await store.add(shortBan(client, clock));
+  if (!isBanned) await store.add(kickBan(client, clock));
 }

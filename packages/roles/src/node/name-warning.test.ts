@@ -20,12 +20,12 @@ it.each(['pump-7', 'living room', 'k\u00fcche', 'aa:bb:cc', 'CN=pump,O=plant'])(
 });
 
 it('warns of a user that the configuration or the password file defines', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'name-warning-'));
+  const directory = await mkdtemp(join(tmpdir(), 'name-warning-'));
   const hash = `$7$101$${Buffer.alloc(12).toString('base64')}$${Buffer.alloc(64).toString('base64')}`;
-  const auth = { users: { ann: hash }, password_file: join(folder, 'passwords') };
+  const auth = { users: { ann: hash }, password_file: join(directory, 'passwords') };
   await writeFile(auth.password_file, `bob:${hash}\n`);
   const warnings = await Promise.all(['ann', 'bob', 'eve'].map((name) => configuredUserWarning(auth, name)));
-  await rm(folder, { recursive: true });
+  await rm(directory, { recursive: true });
   expect(warnings).toEqual([
     expect.stringContaining('mqtt.auth.users'),
     expect.stringContaining(auth.password_file),

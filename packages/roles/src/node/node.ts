@@ -28,19 +28,19 @@ import { watchExpiry } from '@robustmq/stdx/expiry-report';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { type Disk, nodeDisk } from '@robustmq/wal';
-import type { SilentNodes } from '../claim/silent-nodes.js';
-import { forgetServerBefore, noteServer } from '../data-directory/running-server.js';
-import { carryOutRecovery } from '../recovery/apply-recovery.js';
-import { mendWithoutLoss } from '../recovery/lossless-repair.js';
-import { OrderWatch } from '../recovery/recovery-request.js';
+import type { UnreachableNodes } from '../claim/silent-nodes.js';
+import { removeStaleServerFile, writeServerFile } from '../data-directory/running-server.js';
+import { applyRecovery } from '../recovery/apply-recovery.js';
+import { repairWithoutLoss } from '../recovery/lossless-repair.js';
+import { RecoveryRequestWatch } from '../recovery/recovery-request.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
 import type { BridgeReport } from './bridge-report.js';
-import type { AllNodes } from './cluster-fan-out.js';
+import type { ClusterFanOut } from './cluster-fan-out.js';
 import { registerHealthMetric } from './metrics.js';
 import type { OrphanReport } from './orphaned-queues.js';
 import { preloadPlugins } from './plugin-modules.js';
-import { type Reload, type Reloadable, reloadOnHangUp } from './reload.js';
-import type { MessageCopies } from './replica-count.js';
+import { type Reload, type Reloadable, reloadOnSighup } from './reload.js';
+import type { ReplicaStatus } from './replica-count.js';
 
 /** A dashboard file, as bundled by scripts/pages.mjs. */
 export interface Page {
@@ -76,7 +76,7 @@ export interface Node {
   readonly directory: DataDirectory;
   readonly context: Required<RunContext>;
   /** Aborts when a recovery request requires this node to restart without lost peers (recovery-request.ts). */
-  readonly recalled: AbortSignal;
+  readonly recoveryRequested: AbortSignal;
   /** Generated at every start. Peers request it to check that this same process is still alive. */
   readonly processId: string;
   /** The TLS settings between nodes; undefined for plaintext. */
@@ -91,7 +91,7 @@ export interface Node {
   /** The configuration read at the last SIGHUP. A restarted broker takes its rules and limits from it. */
   readonly reread: { config?: Config };
   /** Example commands for the startup banner, added by the roles. */
-  readonly firstSteps: string[];
+  readonly exampleCommands: string[];
   /** Runtime state that the roles expose to status requests and the dashboard. */
   readonly facts: NodeFacts;
 }
@@ -104,7 +104,7 @@ export interface NodeFacts {
   /** The wall-clock time at which the broker started. */
   brokerStartedMs?: number;
   /** Handles dashboard queries from any node. */
-  ask?: (question: string, input: unknown) => Promise<object>;
+  ask?: (query: string, input: unknown) => Promise<object>;
   /** Reports the bridges that this node currently runs. Undefined if no bridge is configured. */
   bridges?: () => Promise<readonly BridgeReport[]>;
   /** All configured bridges, whichever node runs them now. */
@@ -130,13 +130,13 @@ export interface NodeFacts {
   /** Reloads the configuration. Rejects with the reason if the reload fails. */
   reload?: Reload;
   /** Sends requests to all nodes. */
-  allNodes?: AllNodes;
+  fanOut?: ClusterFanOut;
   /** Brokers that became unreachable without a graceful shutdown. */
-  silentNodes?: SilentNodes;
+  silentNodes?: UnreachableNodes;
   /** Nodes that were removed from the metadata membership. Undefined without the meta role. */
   removedMembers?: () => readonly number[];
   /** The replica count of messages; undefined for a single-node journal or another storage type. */
-  copies?: () => Promise<MessageCopies | undefined>;
+  copies?: () => Promise<ReplicaStatus | undefined>;
 }
 
 export interface RunNodeOptions {
@@ -153,20 +153,20 @@ export interface RunNodeOptions {
  */
 export async function runNode(options: RunNodeOptions): Promise<undefined> {
   const { loaded, app, context } = options;
-  let isMended = false;
+  let isRepaired = false;
   for (;;) {
     try {
-      if ((await liveOnce(options)) !== 'recalled') return undefined;
+      if ((await runOnce(options)) !== 'recoveryRequested') return undefined;
     } catch (error) {
-      if (isMended || context.stopSignal.aborted) throw error;
-      await mendWithoutLoss(error, { loaded, app, noColor: context.environment.noColor });
-      isMended = true;
+      if (isRepaired || context.stopSignal.aborted) throw error;
+      await repairWithoutLoss(error, { loaded, app, noColor: context.environment.noColor });
+      isRepaired = true;
     }
   }
 }
 
 /** Runs the node once. Everything opened here is closed in reverse order. */
-async function liveOnce(options: RunNodeOptions): Promise<'recalled' | 'stopped'> {
+async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | 'stopped'> {
   const { app, context: ofProcess, loaded, load } = options;
   const { config } = loaded;
 
@@ -193,14 +193,14 @@ async function liveOnce(options: RunNodeOptions): Promise<'recalled' | 'stopped'
     { path: config.data_path, clusterName: config.cluster_name, nodeId: config.node_id, metadata: config.meta.backend },
     { disk, log },
   );
-  await forgetServerBefore(disk, config.data_path);
-  await carryOutRecovery(config, { disk, log });
+  await removeStaleServerFile(disk, config.data_path);
+  await applyRecovery(config, { disk, log });
 
   // A run ends on a signal, a component failure or a recovery request.
-  using orders = new OrderWatch(config.data_path, { disk, clock: systemClock });
-  const recalled = orders.given;
-  const context = { ...ofProcess, fail: (error: unknown) => void (recalled.aborted || ofProcess.fail(error)) };
-  const signal = AbortSignal.any([context.stopSignal, recalled]);
+  using requests = new RecoveryRequestWatch(config.data_path, { disk, clock: systemClock });
+  const recoveryRequested = requests.given;
+  const context = { ...ofProcess, fail: (error: unknown) => void (recoveryRequested.aborted || ofProcess.fail(error)) };
+  const signal = AbortSignal.any([context.stopSignal, recoveryRequested]);
 
   // The roles start in steps.
   await using steps = new StartSteps({
@@ -210,7 +210,7 @@ async function liveOnce(options: RunNodeOptions): Promise<'recalled' | 'stopped'
   context.adopt({ log, shutdownDeadlineMs: config.shutdown.deadline_ms, activity: () => steps.activity });
   const node: Node = {
     roles: new Set(config.roles),
-    ...{ app, loaded, config, log, steps, disk, directory, context, recalled, tls },
+    ...{ app, loaded, config, log, steps, disk, directory, context, recoveryRequested, tls },
     metrics: createMetrics({ node: String(config.node_id) }),
     health: new Health({ checks: checksOf(config), starting: () => steps.inWords }),
     clock: systemClock,
@@ -219,15 +219,15 @@ async function liveOnce(options: RunNodeOptions): Promise<'recalled' | 'stopped'
     addresses: new Map(),
     reloadable: [],
     reread: {},
-    firstSteps: [],
+    exampleCommands: [],
     facts: {},
   };
   registerHealthMetric(node);
-  node.facts.reload = reloadOnHangUp(node, load);
+  node.facts.reload = reloadOnSighup(node, load);
   try {
     return await serveUntilStopped(app, node, quiet);
   } finally {
-    await noteServer(node); // before closing anything, so that `stop` waits instead of signaling again
+    await writeServerFile(node); // before closing anything, so that `stop` waits instead of signaling again
   }
 }
 
@@ -235,28 +235,28 @@ async function serveUntilStopped(
   { serve }: RunNodeOptions['app'],
   node: Node,
   quiet: QuietLog,
-): Promise<'recalled' | 'stopped'> {
-  const { context, recalled, log, steps, health } = node;
+): Promise<'recoveryRequested' | 'stopped'> {
+  const { context, recoveryRequested, log, steps, health } = node;
   try {
     await preloadPlugins(node);
     await serve(node);
-    await noteServer(node);
+    await writeServerFile(node);
     log.info({ ...Object.fromEntries(node.addresses), tookMs: Math.round(steps.elapsedMs) }, 'ready');
   } catch (error) {
     // stopping a standby is not a failed start
-    const hasStoodBy = health.standsBy !== undefined && context.stopSignal.aborted;
-    if (!hasStoodBy && (context.stopSignal.aborted || !recalled.aborted)) {
+    const wasStandby = health.standsBy !== undefined && context.stopSignal.aborted;
+    if (!wasStandby && (context.stopSignal.aborted || !recoveryRequested.aborted)) {
       health.stopping(); // its ports may be open already
       throw error;
     }
   }
   quiet.end();
-  const reason = await Promise.race([context.shutdownRequested(), whenAborted(recalled)]);
+  const reason = await Promise.race([context.shutdownRequested(), whenAborted(recoveryRequested)]);
   health.stopping();
-  if (reason === 'recalled') log.warn('this node starts anew, to go on without nodes that are lost');
+  if (reason === 'recoveryRequested') log.warn('this node starts anew, to go on without nodes that are lost');
   else log.info(reason.kind === 'signal' ? `${reason.signal}: stopping` : 'a part of the node failed: stopping');
   quiet.begin();
-  return reason === 'recalled' ? 'recalled' : 'stopped';
+  return reason === 'recoveryRequested' ? 'recoveryRequested' : 'stopped';
 }
 
 interface QuietLog {
@@ -273,8 +273,8 @@ function quietOnTerminal(log: NodeLogger, { log: { level } }: Config): QuietLog 
   return { begin: () => log.setLevel('warn'), end: () => log.setLevel(level) };
 }
 
-function whenAborted(recalled: AbortSignal): Promise<'recalled'> {
-  return new Promise((resolve) => onAbort(recalled, () => resolve('recalled')));
+function whenAborted(recoveryRequested: AbortSignal): Promise<'recoveryRequested'> {
+  return new Promise((resolve) => onAbort(recoveryRequested, () => resolve('recoveryRequested')));
 }
 
 /** Returns the checks that must pass before the node is ready for clients. */
@@ -284,7 +284,7 @@ function checksOf({ roles }: Config): readonly string[] {
 }
 
 /** Whether this node runs the role. The journal role applies only if a storage uses the journal. */
-export function takesPart({ config, roles }: Pick<Node, 'config' | 'roles'>, role: Config['roles'][number]): boolean {
+export function runsRole({ config, roles }: Pick<Node, 'config' | 'roles'>, role: Config['roles'][number]): boolean {
   const usesJournal = config.storage.type === 'journal' || otherStorages(config).has('journal');
   return roles.has(role) && (role !== 'journal' || usesJournal);
 }
@@ -295,17 +295,17 @@ export const pathOf = (node: Node, name: string): string => join(node.config.dat
  * Returns an idempotent close function that also runs on a recovery request, so that calls waiting for lost nodes fail
  * immediately instead of timing out.
  */
-export function closesWhenRecalled(
-  { recalled }: Pick<Node, 'recalled'>,
+export function closeOnRecovery(
+  { recoveryRequested }: Pick<Node, 'recoveryRequested'>,
   close: () => Promise<void>,
 ): () => Promise<void> {
   let closing: Promise<void> | undefined;
   const once = () => {
-    recalled.removeEventListener('abort', onRecalled); // a node outlives its broker instances
+    recoveryRequested.removeEventListener('abort', onRecovery); // a node outlives its broker instances
     closing ??= close();
     return closing;
   };
-  const onRecalled = () => void once().catch(() => {}); // the error is reported on disposal
-  onAbort(recalled, onRecalled);
+  const onRecovery = () => void once().catch(() => {}); // the error is reported on disposal
+  onAbort(recoveryRequested, onRecovery);
   return once;
 }

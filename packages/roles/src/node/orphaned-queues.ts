@@ -4,11 +4,11 @@ import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { OrphanedQueue } from '../api-schemas/index.js';
 import type { BridgeRecords } from './bridge-records.js';
-import { type BridgeReport, behindMsOf, durationInWords } from './bridge-report.js';
+import { type BridgeReport, formatDuration, lagMsOf } from './bridge-report.js';
 
 export type OrphanReport = Omit<OrphanedQueue, 'node' | 'say'>;
 
-export interface BridgesOfNode {
+export interface NodeBridges {
   readonly node: number;
   readonly bridges: readonly BridgeReport[];
   /** Absent in responses from earlier versions. */
@@ -43,7 +43,7 @@ export async function orphansAmong(names: readonly string[], deps: OrphanDeps): 
       name,
       filters: [...new Set(out.map(({ filter }) => filter))],
       queued: await broker.insight.bridges.queuedFor(`${PREFIX}${name}`),
-      behindMs: await behindMsOf(name, deps),
+      behindMs: await lagMsOf(name, deps),
       ...(deadLetters !== undefined && { deadLetters }),
       isGrowing: out.some(({ state }) => state === 'active'),
       deliveredBy: assignments.get(name),
@@ -56,19 +56,19 @@ export async function orphansAmong(names: readonly string[], deps: OrphanDeps): 
  * Merges the reports, sorted by name. Running bridges are excluded, because nodes of earlier versions do not store
  * their bridge names.
  */
-export function orphansOfAll(answers: readonly BridgesOfNode[]): OrphanedQueue[] {
-  const running = answers.flatMap(({ bridges }) => bridges.map(({ name }) => name));
-  return answers
-    .flatMap(({ node, orphaned = [] }) => orphaned.map((one) => ({ ...one, node, say: orphanInWords(one) })))
+export function clusterOrphans(responses: readonly NodeBridges[]): OrphanedQueue[] {
+  const running = responses.flatMap(({ bridges }) => bridges.map(({ name }) => name));
+  return responses
+    .flatMap(({ node, orphaned = [] }) => orphaned.map((one) => ({ ...one, node, say: describeOrphan(one) })))
     .filter(({ name }) => !running.includes(name))
     .sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
 /** Describes the queue and the commands that resolve it. */
-export function orphanInWords(report: OrphanReport): string {
+export function describeOrphan(report: OrphanReport): string {
   const { name, filters, queued, behindMs, isGrowing, deadLetters, deliveredBy } = report;
   const what = `up to ${queued} ${queued === 1 ? 'message is' : 'messages are'} queued for ${filters.join(', ') || 'it'}`;
-  const queue = `${what}, ${durationInWords(behindMs)} behind${isGrowing ? ', and new ones are added' : ''}`;
+  const queue = `${what}, ${formatDuration(behindMs)} behind${isGrowing ? ', and new ones are added' : ''}`;
   const letters = `it has ${deadLetters} dead ${deadLetters === 1 ? 'letter' : 'letters'}`;
   const state = deadLetters === undefined ? queue : filters.length === 0 ? letters : `${queue}; ${letters}`;
   if (deliveredBy !== undefined) return `${state}: ${deliveredBy} delivers them`;

@@ -64,18 +64,18 @@ export async function importPlugins({ config, origins, file }: LoadedConfig, clo
           ? `is missing: there is no file ${resolve(base, name)}`
           : `is missing: it is neither a file nor an installed package in ${base}. Run npm install there`,
       );
-    const inTime = async (step: string, work: () => unknown): Promise<unknown> => {
+    const timed = async (step: string, work: () => unknown): Promise<unknown> => {
       try {
         return await withTimeout(clock, work);
       } catch (error) {
         throw invalid(`${step}: ${await locationOf(error, path)}: ${errorMessage(error).split('\n')[0]}`, error);
       }
     };
-    const exported = Object(await inTime('cannot be loaded', () => import(pathToFileURL(path).href))).default;
+    const exported = Object(await timed('cannot be loaded', () => import(pathToFileURL(path).href))).default;
     const main: unknown = typeof exported === 'function' ? exported : exported?.default; // ESM compiled to CommonJS
     if (typeof main !== 'function')
       throw invalid(`has no function as its default export: write export default function (aedes) { … } in ${path}`);
-    plugins.push({ name, file: path, install: async (aedes) => void (await inTime('failed', () => main(aedes))) });
+    plugins.push({ name, file: path, install: async (aedes) => void (await timed('failed', () => main(aedes))) });
   }
   return plugins;
 }

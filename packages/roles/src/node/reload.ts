@@ -41,7 +41,7 @@ export type Reload = (cause: string) => Promise<Reloaded>;
  * Reloads the configuration on every SIGHUP. Returns a function that triggers a reload and rejects if it fails. Reloads
  * are serialized.
  */
-export function reloadOnHangUp(node: ReloadingNode, load: () => LoadedConfig): Reload {
+export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): Reload {
   let reading: Promise<unknown> = Promise.resolve();
   const readOnce = async (cause: string): Promise<Reloaded> => {
     const { config } = load(); // throws before anything has changed

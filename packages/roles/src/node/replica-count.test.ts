@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { onAbort } from '@robustmq/stdx/on-abort';
-import { copiesNow } from './replica-count.js';
+import { cachedReplicaCounter } from './replica-count.js';
 
 it('answers without the number of copies when the metadata says nothing for 800 ms', async () => {
   const clock = new ManualClock();
@@ -10,11 +10,11 @@ it('answers without the number of copies when the metadata says nothing for 800 
   meta.range = (_selector, { signal = AbortSignal.abort() } = {}) =>
     new Promise((_, reject) => onAbort(signal, () => reject(signal.reason)));
   const heard: unknown[] = [];
-  const answer = copiesNow(meta, clock)().then((copies) => heard.push(copies));
+  const response = cachedReplicaCounter(meta, clock)().then((replicas) => heard.push(replicas));
   await clock.advanceAndSettle(799);
   expect(heard).toEqual([]);
   await clock.advanceAndSettle(1);
   expect(heard).toEqual(['unknown']);
-  await answer;
+  await response;
   expect(clock.pendingTimers).toBe(0);
 });

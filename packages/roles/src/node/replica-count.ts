@@ -7,9 +7,9 @@ import { type LoadedConfig, limitedSignal } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 
 /** `unknown` means that the metadata is unavailable. */
-export type MessageCopies = CountedCopies | 'unknown';
+export type ReplicaStatus = ReplicaCount | 'unknown';
 
-export interface CountedCopies {
+export interface ReplicaCount {
   /** The replica count of the least replicated shard, counting only `nodes`. */
   readonly least: number;
   /** That shard's target replica count: its replication factor at creation, or one per broker that stores messages. */
@@ -26,15 +26,18 @@ const SHARDS_MAX = 32;
 const EPOCHS = 4;
 
 /** How long a count is cached for status requests. */
-const FRESH_MS = 5_000;
+const CACHE_MS = 5_000;
 /** The metadata timeout, after which the status is returned without a count. */
-const ANSWER_MS_MAX = 800;
+const RESPONSE_MS_MAX = 800;
 
 /**
  * Returns the replication factor for new shards. By default it matches the existing shards, because meta.peers of a
  * node that joined later lists too few nodes to derive it. Errors: JournalError UNAVAILABLE.
  */
-export async function copiesOfNewShards({ config, given }: LoadedConfig, meta: MetaClient): Promise<number> {
+export async function replicationFactorForNewShards(
+  { config, given }: LoadedConfig,
+  meta: MetaClient,
+): Promise<number> {
   const { replication_factor: copies } = config.journal;
   return given.has('journal.replication_factor') ? copies : Math.max(copies, await mostCopiesOfShards(meta));
 }
@@ -52,7 +55,7 @@ interface StoredNode {
   readonly leftAlone?: 'goes on';
 }
 
-interface StoredLife {
+interface StoredLiveness {
   readonly full?: boolean;
   readonly disks?: readonly { readonly full?: boolean }[];
 }
@@ -60,14 +63,14 @@ interface StoredLife {
 /**
  * Returns a cached replica counter. The counter never rejects, and returns undefined if the journal has a single node.
  */
-export function copiesNow(meta: MetaClient, clock: Clock): () => Promise<MessageCopies | undefined> {
-  let counted: Promise<MessageCopies | undefined> | undefined;
+export function cachedReplicaCounter(meta: MetaClient, clock: Clock): () => Promise<ReplicaStatus | undefined> {
+  let counted: Promise<ReplicaStatus | undefined> | undefined;
   let countedMs = Number.NEGATIVE_INFINITY;
   return () => {
-    if (counted && clock.now() - countedMs < FRESH_MS) return counted;
+    if (counted && clock.now() - countedMs < CACHE_MS) return counted;
     countedMs = clock.now();
-    const limit = limitedSignal({ afterMs: ANSWER_MS_MAX, clock });
-    counted = countCopies(meta, limit.signal)
+    const limit = limitedSignal({ afterMs: RESPONSE_MS_MAX, clock });
+    counted = countReplicas(meta, limit.signal)
       .catch(() => {
         countedMs = Number.NEGATIVE_INFINITY;
         return 'unknown' as const;
@@ -77,8 +80,8 @@ export function copiesNow(meta: MetaClient, clock: Clock): () => Promise<Message
   };
 }
 
-type ShardOrder = (a: ShardCopies, b: ShardCopies) => number;
-type ShardCopies = Pick<CountedCopies, 'least' | 'planned'>;
+type ShardOrder = (a: ShardReplicas, b: ShardReplicas) => number;
+type ShardReplicas = Pick<ReplicaCount, 'least' | 'planned'>;
 
 const fewestFirst: ShardOrder = (a, b) => a.least - b.least || a.planned - b.planned;
 /**
@@ -90,26 +93,26 @@ export const mostMissingFirst: ShardOrder = (a, b) => a.least - a.planned - (b.l
  * Counts the replicas of the shard that sorts first by `order`. Returns undefined for a single-node journal, which has
  * no liveness key.
  */
-export async function countCopies(
+export async function countReplicas(
   meta: MetaClient,
   signal: AbortSignal,
   order: ShardOrder = fewestFirst,
-): Promise<CountedCopies | undefined> {
+): Promise<ReplicaCount | undefined> {
   const { kvs: live } = await meta.range({ prefix: JOURNAL_KEYS.live }, { signal });
   if (live.length === 0) return undefined;
   const { kvs: known } = await meta.range({ prefix: JOURNAL_KEYS.nodes }, { signal });
-  const nodes = nodesWithCopies(live, known);
+  const nodes = replicaNodes(live, known);
   const brokers = countGoingOnAlone(
     known.map(({ key, value }) => ({ ...read<StoredNode>(value), node: numberIn(key) })),
   );
   const shards = await meta.range({ prefix: `${JOURNAL_KEYS.shards}mqtt/` }, { signal, limit: SHARDS_MAX });
   const stored = shards.kvs.map(({ value }) => read<StoredShard>(value));
   const counts = await Promise.all(
-    stored.filter(isToHaveCopies).map(async ({ uid, epoch, replication = 1 }) => {
+    stored.filter(isReplicated).map(async ({ uid, epoch, replication = 1 }) => {
       const after = JOURNAL_KEYS.segment(uid, Math.max(0, epoch - EPOCHS));
       const { kvs } = await meta.range({ prefix: JOURNAL_KEYS.segmentsOf(uid) }, { signal, after });
-      const copies = kvs.map((segment) => liveReplicas(segment.value, nodes)).at(-1);
-      return { least: copies ?? nodes.length, planned: plannedCopies(replication, brokers) };
+      const replicas = kvs.map((segment) => liveReplicas(segment.value, nodes)).at(-1);
+      return { least: replicas ?? nodes.length, planned: plannedCopies(replication, brokers) };
     }),
   );
   const [first] = counts.sort(order);
@@ -120,12 +123,12 @@ export async function countCopies(
 const numberIn = (key: string): number => Number(key.split('/').at(-1));
 
 /** Returns the live nodes that accept replicas, or all live nodes if none does. */
-function nodesWithCopies(live: readonly KeyValue[], known: readonly KeyValue[]): readonly number[] {
+function replicaNodes(live: readonly KeyValue[], known: readonly KeyValue[]): readonly number[] {
   const drained = known
     .filter(({ value }) => read<StoredNode>(value).mode === 'drains')
     .map(({ key }) => numberIn(key));
   const isFull = ({ value }: KeyValue) => {
-    const own = read<StoredLife>(value);
+    const own = read<StoredLiveness>(value);
     return (own.disks ?? [own]).every(({ full }) => full === true);
   };
   const taking = live.filter((node) => !drained.includes(numberIn(node.key)) && !isFull(node));
@@ -136,7 +139,7 @@ function nodesWithCopies(live: readonly KeyValue[], known: readonly KeyValue[]):
 const read = <Stored>(value: Buffer): Stored => JSON.parse(value.toString());
 
 /** A relaxed stream created on a single-node journal stays unreplicated, because it guarantees only one disk. */
-const isToHaveCopies = ({ replication, config }: StoredShard): boolean =>
+const isReplicated = ({ replication, config }: StoredShard): boolean =>
   replication !== undefined || config?.durability?.kind !== 'relaxed';
 
 function liveReplicas(segment: Buffer, nodes: readonly number[]): number {

@@ -21,12 +21,12 @@ import { directoryHolder, isHeldElsewhere } from '@robustmq/wal';
 import { readAdminToken } from '../data-directory/admin-token.js';
 import {
   isNamedByDirectory,
-  isOnlyThatOfDirectory,
+  isOnlyFromDirectory,
   type RunningServer,
-  serverOn,
+  readRunningServer,
 } from '../data-directory/running-server.js';
 import { reachable } from '../rpc-clients/local-address.js';
-import { type ServerStatus, statusInWords } from './status-output.js';
+import { formatStatus, type ServerStatus } from './status-output.js';
 
 export interface StatusOptions {
   readonly print: (text: string) => unknown;
@@ -35,21 +35,21 @@ export interface StatusOptions {
 }
 
 /** The request timeout. A slower response means that the server's event loop is stalled. */
-const ANSWER_MS_MAX = 3000;
+const RESPONSE_MS_MAX = 3000;
 
 /** The timeout for requests that cover all nodes. The server waits for the metadata and for unreachable nodes. */
-export const ANSWER_OF_ALL_MS_MAX = 15_000;
+export const CLUSTER_RESPONSE_MS_MAX = 15_000;
 
 /** The poll interval while waiting for a process to exit. */
-const LOOK_EVERY_MS = 50;
+const POLL_INTERVAL_MS = 50;
 
 /** Prints the server's status. The exit code is 0 if the server is ready or on standby. */
 export async function showStatus(loaded: LoadedConfig, { print, format }: StatusOptions): Promise<ExitCode> {
-  const status = await askStatus(await httpAddress(loaded));
+  const status = await fetchStatus(await httpAddress(loaded));
   print(
     format === 'json'
       ? JSON.stringify(status, null, 2)
-      : statusInWords(status, systemClock.wallTime(), process.stdout.columns).join('\n'),
+      : formatStatus(status, systemClock.wallTime(), process.stdout.columns).join('\n'),
   );
   return status.health.status === 'not ready' ? EXIT_CODES.unavailable : EXIT_CODES.ok;
 }
@@ -57,14 +57,14 @@ export async function showStatus(loaded: LoadedConfig, { print, format }: Status
 /** Signals the server to stop, and waits until it has exited. */
 export async function stopNode(loaded: LoadedConfig, print: StatusOptions['print']): Promise<ExitCode> {
   const { config } = loaded;
-  const { pid, dataPath } = await whomToStop(loaded);
+  const { pid, dataPath } = await findServerToStop(loaded);
   if (pid === undefined) {
     if (await isHeldElsewhere(dataPath))
       throw new RuntimeError('USAGE', `the server on ${dataPath} runs in a container: stop it there`);
     print(`nothing runs on ${dataPath}`);
     return EXIT_CODES.ok;
   }
-  const { stopMsMax = config.shutdown.deadline_ms, isStopping } = (await serverOn(dataPath)) ?? {};
+  const { stopMsMax = config.shutdown.deadline_ms, isStopping } = (await readRunningServer(dataPath)) ?? {};
   print(isStopping ? `process ${pid} is stopping already …` : `stopping process ${pid} …`);
   if (!isStopping) process.kill(pid, 'SIGTERM');
   const deadlineMs = systemClock.now() + stopMsMax + 1000;
@@ -73,7 +73,7 @@ export async function stopNode(loaded: LoadedConfig, print: StatusOptions['print
       print('stopped');
       return EXIT_CODES.ok;
     }
-    await pause(systemClock, LOOK_EVERY_MS);
+    await pause(systemClock, POLL_INTERVAL_MS);
   }
   throw new RuntimeError('STOP_DEADLINE', `process ${pid} is still there after ${stopMsMax} ms: see its log`);
 }
@@ -82,15 +82,15 @@ export async function stopNode(loaded: LoadedConfig, print: StatusOptions['print
  * Finds the server to stop. Only a process that has locked a local data directory qualifies, whichever server responds
  * at the address.
  */
-async function whomToStop(
+async function findServerToStop(
   loaded: LoadedConfig,
 ): Promise<{ readonly pid: number | undefined; readonly dataPath: string }> {
   const { data_path: dataPath, http } = loaded.config;
   if (http.bind === 'off' || isNamedByDirectory(loaded, 'http.bind'))
     return { pid: await directoryHolder(dataPath), dataPath };
-  const server = await serverOn(dataPath);
+  const server = await readRunningServer(dataPath);
   if (server?.addresses['http'] === formatAddress(http.bind)) return { pid: server.pid, dataPath };
-  const found = await askStatus({ ...reachable(http.bind), token: await readAdminToken(dataPath) });
+  const found = await fetchStatus({ ...reachable(http.bind), token: await readAdminToken(dataPath) });
   const holder = await directoryHolder(found.dataPath);
   if (holder === found.pid) return { pid: holder, dataPath: found.dataPath };
   throw new RuntimeError(
@@ -107,14 +107,14 @@ export interface ServerAddress extends Address {
 export async function httpAddress(loaded: LoadedConfig): Promise<ServerAddress> {
   const { data_path: dataPath, http } = loaded.config;
   const token = await readAdminToken(dataPath);
-  const server = isNamedByDirectory(loaded, 'http.bind') ? await serverOn(dataPath) : undefined;
+  const server = isNamedByDirectory(loaded, 'http.bind') ? await readRunningServer(dataPath) : undefined;
   const noted = parseAddress(server?.addresses['http'] ?? '');
   if (noted) return { ...reachable(noted), token };
   if (http.bind === 'off')
     throw new RuntimeError('USAGE', 'http.bind is "off": a server without HTTP cannot be asked for its status');
   const address = { ...reachable(http.bind), token };
-  if (isOnlyThatOfDirectory(loaded, 'http.bind') && !(await isServerOf(dataPath, address)))
-    throw await silent(dataPath, server);
+  if (isOnlyFromDirectory(loaded, 'http.bind') && !(await isServerOf(dataPath, address)))
+    throw await noResponse(dataPath, server);
   return address;
 }
 
@@ -123,18 +123,18 @@ export async function httpAddress(loaded: LoadedConfig): Promise<ServerAddress> 
  * readable only by the service user.
  */
 async function isServerOf(dataPath: string, address: ServerAddress): Promise<boolean> {
-  return await askStatus(address).then(
+  return await fetchStatus(address).then(
     (status) => status.dataPath === dataPath,
     () => false,
   );
 }
 
-async function silent(dataPath: string, server: RunningServer | undefined): Promise<RuntimeError> {
-  return new RuntimeError('NO_ANSWER', await whySilent(dataPath, server));
+async function noResponse(dataPath: string, server: RunningServer | undefined): Promise<RuntimeError> {
+  return new RuntimeError('NO_ANSWER', await explainUnknownAddress(dataPath, server));
 }
 
 /** Explains why the server's address is unknown, and what to do. */
-async function whySilent(dataPath: string, server: RunningServer | undefined): Promise<string> {
+async function explainUnknownAddress(dataPath: string, server: RunningServer | undefined): Promise<string> {
   if (server)
     return `process ${server.pid} on ${dataPath} does not say where it listens: it has only just begun to start, or this user may not read that directory`;
   try {
@@ -149,25 +149,25 @@ async function whySilent(dataPath: string, server: RunningServer | undefined): P
  * Returns the configuration with the gRPC address of the running server. Errors: NO_ANSWER if the server is identified
  * by its directory and is not running.
  */
-export async function asRunning(loaded: LoadedConfig): Promise<Config> {
+export async function withRunningAddresses(loaded: LoadedConfig): Promise<Config> {
   const { config } = loaded;
   const { data_path: dataPath, http, meta } = config;
-  const server = isNamedByDirectory(loaded, 'grpc.bind') ? await serverOn(dataPath) : undefined;
+  const server = isNamedByDirectory(loaded, 'grpc.bind') ? await readRunningServer(dataPath) : undefined;
   const noted = parseAddress(server?.addresses['grpc'] ?? '');
   if (noted) return { ...config, grpc: { ...config.grpc, bind: noted } };
   const isNamedElsewhere = meta.backend === 'etcd' || meta.peers.size > 0;
-  if (isNamedElsewhere || !isOnlyThatOfDirectory(loaded, 'grpc.bind')) return config;
-  if (http.bind === 'off') throw await silent(dataPath, server);
-  const { addresses } = await askStatus(await httpAddress(loaded));
-  const told = parseAddress(addresses['grpc'] ?? '');
-  if (!told) throw await silent(dataPath, server);
-  return { ...config, grpc: { ...config.grpc, bind: told } };
+  if (isNamedElsewhere || !isOnlyFromDirectory(loaded, 'grpc.bind')) return config;
+  if (http.bind === 'off') throw await noResponse(dataPath, server);
+  const { addresses } = await fetchStatus(await httpAddress(loaded));
+  const bind = parseAddress(addresses['grpc'] ?? '');
+  if (!bind) throw await noResponse(dataPath, server);
+  return { ...config, grpc: { ...config.grpc, bind } };
 }
 
-export async function askStatus(address: ServerAddress): Promise<ServerStatus> {
+export async function fetchStatus(address: ServerAddress): Promise<ServerStatus> {
   const at = `http://${formatAddress(address)}`;
-  const answers = ['/status', '/health/ready'].map((path) => fetchJson(`${at}${path}`, address));
-  const [status, health] = await Promise.all(answers).catch((error: unknown) => {
+  const responses = ['/status', '/health/ready'].map((path) => fetchJson(`${at}${path}`, address));
+  const [status, health] = await Promise.all(responses).catch((error: unknown) => {
     throw new RuntimeError('NO_ANSWER', `nothing answers at ${at}: ${errorMessage(error)}. ${ADVICE}`, {
       cause: error,
     });
@@ -189,7 +189,7 @@ const ADVICE =
 export async function fetchJson(
   url: string,
   {
-    atMostMs = ANSWER_MS_MAX,
+    atMostMs = RESPONSE_MS_MAX,
     token,
   }: { readonly atMostMs?: number | undefined; readonly token?: string | undefined } = {},
 ): Promise<object | undefined> {
@@ -211,9 +211,9 @@ function fetchText(url: string, options: RequestOptions): Promise<string> {
   });
 }
 
-function parsedJson(answer: string): object | undefined {
+function parsedJson(response: string): object | undefined {
   try {
-    return JSON.parse(answer);
+    return JSON.parse(response);
   } catch {
     return undefined;
   }

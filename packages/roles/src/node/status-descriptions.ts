@@ -4,23 +4,23 @@ import { plannedCopies } from '@robustmq/journal-engine/client';
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import type { Config } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
-import type { SilentNode } from '../claim/silent-nodes.js';
-import type { CountedCopies, MessageCopies } from './replica-count.js';
+import type { UnreachableNode } from '../claim/silent-nodes.js';
+import type { ReplicaCount, ReplicaStatus } from './replica-count.js';
 
 /** `copies` is undefined if the journal has a single node. */
-export function messagesInWords(config: Config, copies: MessageCopies | undefined): string {
+export function describeStorage(config: Config, replicas: ReplicaStatus | undefined): string {
   const { storage, data_path: path } = config;
   const hasRules = storage.rules.some((rule) => rule.includes(' '));
-  return `${keptIn(config, path, copies)}${hasRules ? '; some topics elsewhere (storage.rules)' : ''}`;
+  return `${storageLocation(config, path, replicas)}${hasRules ? '; some topics elsewhere (storage.rules)' : ''}`;
 }
 
-function keptIn(config: Config, path: string, copies: MessageCopies | undefined): string {
+function storageLocation(config: Config, path: string, replicas: ReplicaStatus | undefined): string {
   const { storage, journal, roles } = config;
   switch (storage.type) {
     case 'journal':
-      if (copies === 'unknown')
+      if (replicas === 'unknown')
         return 'on disk in the journal; on how many nodes cannot be said while the metadata does not answer';
-      if (copies) return copiesInWords(copies, journal.replication_factor);
+      if (replicas) return describeReplicas(replicas, journal.replication_factor);
       if (!roles.includes('journal'))
         return 'in the journal of other nodes, over gRPC: what is acknowledged is on disk there';
       return onDisk(journal.data_dirs, path);
@@ -40,11 +40,11 @@ function keptIn(config: Config, path: string, copies: MessageCopies | undefined)
 }
 
 function onDisk(directories: readonly string[], path: string): string {
-  const places = directories.length === 0 ? [path] : directories;
-  return `on disk in ${places.join(', ')}, also after power loss`;
+  const locations = directories.length === 0 ? [path] : directories;
+  return `on disk in ${locations.join(', ')}, also after power loss`;
 }
 
-function copiesInWords({ least, planned, nodes, brokers }: CountedCopies, configured: number): string {
+function describeReplicas({ least, planned, nodes, brokers }: ReplicaCount, configured: number): string {
   const where = `${least} ${least === 1 ? 'copy' : 'copies'} on disk, on ${listOf(nodes)}`;
   const wanted = Math.max(plannedCopies(configured, brokers), planned);
   const lacking = wanted - nodes.length;
@@ -57,14 +57,14 @@ function copiesInWords({ least, planned, nodes, brokers }: CountedCopies, config
   return `${where}: what is acknowledged survives the loss of ${spare} ${spare === 1 ? 'node' : 'nodes'}`;
 }
 
-export interface ServingTogether {
+export interface ServingBrokers {
   readonly nodes: readonly number[];
   readonly silent: readonly number[];
   /** Drained brokers. Absent in responses from earlier versions. */
   readonly drained?: readonly number[];
 }
 
-export function brokersInWords({ nodes, silent, drained = [] }: ServingTogether): string {
+export function describeBrokers({ nodes, silent, drained = [] }: ServingBrokers): string {
   const serving = nodes.filter((node) => !drained.includes(node));
   return [
     serving.length === 1 ? `${listOf(serving)} serves alone` : `${listOf(serving)} serve together`,
@@ -74,22 +74,22 @@ export function brokersInWords({ nodes, silent, drained = [] }: ServingTogether)
 }
 
 /** The count includes the main process. */
-export function processesInWords(listeners: readonly ProcessNumbers[], nowMs: number): string {
+export function describeProcesses(listeners: readonly ProcessNumbers[], nowMs: number): string {
   const count = `${listeners.length + 1} processes`;
   const replaced = listeners.filter(({ lastEnd }) => lastEnd !== undefined);
   const [last] = replaced.sort((a, b) => (b.lastEnd?.atMs ?? 0) - (a.lastEnd?.atMs ?? 0));
   if (last?.lastEnd === undefined) return count;
   const { name, state, lastEnd } = last;
-  return `${count}; ${name} ${state === 'starts' ? 'is being' : 'was'} replaced at ${timeInWords(new Date(lastEnd.atMs), nowMs)} (${lastEnd.how})`;
+  return `${count}; ${name} ${state === 'starts' ? 'is being' : 'was'} replaced at ${formatTime(new Date(lastEnd.atMs), nowMs)} (${lastEnd.how})`;
 }
 
-export function silentInWords({ node, since }: Pick<SilentNode, 'node' | 'since'>, nowMs: number): string {
+export function describeUnreachable({ node, since }: Pick<UnreachableNode, 'node' | 'since'>, nowMs: number): string {
   const at = new Date(since);
-  return `node ${node} silent since ${timeInWords(at, nowMs)} (${ageInWords(nowMs - at.getTime())})`;
+  return `node ${node} silent since ${formatTime(at, nowMs)} (${formatAge(nowMs - at.getTime())})`;
 }
 
 /** Formats the local time, with the date unless it is today. */
-function timeInWords(at: Date, nowMs: number): string {
+function formatTime(at: Date, nowMs: number): string {
   const date = dateOf(at) === dateOf(new Date(nowMs)) ? '' : `${dateOf(at)} `;
   return `${date}${[at.getHours(), at.getMinutes()].map(twoDigits).join(':')}`;
 }
@@ -97,7 +97,7 @@ function timeInWords(at: Date, nowMs: number): string {
 const dateOf = (date: Date) => [date.getFullYear(), date.getMonth() + 1, date.getDate()].map(twoDigits).join('-');
 const twoDigits = (number: number) => String(number).padStart(2, '0');
 
-function ageInWords(ms: number): string {
+function formatAge(ms: number): string {
   const minutes = Math.max(0, Math.floor(ms / 60_000));
   if (minutes < 120) return `${minutes} min`;
   const hours = Math.floor(minutes / 60);
@@ -110,7 +110,7 @@ function listOf(nodes: readonly number[]): string {
   return `nodes ${nodes.slice(0, -1).join(', ')} and ${nodes.at(-1)}`;
 }
 
-export function clientsInWords({ mqtt: { auth } }: Config): string {
+export function describeClients({ mqtt: { auth } }: Config): string {
   switch (auth.anonymous) {
     case 'loopback':
       return 'from this machine without a password; from others with a user';

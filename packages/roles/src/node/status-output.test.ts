@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { type ServerStatus, statusInWords } from './status-output.js';
+import { formatStatus, type ServerStatus } from './status-output.js';
 
 const READY: ServerStatus = {
   ...{ app: 'robust-server', version: '1.2.3', pid: 7, cluster: 'c', node: 1, dataPath: '/d', activity: 'serving' },
@@ -9,10 +9,10 @@ const READY: ServerStatus = {
 };
 
 const NOW_MS = new Date(2026, 11, 22, 2, 18).getTime();
-const first = (change: Partial<ServerStatus>) => statusInWords({ ...READY, ...change }, NOW_MS)[0];
+const first = (change: Partial<ServerStatus>) => formatStatus({ ...READY, ...change }, NOW_MS)[0];
 
 it('says how a ready server is in seven lines', () => {
-  expect(statusInWords(READY, NOW_MS)).toEqual([
+  expect(formatStatus(READY, NOW_MS)).toEqual([
     'ready',
     '  Server     robust-server 1.2.3, node 1 of c, process 7',
     '  MQTT       port 1883, 192.0.2.7:8883 (TLS), port 8083 (WebSocket)',
@@ -39,7 +39,7 @@ it('begins with what a server does that is not', () => {
     'starting meta; waiting for node 2 (h:1)',
   );
   expect(first({ activity: 'closing broker', health: stopping })).toBe('stopping (closing broker)');
-  expect(statusInWords({ ...READY, health: unready }, NOW_MS)).toContain('  metadata: no leader');
+  expect(formatStatus({ ...READY, health: unready }, NOW_MS)).toContain('  metadata: no leader');
 });
 
 it('says in the first line why writes fail and what to do, whether the node is ready or not', () => {
@@ -67,7 +67,7 @@ it('says ready during the last step of a start', () => {
 });
 
 it('breaks no line for a terminal that says it has 0 columns', () => {
-  expect(statusInWords(READY, NOW_MS, 0)).toEqual(statusInWords(READY, NOW_MS));
+  expect(formatStatus(READY, NOW_MS, 0)).toEqual(formatStatus(READY, NOW_MS));
 });
 
 it('says in the first line who is silent, since when, and what to do', () => {
@@ -91,7 +91,7 @@ it('counts the processes of the server, and says which was replaced last', () =>
   const atMs = new Date(2026, 11, 22, 2, 14).getTime();
   const two = { ...listener, name: 'listener process 2', restarts: 1, lastEnd: { atMs, how: 'killed by SIGKILL' } };
   const cores = (processes: NonNullable<ServerStatus['processes']>) =>
-    statusInWords({ ...READY, processes }, NOW_MS).find((line) => line.includes('Cores'));
+    formatStatus({ ...READY, processes }, NOW_MS).find((line) => line.includes('Cores'));
   expect(cores([one])).toMatch(/ 2 processes$/);
   expect(cores([one, two])).toContain('3 processes; listener process 2 was replaced at 02:14 (killed by SIGKILL)');
 });

@@ -2,11 +2,11 @@
 
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import { type HealthReport, isWildcard, parseAddress } from '@robustmq/node-runtime';
-import type { SilentNode } from '../claim/silent-nodes.js';
-import { fromHere } from '../rpc-clients/local-address.js';
+import type { UnreachableNode } from '../claim/silent-nodes.js';
+import { localAddress } from '../rpc-clients/local-address.js';
 import { healthProblems, NOT_STARTED } from './health-problems.js';
 import { AWAITING_READINESS } from './startup-steps.js';
-import { brokersInWords, processesInWords, type ServingTogether, silentInWords } from './status-descriptions.js';
+import { describeBrokers, describeProcesses, describeUnreachable, type ServingBrokers } from './status-descriptions.js';
 import { type Row, rows } from './text-table.js';
 
 /** The merged responses of /status and /health/ready. Earlier versions omit the optional fields. */
@@ -27,11 +27,11 @@ export interface ServerStatus {
   /** Clients connected to this node. */
   readonly connections?: number;
   /** The brokers of a multi-broker cluster, and those that this node cannot reach. */
-  readonly brokers?: ServingTogether;
+  readonly brokers?: ServingBrokers;
   /** The listener processes, if the server has any. */
   readonly processes?: readonly ProcessNumbers[];
   /** Brokers that became unreachable without a graceful shutdown. */
-  readonly silentNodes?: readonly Pick<SilentNode, 'node' | 'since'>[];
+  readonly silentNodes?: readonly Pick<UnreachableNode, 'node' | 'since'>[];
   /** Descriptions of how messages are stored and who may connect. */
   readonly messages?: string;
   readonly clients?: string;
@@ -41,32 +41,32 @@ export interface ServerStatus {
 }
 
 /** `columns` is the terminal width. */
-export function statusInWords(status: ServerStatus, nowMs: number, columns?: number): string[] {
+export function formatStatus(status: ServerStatus, nowMs: number, columns?: number): string[] {
   const { app, version, pid, cluster, node, addresses, connections, clients, messages, dataPath, brokers, dashboard } =
     status;
   const { http } = addresses;
   const { mqtt, tls, ws, wss, quic } = Object.fromEntries(
-    Object.entries(addresses).map(([kind, at]) => [kind, placeOf(at)]),
+    Object.entries(addresses).map(([kind, at]) => [kind, locationOf(at)]),
   );
   const listeners = [mqtt, tls && `${tls} (TLS)`, ws && `${ws} (WebSocket)`, wss && `${wss} (WebSocket, TLS)`, quic];
   const count = connections === undefined ? undefined : `${connections} connected`;
-  const web = http === undefined ? undefined : `http://${fromHere(http)}`;
+  const web = http === undefined ? undefined : `http://${localAddress(http)}`;
   const shown: Row[] = [
     ['Server', `${app} ${version}, node ${node} of ${cluster}, process ${pid}`],
     ['Data', messages === undefined ? dataPath : ''],
     ['MQTT', listeners.filter((one) => one !== undefined).join(', ')],
-    ['Brokers', brokers === undefined ? '' : brokersInWords(brokers)],
-    ['Cores', status.processes === undefined ? '' : processesInWords(status.processes, nowMs)],
+    ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
+    ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs)],
     ['Messages', messages ?? ''],
     ['Clients', [count, clients].filter((one) => one !== undefined).join('; ')],
     ['Dashboard', web === undefined || !dashboard ? '' : `${web}; \`${app} dashboard\` prints a link that logs in`],
     ['Metrics', web === undefined ? '' : `${web}/metrics`],
   ];
-  return [headline(status, nowMs), ...rows(shown, columns), ...remarks(status)];
+  return [headline(status, nowMs), ...rows(shown, columns), ...healthRows(status)];
 }
 
 /** Shows only the port of a wildcard address. */
-function placeOf(text: string): string {
+function locationOf(text: string): string {
   const address = parseAddress(text);
   return address !== undefined && isWildcard(address.host) ? `port ${address.port}` : text;
 }
@@ -75,10 +75,10 @@ function placeOf(text: string): string {
 function headline(status: ServerStatus, nowMs: number): string {
   const { activity, health, silentNodes = [] } = status;
   if (health.checks['process']?.ok === false || activity.startsWith('closing ')) return `stopping (${activity})`;
-  const isStarted = activity === 'serving' || activity === AWAITING_READINESS || activity.startsWith(STANDING_BY);
+  const isStarted = activity === 'serving' || activity === AWAITING_READINESS || activity.startsWith(ON_STANDBY);
   const problems = isStarted ? healthProblems(health) : [];
   const [worst] = problems;
-  const silent = silentNodes.length === 0 ? undefined : describeSilent(silentNodes, nowMs);
+  const silent = silentNodes.length === 0 ? undefined : unreachableRows(silentNodes, nowMs);
   const also = silent === undefined ? '' : `${worst?.endsWith('?') ? '' : '.'} Also: ${silent.who}`;
   if (worst !== undefined && health.status === 'not ready') return `not ready; ${worst}${also}`;
   const text = worst === undefined ? silent && `${silent.who}. ${silent.todo}` : `${worst}${also}`;
@@ -88,12 +88,12 @@ function headline(status: ServerStatus, nowMs: number): string {
 }
 
 function stateOf({ activity, waitingFor, activeBroker, health }: ServerStatus): string {
-  if (activity.startsWith(STANDING_BY) && health.status === 'standing by') {
-    if (!activeBroker) return `stand-by; ${activity.slice(STANDING_BY.length)}`;
+  if (activity.startsWith(ON_STANDBY) && health.status === 'standing by') {
+    if (!activeBroker) return `stand-by; ${activity.slice(ON_STANDBY.length)}`;
     const where = activeBroker.mqtt === undefined ? '' : ` (${activeBroker.mqtt})`;
     return `stand-by; node ${activeBroker.node} is the active broker${where}`;
   }
-  if (activity.startsWith(STANDING_BY)) return `not ready; ${activity.slice(STANDING_BY.length)}`;
+  if (activity.startsWith(ON_STANDBY)) return `not ready; ${activity.slice(ON_STANDBY.length)}`;
   // The activity and the health come from separate requests, and startup may finish between them.
   if (activity === 'serving' || activity === AWAITING_READINESS || health.status === 'ready') return health.status;
   return waitingFor === undefined ? activity : `${activity}; ${waitingFor}`;
@@ -102,22 +102,22 @@ function stateOf({ activity, waitingFor, activeBroker, health }: ServerStatus): 
 /** The maximum number of unreachable nodes named on the first line. */
 const NAMED_MAX = 3;
 
-function describeSilent(silentNodes: NonNullable<ServerStatus['silentNodes']>, nowMs: number) {
+function unreachableRows(silentNodes: NonNullable<ServerStatus['silentNodes']>, nowMs: number) {
   const first = silentNodes[0]?.node;
-  const named = silentNodes.slice(0, NAMED_MAX).map((silent) => silentInWords(silent, nowMs));
+  const named = silentNodes.slice(0, NAMED_MAX).map((silent) => describeUnreachable(silent, nowMs));
   const more = silentNodes.length - named.length;
   const who = [...named, ...(more > 0 ? [`${more} more (\`brokers list\`)`] : [])].join(', ');
-  const todo =
+  const advice =
     silentNodes.length === 1
       ? 'If it runs, look at its network: it comes back by itself. If not, start it. Replace it when its disk is lost'
       : 'Those that run come back by themselves: look at their network. Start the others. Replace those whose disks are lost';
-  return { who, todo: `${todo}; \`brokers forget ${first}\` if node ${first} is not to come back` };
+  return { who, todo: `${advice}; \`brokers forget ${first}\` if node ${first} is not to come back` };
 }
 
-const STANDING_BY = 'standing by: ';
+const ON_STANDBY = 'standing by: ';
 
 /** Returns a line for each health check that has a failure reason or a detail. */
-function remarks({ health }: ServerStatus): string[] {
+function healthRows({ health }: ServerStatus): string[] {
   return Object.entries(health.checks).flatMap(([name, check]) => {
     const text = check.ok ? check.detail : check.reason;
     return text === undefined || text === NOT_STARTED || name === 'process' ? [] : [`  ${name}: ${text}`];

@@ -10,7 +10,7 @@ export function rows(all: readonly Row[], columns = 0): string[] {
   const width = Math.max(0, ...shown.map(([label]) => label.length));
   return shown.flatMap(([label, text, form]) => {
     const lines =
-      form === 'whole' ? [text] : brokenAtBlanks(text, (columns || Number.POSITIVE_INFINITY) - width - MARGINS);
+      form === 'whole' ? [text] : wrapAtSpaces(text, (columns || Number.POSITIVE_INFINITY) - width - MARGINS);
     return lines.map((line, at) => `  ${(at === 0 ? label : '').padEnd(width)}  ${line}`);
   });
 }
@@ -18,7 +18,7 @@ export function rows(all: readonly Row[], columns = 0): string[] {
 /** The spaces before and after the label. */
 const MARGINS = 4;
 
-function brokenAtBlanks(text: string, lengthMax: number): string[] {
+function wrapAtSpaces(text: string, lengthMax: number): string[] {
   const lines: string[] = [];
   let rest = text;
   while (rest.length > lengthMax) {

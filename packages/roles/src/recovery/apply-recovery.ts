@@ -14,37 +14,37 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { Disk } from '@robustmq/wal';
 import { forgetHolders } from '../claim/claim-record.js';
-import { answeringNodes } from '../rpc-clients/node-probe.js';
-import { orderPath, type RecoveryOrder, readOrder, removeOrder } from './recovery-request.js';
-import { openAlone } from './standalone-metadata.js';
+import { reachableNodes } from '../rpc-clients/node-probe.js';
+import { type RecoveryRequest, readRequest, removeRequest, requestPath } from './recovery-request.js';
+import { openStandalone } from './standalone-metadata.js';
 
 /**
  * The caller must hold the data directory lock. Returns undefined if there is no request. Errors: RuntimeError
  * DATA_PATH_MISMATCH if a node that is declared lost responds.
  */
-export async function carryOutRecovery(
+export async function applyRecovery(
   config: Config,
   { disk, log = nullLogger }: { readonly disk: Disk; readonly log?: Logger },
 ): Promise<GiveUpReport | undefined> {
   const { data_path: dataPath, node_id: survivor } = config;
-  const order = await readOrder(disk, dataPath);
-  if (!order) return undefined;
-  const { lost } = order;
+  const request = await readRequest(disk, dataPath);
+  if (!request) return undefined;
+  const { lost } = request;
   log.warn({ lost }, `this node is to go on without ${lost.join(', ')}`);
-  const beforeRepair = () => refuseLiving(dataPath, order);
-  await using alone = await openAlone(config, { directory: join(dataPath, 'meta'), disk, beforeRepair });
+  const beforeRepair = () => assertNodesUnreachable(dataPath, request);
+  await using alone = await openStandalone(config, { directory: join(dataPath, 'meta'), disk, beforeRepair });
   const { client } = alone.meta;
   const report = await giveUpNodes(client, { nodes: lost, survivor, nowMs: systemClock.wallTime() });
   await forgetHolders(client, lost);
-  await removeOrder(disk, dataPath);
+  await removeRequest(disk, dataPath);
   return report;
 }
 
-async function refuseLiving(dataPath: string, { lost, addresses }: RecoveryOrder): Promise<void> {
-  const [alive] = await answeringNodes(addresses);
+async function assertNodesUnreachable(dataPath: string, { lost, addresses }: RecoveryRequest): Promise<void> {
+  const [alive] = await reachableNodes(addresses);
   if (alive === undefined) return;
   throw new RuntimeError(
     'DATA_PATH_MISMATCH',
-    `node ${alive} answers at ${addresses.get(alive)}, and ${orderPath(dataPath)} tells this node to go on without ${lost.join(', ')}. Nothing was changed: remove that file, and start this node to have it join them`,
+    `node ${alive} answers at ${addresses.get(alive)}, and ${requestPath(dataPath)} tells this node to go on without ${lost.join(', ')}. Nothing was changed: remove that file, and start this node to have it join them`,
   );
 }

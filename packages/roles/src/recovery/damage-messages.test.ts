@@ -1,11 +1,11 @@
 import { expect, it } from '@jest/globals';
-import { damageInWords, repairPrompt } from './damage-messages.js';
+import { describeDamage, repairPrompt } from './damage-messages.js';
 
 it('asks to discard something only if something is lost', () => {
   const damage = {
     ...{ files: [{ path: 'journal/wal/1', why: 'checksum' }], refilled: [], refusal: undefined, needsRepair: true },
     ...{ lostMessages: [], lostChanges: 0, lostKeys: [], mayLackChanges: false },
   };
-  expect([damageInWords(damage).at(-1), repairPrompt(damage)]).toEqual(['nothing is lost', 'type yes to repair: ']);
+  expect([describeDamage(damage).at(-1), repairPrompt(damage)]).toEqual(['nothing is lost', 'type yes to repair: ']);
   expect(repairPrompt({ ...damage, lostChanges: 1 })).toMatch(/discard what is lost/);
 });

@@ -6,15 +6,15 @@ import type { DirectoryDamage } from './repair-directory.js';
 /** The maximum number of lines of each kind. The rest are only counted. */
 const SHOWN_MAX = 20;
 
-export function damageInWords(damage: DirectoryDamage): string[] {
+export function describeDamage(damage: DirectoryDamage): string[] {
   const { files, lostMessages, lostChanges, lostKeys, mayLackChanges, refilled, refusal, needsRepair } = damage;
   if (files.length === 0) return ['nothing is damaged'];
   const lines = shown(files.map(({ path, why }) => `damaged: ${path}: ${why}`));
-  if (refusal !== undefined) return [...lines, `this node cannot be repaired: ${refusal}`, ...replaceIt];
-  lines.push(...shown(lostMessages.map(lostInWords)));
+  if (refusal !== undefined) return [...lines, `this node cannot be repaired: ${refusal}`, ...replaceNodeAdvice];
+  lines.push(...shown(lostMessages.map(describeLoss)));
   if (lostChanges > 0) {
     lines.push(`LOST: changes of the metadata, written within the last second: ${lostChanges}`);
-    lines.push(...shown([...new Set(lostKeys.map(keyInWords))].map((what) => `LOST: the last change of ${what}`)));
+    lines.push(...shown([...new Set(lostKeys.map(describeKey))].map((what) => `LOST: the last change of ${what}`)));
   }
   if (mayLackChanges)
     lines.push('PERHAPS LOST: changes of users, rules and sessions in the last second before this node stopped');
@@ -31,7 +31,7 @@ export const repairPrompt = (damage: DirectoryDamage): string =>
 const losesData = ({ lostMessages, lostChanges, mayLackChanges }: DirectoryDamage): boolean =>
   lostMessages.length + lostChanges > 0 || mayLackChanges;
 
-const replaceIt = [
+const replaceNodeAdvice = [
   'remove it from the members on another node, and start it with an empty data_path, meta.join = true and a node_id that was never used',
 ];
 
@@ -40,13 +40,13 @@ function shown(lines: readonly string[]): string[] {
   return [...lines.slice(0, SHOWN_MAX), `… and ${lines.length - SHOWN_MAX} more`];
 }
 
-function lostInWords({ shard, from, to, count, nearMs }: LostRecords): string {
+function describeLoss({ shard, from, to, count, nearMs }: LostRecords): string {
   const many = `${count === 'most' ? 'at most ' : ''}${to - from}`;
   const when = nearMs === undefined ? '' : `, written about ${new Date(nearMs).toISOString()}`;
-  return `LOST: ${recordsInWords(shard)}: ${many}${when} (shard ${shard}, offsets ${from} to ${to - 1})`;
+  return `LOST: ${describeRecords(shard)}: ${many}${when} (shard ${shard}, offsets ${from} to ${to - 1})`;
 }
 
-function recordsInWords(shard: string): string {
+function describeRecords(shard: string): string {
   const [, , kind, name] = shard.split('/');
   if (kind === 'retained') return 'changes of retained messages';
   if (kind === 'delayed') return 'delayed messages';
@@ -55,7 +55,7 @@ function recordsInWords(shard: string): string {
   return 'messages';
 }
 
-function keyInWords(key: string): string {
+function describeKey(key: string): string {
   const [, , kind, name = ''] = key.split('/');
   const text = JSON.stringify(name);
   if (!key.startsWith('mqtt/')) return key;

@@ -4,13 +4,13 @@
 import { createLogger, type LoadedConfig, NotDamaged, RuntimeError } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nodeDisk } from '@robustmq/wal';
-import { typedForStopped } from '../cli-parser/suggested-command.js';
+import { suggestedOfflineCommand } from '../cli-parser/suggested-command.js';
 import { type DirectoryDamage, repairDirectory } from './repair-directory.js';
 
 /** Error codes that indicate corrupt data. */
 const DAMAGE: ReadonlySet<unknown> = new Set(['CORRUPT', 'DAMAGED', 'DATA_PATH_CORRUPT']);
 /** Error codes that may result either from a corrupt identity file or from wrong settings. */
-const PERHAPS_DAMAGE: ReadonlySet<unknown> = new Set([
+const POSSIBLE_DAMAGE: ReadonlySet<unknown> = new Set([
   'DATA_PATH_MISMATCH',
   'DIRECTORY_MISMATCH',
   'DIRECTORY_FOREIGN',
@@ -26,17 +26,17 @@ export interface FailedStart {
 }
 
 /** Resolves if another start may succeed. Otherwise throws, naming the `repair` command if files are damaged. */
-export async function mendWithoutLoss(error: unknown, { loaded, app, noColor }: FailedStart): Promise<void> {
+export async function repairWithoutLoss(error: unknown, { loaded, app, noColor }: FailedStart): Promise<void> {
   const { config } = loaded;
   if (error instanceof NotDamaged) throw error;
   const codes = codesOf(error);
   const isDamage = codes.some((code) => DAMAGE.has(code));
-  if (!isDamage && !codes.some((code) => PERHAPS_DAMAGE.has(code))) throw error;
+  if (!isDamage && !codes.some((code) => POSSIBLE_DAMAGE.has(code))) throw error;
   const disk = nodeDisk();
   const damage = await repairDirectory(config, disk, 'look').catch(() => undefined); // `repair` reports the reason
   if (!isDamage && !damage?.needsRepair) throw error;
-  if (!damage || !losesNothing(damage)) {
-    const advice = `To see what is damaged, and to start with the rest: ${typedForStopped({ app, loaded }, 'repair')}`;
+  if (!damage || !isLossless(damage)) {
+    const advice = `To see what is damaged, and to start with the rest: ${suggestedOfflineCommand({ app, loaded }, 'repair')}`;
     throw new RuntimeError('DATA_PATH_CORRUPT', `${errorMessage(error).replace(/\.$/, '')}. ${advice}`, {
       cause: error,
     });
@@ -47,7 +47,7 @@ export async function mendWithoutLoss(error: unknown, { loaded, app, noColor }: 
     log.warn({ path }, `a damaged file was made again from others, and nothing is lost: ${why}`);
 }
 
-function losesNothing(damage: DirectoryDamage): boolean {
+function isLossless(damage: DirectoryDamage): boolean {
   const { needsRepair, refusal, lostMessages, lostChanges, mayLackChanges, refilled } = damage;
   if (refusal !== undefined || mayLackChanges) return false;
   return needsRepair && lostMessages.length + lostChanges + refilled.length === 0;

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { nothingToRecover, type Survey, whoIsLost } from './lost-nodes.js';
+import { findLostNodes, nothingToRecover, type Survey } from './lost-nodes.js';
 
 const survey = (answering: readonly number[], silent: readonly number[]): Survey => ({
   ...{ self: 1, runs: true, answering, silent, goneOn: [], last: { index: 9, term: 2 } },
@@ -8,19 +8,19 @@ const survey = (answering: readonly number[], silent: readonly number[]): Survey
 });
 
 it('gives up all that do not answer, when they are named', () => {
-  expect(whoIsLost(survey([], [2, 3]), undefined)).toEqual([2, 3]);
-  expect(whoIsLost(survey([2], [3, 4, 5]), [3, 4, 5])).toEqual([3, 4, 5]);
+  expect(findLostNodes(survey([], [2, 3]), undefined)).toEqual([2, 3]);
+  expect(findLostNodes(survey([2], [3, 4, 5]), [3, 4, 5])).toEqual([3, 4, 5]);
 });
 
 it('gives up nobody while a majority is there, nobody who answers, and nobody who was not meant', () => {
-  expect(() => whoIsLost(survey([2], [3]), [3])).toThrow('that is a majority');
-  expect(() => whoIsLost(survey([2], [3, 4, 5]), [2, 3, 4, 5])).toThrow('node 2 answers at host:1228');
-  expect(() => whoIsLost(survey([], [2, 3]), [3])).toThrow('do not answer are 2,3');
+  expect(() => findLostNodes(survey([2], [3]), [3])).toThrow('that is a majority');
+  expect(() => findLostNodes(survey([2], [3, 4, 5]), [2, 3, 4, 5])).toThrow('node 2 answers at host:1228');
+  expect(() => findLostNodes(survey([], [2, 3]), [3])).toThrow('do not answer are 2,3');
 });
 
 it('gives up nobody where another node that is left went on already', () => {
   const second = { ...survey([2], [3, 4, 5]), goneOn: [2] };
-  expect(() => whoIsLost(second, [3, 4, 5])).toThrow('node 2 at host:1228 went on without this one already');
+  expect(() => findLostNodes(second, [3, 4, 5])).toThrow('node 2 at host:1228 went on without this one already');
 });
 
 it('says of a node that does not run to start it', () => {
@@ -31,7 +31,7 @@ it('says of a node that does not run to start it', () => {
   expect(nothingToRecover(down([], []))).toMatch(/^node 1 does not run, and there is no other node: .* Start node 1;/);
   expect(nothingToRecover(down([2], []))).toMatch(/^node 1 does not run, and node 2 answers: .* Start node 1;/);
   expect(nothingToRecover(survey([2], []))).toMatch(/^node 1 runs, and node 2 answers: there is nothing to recover/);
-  expect(() => whoIsLost(down([2], [3]), undefined)).toThrow(
+  expect(() => findLostNodes(down([2], [3]), undefined)).toThrow(
     'node 1 does not run. Start it: with node 2, which answers, that is a majority of 1, 2, 3',
   );
 });

@@ -32,7 +32,7 @@ export function nothingToRecover({ self, runs, answering }: Survey): string {
  * Returns the unreachable nodes as the lost nodes. Throws RuntimeError USAGE if a quorum is reachable, a peer has
  * already recovered, or `wanted` names different nodes.
  */
-export function whoIsLost(
+export function findLostNodes(
   { self, runs, voters, answering, silent, addresses, goneOn }: Survey,
   wanted: readonly number[] | undefined,
 ): readonly number[] {

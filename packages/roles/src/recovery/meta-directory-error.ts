@@ -3,7 +3,7 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import { CodedError } from '@robustmq/stdx/coded-error';
 
 /** Converts an error from opening a metadata directory into the corresponding data directory error. */
-export function metaRefusal(error: unknown): unknown {
+export function metaDirectoryError(error: unknown): unknown {
   if (!(error instanceof CodedError) || error instanceof RuntimeError) return error;
   const { code, message } = error as MetaError; // callers pass metadata errors
   const isInUse = code === 'DIRECTORY_MISMATCH' && message.includes('in use');

@@ -13,34 +13,40 @@ import { writeJsonFile } from '../data-directory/json-file.js';
 const FORMAT = 1;
 const FILE = 'recover.json';
 /** The interval at which a running node checks for a request. */
-const LOOK_EVERY_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 
-export interface RecoveryOrder {
+export interface RecoveryRequest {
   /** Nodes that are permanently lost, including their disks. */
   readonly lost: readonly number[];
   /** The known addresses of these nodes. A node that responds at its address is not lost. */
   readonly addresses: ReadonlyMap<number, string>;
 }
 
-interface WrittenOrder {
+interface StoredRequest {
   readonly format: number;
   readonly lost: readonly number[];
   readonly addresses: Readonly<Record<string, unknown>>;
   readonly restoring: boolean;
 }
 
-export function orderPath(dataPath: string): string {
+export function requestPath(dataPath: string): string {
   return join(dataPath, FILE);
 }
 
-export async function writeOrder(disk: Disk, dataPath: string, order: RecoveryOrder | 'restoring'): Promise<void> {
+export async function writeRequest(
+  disk: Disk,
+  dataPath: string,
+  request: RecoveryRequest | 'restoring',
+): Promise<void> {
   const what =
-    order === 'restoring' ? { restoring: true } : { lost: order.lost, addresses: Object.fromEntries(order.addresses) };
+    request === 'restoring'
+      ? { restoring: true }
+      : { lost: request.lost, addresses: Object.fromEntries(request.addresses) };
   await writeJsonFile(disk, dataPath, FILE, { format: FORMAT, ...what });
 }
 
-export async function readOrder(disk: Disk, dataPath: string): Promise<RecoveryOrder | undefined> {
-  const path = orderPath(dataPath);
+export async function readRequest(disk: Disk, dataPath: string): Promise<RecoveryRequest | undefined> {
+  const path = requestPath(dataPath);
   if (!(await disk.exists(path))) return undefined;
   const { format, lost, addresses = {}, restoring } = await parsed(disk, path);
   if (format === FORMAT && Array.isArray(lost) && lost.every(Number.isSafeInteger))
@@ -50,18 +56,18 @@ export async function readOrder(disk: Disk, dataPath: string): Promise<RecoveryO
   throw new RuntimeError('DATA_PATH_CORRUPT', message);
 }
 
-function addressesIn(written: WrittenOrder['addresses']): ReadonlyMap<number, string> {
+function addressesIn(written: StoredRequest['addresses']): ReadonlyMap<number, string> {
   return new Map(
     Object.entries(written).flatMap(([node, at]) => (typeof at === 'string' ? [[Number(node), at] as const] : [])),
   );
 }
 
-async function parsed(disk: Disk, path: string): Promise<Partial<WrittenOrder>> {
+async function parsed(disk: Disk, path: string): Promise<Partial<StoredRequest>> {
   const file = await disk.open(path, 'read');
   try {
     const bytes = Buffer.alloc(await file.size());
     await file.read(bytes, 0);
-    return JSON.parse(bytes.toString()) as Partial<WrittenOrder>; // fields are validated before use
+    return JSON.parse(bytes.toString()) as Partial<StoredRequest>; // fields are validated before use
   } catch (cause) {
     throw unreadable(path, cause);
   } finally {
@@ -69,8 +75,8 @@ async function parsed(disk: Disk, path: string): Promise<Partial<WrittenOrder>> 
   }
 }
 
-export async function removeOrder(disk: Disk, dataPath: string): Promise<void> {
-  await disk.remove(orderPath(dataPath));
+export async function removeRequest(disk: Disk, dataPath: string): Promise<void> {
+  await disk.remove(requestPath(dataPath));
   await disk.syncDirectory(dataPath);
 }
 
@@ -78,23 +84,23 @@ export async function removeOrder(disk: Disk, dataPath: string): Promise<void> {
  * Aborts `given` when a request file appears. A file is used because a failing node may not serve its ports, and a
  * signal would be ambiguous.
  */
-export class OrderWatch implements Disposable {
-  readonly #given = new AbortController();
+export class RecoveryRequestWatch implements Disposable {
+  readonly #controller = new AbortController();
   #timer: Timer | undefined;
   #isOver = false;
 
   constructor(dataPath: string, deps: { readonly disk: Disk; readonly clock: Clock }) {
-    const look = async () => {
-      const isThere = await deps.disk.exists(orderPath(dataPath)).catch(() => false);
+    const poll = async () => {
+      const exists = await deps.disk.exists(requestPath(dataPath)).catch(() => false);
       if (this.#isOver) return;
-      if (isThere) this.#given.abort();
-      else this.#timer = deps.clock.setTimer(LOOK_EVERY_MS, () => void look());
+      if (exists) this.#controller.abort();
+      else this.#timer = deps.clock.setTimer(POLL_INTERVAL_MS, () => void poll());
     };
-    void look();
+    void poll();
   }
 
   get given(): AbortSignal {
-    return this.#given.signal;
+    return this.#controller.signal;
   }
 
   [Symbol.dispose](): void {

@@ -23,7 +23,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { copyFiles, type Disk } from '@robustmq/wal';
 import { metaClientFor } from '../rpc-clients/meta-client.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
-import { openAlone } from './standalone-metadata.js';
+import { openStandalone } from './standalone-metadata.js';
 
 export interface DamagedFile {
   readonly path: string;
@@ -51,7 +51,7 @@ export interface DirectoryDamage {
   readonly needsRepair: boolean;
 }
 
-const NOTHING: RepairedMetadata = {
+const NO_DAMAGE: RepairedMetadata = {
   files: [],
   lostKeys: [],
   lostChanges: 0,
@@ -84,7 +84,7 @@ export async function repairDirectory(config: Config, disk: Disk, what: 'look' |
   }
 }
 
-interface RepairPlace {
+interface RepairRun {
   readonly stamp: string;
   readonly copy: string;
   readonly what: 'look' | 'repair';
@@ -93,45 +93,45 @@ interface RepairPlace {
 class DirectoryRepair {
   readonly #config: Config;
   readonly #disk: Disk;
-  readonly #place: RepairPlace;
+  readonly #run: RepairRun;
 
-  constructor(config: Config, disk: Disk, place: RepairPlace) {
+  constructor(config: Config, disk: Disk, run: RepairRun) {
     this.#config = config;
     this.#disk = disk;
-    this.#place = place;
+    this.#run = run;
   }
 
   async run(): Promise<DirectoryDamage> {
     const identity = await this.#identity();
     if (!hasMetadata(this.#config)) {
       await using remote = await this.#remoteMetadata();
-      return await this.#goOn(identity, NOTHING, remote.client);
+      return await this.#checkJournalAndApply(identity, NO_DAMAGE, remote.client);
     }
-    const mended = await this.#mend(this.#place.copy);
-    const isNamed = !mended.files.some((file) => file.path.endsWith('/meta.json'));
+    const repaired = await this.#repairMetadata(this.#run.copy);
+    const isNamed = !repaired.files.some((file) => file.path.endsWith('/meta.json'));
     // If both identity files disagree with the settings, the settings are wrong and nothing is damaged.
     if (identity?.error && !isNamed) throw identity.error;
-    if (mended.refusal !== undefined) return damageOf(this.#filesOf(identity, mended), mended, []);
-    await using alone = await openAlone(this.#config, { directory: this.#place.copy, disk: this.#disk });
-    return await this.#goOn(identity, mended, alone.meta.client);
+    if (repaired.refusal !== undefined) return damageOf(this.#filesOf(identity, repaired), repaired, []);
+    await using alone = await openStandalone(this.#config, { directory: this.#run.copy, disk: this.#disk });
+    return await this.#checkJournalAndApply(identity, repaired, alone.meta.client);
   }
 
   /** Checks the journal against the metadata, which is now readable, and applies the repair if requested. */
-  async #goOn(
+  async #checkJournalAndApply(
     identity: DamagedIdentity | undefined,
-    mended: RepairedMetadata,
+    repaired: RepairedMetadata,
     meta: MetaClient,
   ): Promise<DirectoryDamage> {
-    const damage = damageOf(this.#filesOf(identity, mended), mended, await this.#journal(meta));
-    if (this.#place.what === 'repair') {
-      if (mended.files.length > 0) await this.#mend(join(this.#config.data_path, 'meta'));
+    const damage = damageOf(this.#filesOf(identity, repaired), repaired, await this.#journal(meta));
+    if (this.#run.what === 'repair') {
+      if (repaired.files.length > 0) await this.#repairMetadata(join(this.#config.data_path, 'meta'));
       if (identity) await this.#renewIdentity(meta);
     }
     return damage;
   }
 
   #filesOf(identity: DamagedIdentity | undefined, { files }: RepairedMetadata): readonly DamagedFile[] {
-    const { copy } = this.#place;
+    const { copy } = this.#run;
     const here = files.map(({ path, why }) => ({
       path: path.replace(copy, join(this.#config.data_path, 'meta')),
       why,
@@ -162,11 +162,11 @@ class DirectoryRepair {
     return { client, [Symbol.asyncDispose]: () => client.close() };
   }
 
-  async #mend(directory: string): Promise<RepairedMetadata> {
+  async #repairMetadata(directory: string): Promise<RepairedMetadata> {
     const { node_id: nodeId, cluster_name: clusterName, data_path: path } = this.#config;
     const from = join(path, 'meta');
     if (directory !== from) await copyMetadata({ from, to: directory }, { disk: this.#disk });
-    const options = { nodeId, clusterName, dataDirectory: directory, stamp: this.#place.stamp };
+    const options = { nodeId, clusterName, dataDirectory: directory, stamp: this.#run.stamp };
     return await repairMetadata(options, { disk: this.#disk, clock: systemClock, prng: createPrng(randomSeed()) });
   }
 
@@ -175,8 +175,8 @@ class DirectoryRepair {
     const directories = journal.data_dirs.length > 0 ? journal.data_dirs : [join(path, 'journal')];
     const options = { nodeId, clusterName, directories };
     const deps = { disk: this.#disk, meta };
-    if (this.#place.what === 'look') return await lookAtJournal(options, deps);
-    return await repairJournal({ ...options, stamp: this.#place.stamp }, deps);
+    if (this.#run.what === 'look') return await lookAtJournal(options, deps);
+    return await repairJournal({ ...options, stamp: this.#run.stamp }, deps);
   }
 
   /** Rewrites identity.json with its previous id, by which peers identify the directory. */
@@ -185,7 +185,7 @@ class DirectoryRepair {
     const registered = (await listNodes(meta)).find((node) => node.nodeId === nodeId);
     await copyFiles(this.#disk, {
       from: path,
-      to: join(path, `before-repair-${this.#place.stamp}`),
+      to: join(path, `before-repair-${this.#run.stamp}`),
       only: ['identity.json'],
     });
     const options = { path, clusterName, nodeId, metadata: settings.backend };

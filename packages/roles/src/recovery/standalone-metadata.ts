@@ -13,13 +13,13 @@ import { randomSeed } from '../rpc-clients/random-seed.js';
 /** A single node elects itself within a second, but replaying its log can take much longer. */
 const START_MS_MAX = 120_000;
 
-export interface LoneMetadata extends AsyncDisposable {
+export interface StandaloneMetadata extends AsyncDisposable {
   readonly meta: MetaService;
   /** The repair plan; undefined if the node was already the only member. */
   readonly plan: RepairPlan | undefined;
 }
 
-export interface LoneMetadataOptions {
+export interface StandaloneMetadataOptions {
   readonly directory: string;
   readonly disk: Disk;
   readonly log?: Logger;
@@ -28,10 +28,10 @@ export interface LoneMetadataOptions {
 }
 
 /** Removes all other members, then starts the metadata. Idempotent. Errors: those of repairQuorum() and startMeta(). */
-export async function openAlone(
+export async function openStandalone(
   { node_id: nodeId, cluster_name: clusterName, meta: { groups } }: Config,
-  { directory: dataDirectory, disk, log = nullLogger, beforeRepair }: LoneMetadataOptions,
-): Promise<LoneMetadata> {
+  { directory: dataDirectory, disk, log = nullLogger, beforeRepair }: StandaloneMetadataOptions,
+): Promise<StandaloneMetadata> {
   const options = { nodeId, clusterName, dataDirectory };
   const deps = { disk, clock: systemClock, prng: createPrng(randomSeed()), logger: log };
   const plan = await planRepair(options, deps).catch((error: unknown) => {

@@ -8,7 +8,7 @@ export function reachable(address: Address): Address {
 }
 
 /** Like reachable(), for an address string. */
-export function fromHere(text: string): string {
+export function localAddress(text: string): string {
   const address = parseAddress(text);
   return address === undefined ? text : formatAddress(reachable(address));
 }

@@ -1,22 +1,22 @@
 import { connect } from 'node:net';
 
 /** The connect timeout. A live host responds within milliseconds, and a dead host never responds. */
-const ANSWER_MS_MAX = 2_000;
+const RESPONSE_MS_MAX = 2_000;
 
 /** Returns the nodes whose address accepts a TCP connection. */
-export async function answeringNodes(addresses: ReadonlyMap<number, string>): Promise<ReadonlySet<number>> {
-  const asked = [...addresses].map(async ([node, address]) => ((await listens(address)) ? [node] : []));
-  return new Set((await Promise.all(asked)).flat());
+export async function reachableNodes(addresses: ReadonlyMap<number, string>): Promise<ReadonlySet<number>> {
+  const request = [...addresses].map(async ([node, address]) => ((await isListening(address)) ? [node] : []));
+  return new Set((await Promise.all(request)).flat());
 }
 
-function listens(address: string): Promise<boolean> {
+function isListening(address: string): Promise<boolean> {
   const at = address.lastIndexOf(':');
   const host = address.slice(0, at).replace(/^\[|\]$/g, '');
   return new Promise((resolve) => {
-    const socket = connect({ host, port: Number(address.slice(at + 1)), timeout: ANSWER_MS_MAX });
-    const end = (answer: boolean) => {
+    const socket = connect({ host, port: Number(address.slice(at + 1)), timeout: RESPONSE_MS_MAX });
+    const end = (response: boolean) => {
       socket.destroy();
-      resolve(answer);
+      resolve(response);
     };
     socket.once('connect', () => end(true));
     socket.once('timeout', () => end(false));

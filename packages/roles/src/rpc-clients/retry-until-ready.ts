@@ -5,7 +5,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 
 /** The retry delay. */
-const AGAIN_MS = 500;
+const RETRY_DELAY_MS = 500;
 
 export interface WaitingNode {
   readonly clock: Clock;
@@ -15,23 +15,23 @@ export interface WaitingNode {
 }
 
 /** Retries `open` while a dependency is unavailable, until the signal aborts. `open` must be idempotent. */
-export async function whenThere<Result>(
+export async function retryUntilReady<Result>(
   { clock, log, steps }: WaitingNode,
   what: string,
   { signal, open }: { readonly signal: AbortSignal; readonly open: () => Promise<Result> },
 ): Promise<Result> {
-  for (let said = ''; ; ) {
+  for (let logged = ''; ; ) {
     try {
       return await open();
     } catch (error) {
-      if (!mayComeUp(error) || signal.aborted) throw error;
+      if (!isRetryable(error) || signal.aborted) throw error;
       const why = errorMessage(error);
       const waiting = `waiting for ${what}: ${why}`;
-      if (why !== said) log.warn(waiting);
+      if (why !== logged) log.warn(waiting);
       steps.note(waiting);
-      said = why;
+      logged = why;
     }
-    await pause(clock, AGAIN_MS, signal);
+    await pause(clock, RETRY_DELAY_MS, signal);
   }
 }
 
@@ -39,6 +39,6 @@ export async function whenThere<Result>(
  * Whether an error is retryable. An `unknown` outcome is permanent for storage, but for the metadata it means a leader
  * change.
  */
-export function mayComeUp(error: unknown): boolean {
+export function isRetryable(error: unknown): boolean {
   return error instanceof MetaError ? error.next !== 'never' : error instanceof CodedError && error.next === 'later';
 }

@@ -7,14 +7,14 @@ import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import { chosenFor } from '@robustmq/stdx/chosen-for';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { BridgeRecords } from '../node/bridge-records.js';
-import { behindMsOf, bridgeReports } from '../node/bridge-report.js';
+import { bridgeReports, lagMsOf } from '../node/bridge-report.js';
 import type { Node } from '../node/node.js';
-import { orphanInWords, orphansAmong, sessionNamesAt } from '../node/orphaned-queues.js';
+import { describeOrphan, orphansAmong, sessionNamesAt } from '../node/orphaned-queues.js';
 
 const hasBridges = ({ bridges }: Config): boolean => Object.keys(bridges).length > 0;
 
 /** Returns the dead-letter stream, which exists as long as any bridge or bridge queue does. */
-export const streamsOfBridges = (config: Config, hasQueues = false): readonly string[] =>
+export const bridgeStreams = (config: Config, hasQueues = false): readonly string[] =>
   hasQueues || hasBridges(config) ? ['refused keep=30d bytes=64MiB $refused/#'] : [];
 
 /** Whether the metadata has any bridge queue, including orphaned queues. */
@@ -40,7 +40,7 @@ type BridgeNode = Pick<Node, 'config' | 'clock' | 'prng' | 'log' | 'metrics' | '
  * How long the list of bridge sessions is cached. Building it scans all sessions, and a dashboard polls every two
  * seconds.
  */
-const SEARCH_AGAIN_MS = 10_000;
+const RESCAN_MS = 10_000;
 
 /**
  * Reconciles the bridge queues with the configuration. Must complete before the listeners open; otherwise a new bridge
@@ -78,13 +78,13 @@ async function reportOrphans(node: BridgeNode, broker: RunningBroker, records: B
   const { config, clock, log, facts } = node;
   let search = { atMs: clock.now(), names: sessionNamesAt(broker) };
   facts.orphanedQueues = async () => {
-    if (clock.now() - search.atMs > SEARCH_AGAIN_MS) search = { atMs: clock.now(), names: sessionNamesAt(broker) };
+    if (clock.now() - search.atMs > RESCAN_MS) search = { atMs: clock.now(), names: sessionNamesAt(broker) };
     const others = (await search.names).filter((name) => !Object.hasOwn(config.bridges, name));
     // must not fail the rest of the response
     return await orphansAmong(others, { broker, records, clock }).catch(() => []);
   };
   for (const queue of await facts.orphanedQueues())
-    log.warn({ bridge: queue.name }, `the bridge ${queue.name} is not configured, and ${orphanInWords(queue)}`);
+    log.warn({ bridge: queue.name }, `the bridge ${queue.name} is not configured, and ${describeOrphan(queue)}`);
 }
 
 /** Starts the bridges of this node. Returns undefined if none is configured. Errors: MetaError. */
@@ -114,7 +114,7 @@ export async function startBridgeRole(
   const behindMs = new Map<string, number>();
   registerBridgeMetrics(metrics, bridges, ({ name }) => {
     // The lag is computed asynchronously, so the next scrape reports it.
-    void behindMsOf(name, { broker, clock }).then((found) => behindMs.set(name, found));
+    void lagMsOf(name, { broker, clock }).then((found) => behindMs.set(name, found));
     return (behindMs.get(name) ?? 0) / 1000;
   });
   return {

@@ -9,12 +9,12 @@ import { onAbort } from '@robustmq/stdx/on-abort';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import { createPrng } from '@robustmq/stdx/prng';
 import { StorageError } from '@robustmq/storage-adapter';
-import { STAND_BY_MS_MAX } from '../claim/broker-claim.js';
+import { STANDBY_MS_MAX } from '../claim/broker-claim.js';
 import { describeRollback } from '../claim/rollback-cause.js';
 import type { Node } from '../node/node.js';
 import { STEPS } from '../node/startup-steps.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
-import { mayComeUp } from '../rpc-clients/retry-until-ready.js';
+import { isRetryable } from '../rpc-clients/retry-until-ready.js';
 import { claimBroker, startBrokerRole } from './broker-role.js';
 import type { JournalRole } from './journal-role.js';
 import type { MetaRole } from './meta-role.js';
@@ -79,8 +79,8 @@ interface FailedStart {
  */
 async function prepareRetry(node: Node, { teardown, error, failingSinceMs }: FailedStart): Promise<void> {
   const { clock, context, config, log, steps } = node;
-  const isOver = context.stopSignal.aborted || clock.now() - failingSinceMs > config.start.deadline_ms;
-  if (isOver || !isTransient(error)) throw error;
+  const isStopped = context.stopSignal.aborted || clock.now() - failingSinceMs > config.start.deadline_ms;
+  if (isStopped || !isTransient(error)) throw error;
   log.warn(`${errorMessage(error)}; trying again`);
   if ((await waitAtMost(clock, TEARDOWN_MS_MAX, teardown())) === 'late') throw error;
   steps.note(errorMessage(error));
@@ -90,7 +90,7 @@ async function prepareRetry(node: Node, { teardown, error, failingSinceMs }: Fai
 /** A busy machine or an election may make the requests of a start time out. */
 function isTransient(error: unknown): boolean {
   for (let cause = error; cause instanceof Error; cause = cause.cause)
-    if (cause instanceof MetaError || cause instanceof StorageError) return mayComeUp(cause);
+    if (cause instanceof MetaError || cause instanceof StorageError) return isRetryable(cause);
   return false;
 }
 
@@ -109,7 +109,7 @@ async function startInstance(
 ): Promise<StartedInstance> {
   const { steps } = instance;
   const { meta, journal } = deps;
-  const claim = await steps.step(STEPS.claim, { deadlineMs: STAND_BY_MS_MAX }, (signal) =>
+  const claim = await steps.step(STEPS.claim, { deadlineMs: STANDBY_MS_MAX }, (signal) =>
     claimBroker(instance, deps, signal),
   );
   onClaimed();
@@ -120,7 +120,7 @@ async function startInstance(
   const epoch = claim.join ? undefined : claim.epoch;
   try {
     // A single node uses its journal directly; in a cluster the shards are reached over gRPC.
-    const own = journal?.isAlone ? journal.storage : undefined;
+    const own = journal?.isStandalone ? journal.storage : undefined;
     const storages = await steps.step(STEPS.storage, { signal: lost }, (signal) =>
       startStorageRole(instance, { meta, journal: own, claim }, signal),
     );
@@ -152,18 +152,18 @@ function fencedBy(error: unknown): 'metadata' | 'storage' | undefined {
 
 /** Returns a function that closes the components of an instance, and removes what they registered with the node. */
 function prepareTeardown(node: Node, metrics: { end(): void }): () => Promise<void> {
-  const { steps, health, addresses, reloadable, firstSteps, facts } = node;
-  const closeParts = steps.mark();
+  const { steps, health, addresses, reloadable, exampleCommands, facts } = node;
+  const closeComponents = steps.mark();
   const forgetChecks = health.mark();
   const before = { addresses: new Set(addresses.keys()), facts: { ...facts } };
-  const lengths = { reloadable: reloadable.length, firstSteps: firstSteps.length };
+  const lengths = { reloadable: reloadable.length, exampleCommands: exampleCommands.length };
   return async () => {
-    await closeParts().catch(() => {}); // already logged; acknowledged messages are in storage
+    await closeComponents().catch(() => {}); // already logged; acknowledged messages are in storage
     metrics.end();
     forgetChecks();
     for (const name of addresses.keys()) if (!before.addresses.has(name)) addresses.delete(name);
     reloadable.length = lengths.reloadable;
-    firstSteps.length = lengths.firstSteps;
+    exampleCommands.length = lengths.exampleCommands;
     for (const name of Object.keys(facts) as (keyof typeof facts)[]) delete facts[name]; // keys() is typed as string[]
     Object.assign(facts, before.facts);
   };
@@ -209,8 +209,8 @@ async function isLatestEpoch(epoch: number | undefined, meta: MetaClient): Promi
 
 /** If the restart fails, the process exits and its supervisor restarts it. */
 async function restartBroker(node: Node, deps: BrokerLifecycleDeps, lost: LostInstance): Promise<void> {
-  const { context, recalled } = node;
-  const isStopping = () => context.stopSignal.aborted || recalled.aborted;
+  const { context, recoveryRequested } = node;
+  const isStopping = () => context.stopSignal.aborted || recoveryRequested.aborted;
   if (isStopping()) return;
   try {
     await stepDown(node, deps, lost);

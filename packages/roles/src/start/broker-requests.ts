@@ -2,23 +2,23 @@
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerOrder, BrokerSummary, ConnectedClients } from '@robustmq/node-runtime/rpc-nodes';
-import type { OwnAnswers } from '../node/cluster-fan-out.js';
+import type { LocalHandlers } from '../node/cluster-fan-out.js';
 import type { Node } from '../node/node.js';
 import { AWAITING_READINESS } from '../node/startup-steps.js';
 
-const NOBODY: ConnectedClients = { total: 0, clients: [] };
+const NO_CLIENTS: ConnectedClients = { total: 0, clients: [] };
 
-export function ownAnswers(
+export function localHandlers(
   node: Pick<Node, 'health' | 'steps' | 'facts'>,
-): OwnAnswers & { readonly change: (order: BrokerOrder) => Promise<void> } {
+): LocalHandlers & { readonly change: (order: BrokerOrder) => Promise<void> } {
   const { facts } = node;
   return {
-    ask: async (question, input) => {
-      if (facts.ask) return facts.ask(question, input);
+    ask: async (query, input) => {
+      if (facts.ask) return facts.ask(query, input);
       throw new RuntimeError('USAGE', 'it has only just begun to start');
     },
     broker: () => summaryOf(node),
-    clients: (matching) => facts.clients?.(matching) ?? NOBODY,
+    clients: (matching) => facts.clients?.(matching) ?? NO_CLIENTS,
     change: async (order) => {
       if (facts.order) return facts.order(order);
       throw new RuntimeError(
@@ -31,7 +31,7 @@ export function ownAnswers(
   };
 }
 
-export async function summaryOf({ health, steps, facts }: Parameters<typeof ownAnswers>[0]): Promise<BrokerSummary> {
+export async function summaryOf({ health, steps, facts }: Parameters<typeof localHandlers>[0]): Promise<BrokerSummary> {
   const { status, waitsFor, checks } = await health.report();
   const failing = Object.entries(checks).flatMap(([name, check]) => (check.ok ? [] : [`${name}: ${check.reason}`]));
   const step = steps.activity === AWAITING_READINESS ? undefined : steps.inWords;

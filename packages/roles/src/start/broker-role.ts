@@ -30,24 +30,24 @@ import { allowsManyBrokers, isMultiNode } from '../claim/broker-mode.js';
 import type { StandbyReason } from '../claim/claim-attempt.js';
 import { ClusterJoin } from '../claim/cluster-join.js';
 import type { HolderAddress } from '../claim/holder-monitor.js';
-import { typedCommand } from '../cli-parser/suggested-command.js';
+import { suggestedCommand } from '../cli-parser/suggested-command.js';
 import { checkClocks } from '../health/clock-health.js';
 import { IMPAIRING_CHECKS, impairmentOf } from '../health/impairment.js';
 import type { Node } from '../node/node.js';
-import { copiesNow } from '../node/replica-count.js';
-import { whenThere } from '../rpc-clients/retry-until-ready.js';
-import { hasBridgeQueues, prepareBridges, startBridgeRole, streamsOfBridges } from './bridge-role.js';
+import { cachedReplicaCounter } from '../node/replica-count.js';
+import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
+import { bridgeStreams, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
 import { startClaimedBroker } from './claimed-broker.js';
 import { reportWarnings } from './configuration-warnings.js';
 import { connectedClients } from './connected-clients.js';
-import { firstSteps } from './example-commands.js';
+import { exampleCommands } from './example-commands.js';
 import { startListenerProcesses } from './listener-processes.js';
 import type { MetaRole } from './meta-role.js';
 import { startPlugins } from './plugins.js';
 import { withAllTakenPorts } from './port-conflicts.js';
 import { processCount, thisMachine } from './process-count.js';
 import { SharedBroker } from './shared-broker.js';
-import { StandBy } from './standby-status.js';
+import { StandbyStatus } from './standby-status.js';
 import type { StorageRole } from './storage-role.js';
 
 export interface BrokerRoleDeps {
@@ -67,7 +67,7 @@ export async function claimBroker(
 ): Promise<BrokerClaim> {
   const { config, directory, clock, log, tls, processId } = node;
   const { grpc } = registration.record.addresses;
-  const standby = new StandBy(node, meta.client);
+  const standby = new StandbyStatus(node, meta.client);
   // A standby only validates reloaded settings; the broker applies them when it starts.
   node.reloadable.push({ settings: RELOADABLE, apply: (next) => validateReloaded(node, next) });
   const options = {
@@ -84,14 +84,14 @@ export async function claimBroker(
     log: log.child({ part: 'broker' }),
     probe: (holder: HolderAddress) => liveness.ask(holder),
     onDead: (dead: number) => void revokeLeaseOfDeadNode(meta.client, dead),
-    onStandby: (reason: StandbyReason) => standby.because(reason),
+    onStandby: (reason: StandbyReason) => standby.enter(reason),
   };
   try {
     const open = () => allowsManyBrokers(node, meta.client);
-    const isShared = await whenThere(node, 'the metadata', { signal, open });
+    const isShared = await retryUntilReady(node, 'the metadata', { signal, open });
     const join = isShared ? await ClusterJoin.open(node, meta.client) : undefined;
     const claim = await BrokerClaim.take(options, { ...deps, join }, signal);
-    standby.over();
+    standby.leave();
     return claim;
   } finally {
     liveness.close();
@@ -150,10 +150,10 @@ export async function startBrokerRole(
   for (const { kind, ...address } of broker.addresses)
     addresses.set(kind === 'tcp' ? 'mqtt' : kind, formatAddress(address));
   // Must not throw: the broker is already listening, and nothing would close it.
-  node.firstSteps.push(...(await firstSteps(node, meta.client).catch(() => [])));
+  node.exampleCommands.push(...(await exampleCommands(node, meta.client).catch(() => [])));
   exposeBroker(node, broker);
   if (listening !== undefined) node.facts.processes = () => listening.numbers;
-  if (config.storage.type === 'journal') node.facts.copies = copiesNow(meta.client, clock);
+  if (config.storage.type === 'journal') node.facts.copies = cachedReplicaCounter(meta.client, clock);
   node.health.bind('listeners', () => healthOf(broker, node, listening?.numbers));
   const apply = (next: Config) =>
     broker.reconfigure({ rules: next.mqtt.acl.rules, limits: optionsFromSettings(withReloaded(config, next)).limits });
@@ -254,7 +254,7 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
     limits: { ...limits, connectionsMax: connectionLimit(node) },
     engine: {
       ...engine,
-      streams: [...topics.streams, ...streamsOfBridges(node.config, hasQueues)],
+      streams: [...topics.streams, ...bridgeStreams(node.config, hasQueues)],
       storageRules: rulesOf(node.config),
     },
   };
@@ -315,7 +315,7 @@ function authOf({ anonymous, users, order, ...auth }: Config['mqtt']['auth']): N
 
 /** The advice that is logged when a client is refused. */
 const adviceOf = (node: Pick<Node, 'app' | 'loaded'>) => ({
-  addUser: typedCommand(node, 'users add NAME'),
+  addUser: suggestedCommand(node, 'users add NAME'),
   allowAnonymous: 'start the server again with --set mqtt.auth.anonymous=everywhere as well',
 });
 

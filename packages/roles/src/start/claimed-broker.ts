@@ -5,7 +5,7 @@ import { type BrokerOptions, type RunningBroker, type StartBrokerDeps, startBrok
 import type { Logger } from '@robustmq/stdx/logger';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import type { BrokerClaim } from '../claim/broker-claim.js';
-import { type WaitingNode, whenThere } from '../rpc-clients/retry-until-ready.js';
+import { retryUntilReady, type WaitingNode } from '../rpc-clients/retry-until-ready.js';
 
 export interface ClaimedBrokerDeps
   extends Pick<
@@ -43,7 +43,7 @@ export async function startClaimedBroker(
       for (const one of [storage, ...Object.values(storages)]) await one.claim(epoch, onFenced);
     };
     // Retried while the shards of a journal node that has just died fail over.
-    return whenThere({ clock, steps, log: logger }, 'the messages', { signal, open });
+    return retryUntilReady({ clock, steps, log: logger }, 'the messages', { signal, open });
   });
   const { join } = claim;
   const broker = await startBroker(options, {

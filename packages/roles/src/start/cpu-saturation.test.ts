@@ -1,15 +1,15 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { watchCore } from './cpu-saturation.js';
+import { watchCpuSaturation } from './cpu-saturation.js';
 
 const SECOND_MS = 1000;
 
 it('says once that the core has been busy for a minute, and nothing of a burst', () => {
   const clock = new ManualClock();
   let usedMs = 0;
-  let said = 0;
+  let logged = 0;
   const stop = new AbortController();
-  watchCore({ clock, cpuMs: () => usedMs, onBusy: () => said++ }, stop.signal);
+  watchCpuSaturation({ clock, cpuMs: () => usedMs, onBusy: () => logged++ }, stop.signal);
   const run = (seconds: number, share: number) => {
     for (let second = 0; second < seconds; second++) {
       usedMs += share * SECOND_MS;
@@ -19,9 +19,9 @@ it('says once that the core has been busy for a minute, and nothing of a burst',
   run(50, 1);
   run(20, 0.5);
   run(50, 1);
-  expect(said).toBe(0);
+  expect(logged).toBe(0);
   run(20, 1);
-  expect(said).toBe(1);
+  expect(logged).toBe(1);
   run(200, 1);
-  expect(said).toBe(1);
+  expect(logged).toBe(1);
 });

@@ -2,12 +2,12 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 
-const LOOK_EVERY_MS = 10_000;
+const SAMPLE_INTERVAL_MS = 10_000;
 /** The number of consecutive busy samples that distinguishes sustained load from a burst. */
-const BUSY_LOOKS = 6;
+const BUSY_SAMPLES = 6;
 const BUSY_SHARE = 0.9;
 
-export interface BusyCoreDeps {
+export interface CpuSaturationDeps {
   readonly clock: Clock;
   /** The total CPU time of this process. */
   readonly cpuMs: () => number;
@@ -15,17 +15,17 @@ export interface BusyCoreDeps {
   readonly onBusy: () => void;
 }
 
-export function watchCore({ clock, cpuMs, onBusy }: BusyCoreDeps, signal: AbortSignal): void {
+export function watchCpuSaturation({ clock, cpuMs, onBusy }: CpuSaturationDeps, signal: AbortSignal): void {
   let before = { cpuMs: cpuMs(), atMs: clock.now() };
-  let busyLooks = 0;
-  const look = (): void => {
+  let busySamples = 0;
+  const poll = (): void => {
     if (signal.aborted) return;
     const now = { cpuMs: cpuMs(), atMs: clock.now() };
     const isBusy = now.cpuMs - before.cpuMs >= BUSY_SHARE * (now.atMs - before.atMs);
     before = now;
-    busyLooks = isBusy ? busyLooks + 1 : 0;
-    if (busyLooks === BUSY_LOOKS) onBusy();
-    else clock.setTimer(LOOK_EVERY_MS, look);
+    busySamples = isBusy ? busySamples + 1 : 0;
+    if (busySamples === BUSY_SAMPLES) onBusy();
+    else clock.setTimer(SAMPLE_INTERVAL_MS, poll);
   };
-  clock.setTimer(LOOK_EVERY_MS, look);
+  clock.setTimer(SAMPLE_INTERVAL_MS, poll);
 }

@@ -10,7 +10,7 @@ import type { Node } from '../node/node.js';
  * Returns a subscribe and a publish command. Returns none if access rules exist, because the rules might deny the
  * examples.
  */
-export async function firstSteps(
+export async function exampleCommands(
   node: Pick<Node, 'app' | 'loaded' | 'config' | 'addresses'>,
   meta: MetaClient,
   hasMosquitto = programOnPath('mosquitto_sub') !== undefined,

@@ -7,7 +7,7 @@ import type { Node } from '../node/node.js';
  * Fails startup if another process with the same data directory id responds at `grpc`, this node's registered address.
  * Two processes on copies of one directory would keep replacing each other. Errors: NODE_ID_TAKEN.
  */
-export async function refuseCopy(node: Node, grpc: string | undefined): Promise<void> {
+export async function assertNotCopiedDirectory(node: Node, grpc: string | undefined): Promise<void> {
   const { config, directory, clock, tls, processId } = node;
   if (grpc === undefined) return;
   const peers = new PeerLiveness({ credentials: tls?.client, clock });
@@ -24,20 +24,20 @@ export async function refuseCopy(node: Node, grpc: string | undefined): Promise<
  * Checks a node without the meta role against the registered nodes. Fails if `meta.peers` belong to another cluster.
  * Notifies a running node that has the same id, which may be about to stop. Errors: CONFIG_INVALID.
  */
-export async function introduce(node: Node, registered: readonly NodeRecord[]): Promise<void> {
+export async function describeNode(node: Node, registered: readonly NodeRecord[]): Promise<void> {
   const { config, clock, tls, directory, processId } = node;
   const { cluster_name: clusterName, node_id: nodeId } = config;
   // Only metadata nodes are compared, because any other node may itself have the wrong cluster name.
-  const keepers = registered.filter(({ roles }) => roles.includes('meta'));
-  const stranger = keepers.find(({ cluster }) => cluster !== undefined && cluster !== clusterName);
-  const twin = registered.find((one) => one.nodeId === nodeId && one.dataDirectoryId !== directory.id);
-  const grpc = (stranger ?? twin)?.addresses['grpc'];
+  const metaNodes = registered.filter(({ roles }) => roles.includes('meta'));
+  const foreign = metaNodes.find(({ cluster }) => cluster !== undefined && cluster !== clusterName);
+  const duplicate = registered.find((one) => one.nodeId === nodeId && one.dataDirectoryId !== directory.id);
+  const grpc = (foreign ?? duplicate)?.addresses['grpc'];
   if (grpc !== undefined) {
     const peers = new PeerLiveness({ credentials: tls?.client, clock });
     await peers.introduce(grpc, { clusterName, nodeId, processId });
     peers.close();
   }
-  if (stranger === undefined) return;
-  const text = `the nodes of meta.peers belong to the cluster "${stranger.cluster}", and this one to "${clusterName}": correct cluster_name or meta.peers`;
+  if (foreign === undefined) return;
+  const text = `the nodes of meta.peers belong to the cluster "${foreign.cluster}", and this one to "${clusterName}": correct cluster_name or meta.peers`;
   throw new RuntimeError('CONFIG_INVALID', text);
 }

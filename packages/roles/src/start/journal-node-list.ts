@@ -4,7 +4,7 @@ import { listNodes } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 
 /** How long the node list is cached, because a thousand shards may fail over at once. */
-const FRESH_MS = 250;
+const CACHE_MS = 250;
 
 /**
  * `registered` selects nodes with the journal role, including a dead node for up to 10 s. `alive` also requires the
@@ -27,7 +27,7 @@ export class JournalNodeList {
 
   find(): Promise<readonly JournalNode[]> {
     const now = this.#clock.now();
-    if (this.#finding && now - this.#foundMs < FRESH_MS) return this.#finding;
+    if (this.#finding && now - this.#foundMs < CACHE_MS) return this.#finding;
     this.#foundMs = now;
     this.#finding = this.#find().catch((error: unknown) => {
       this.#finding = undefined;

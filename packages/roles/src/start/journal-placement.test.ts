@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import type { JournalNodeHoldings } from '@robustmq/journal-engine/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { Node } from '../node/node.js';
-import { hasToKeep, warnOfMessages } from './journal-placement.js';
+import { mustStoreMessages, warnOfMessages } from './journal-placement.js';
 
 const journal = (node: number, more: Partial<JournalNodeHoldings> = {}): JournalNodeHoldings => ({
   node,
@@ -19,7 +19,7 @@ const journal = (node: number, more: Partial<JournalNodeHoldings> = {}): Journal
   },
 });
 const decide = (nodes: JournalNodeHoldings[], brokers: number[] = []) =>
-  hasToKeep(4, { nodes, brokers: new Set(brokers) });
+  mustStoreMessages(4, { nodes, brokers: new Set(brokers) });
 
 it('a broker keeps messages where nobody else does, also beside brokers that do so for the same reason', () => {
   expect(decide([])).toBe(true);
@@ -45,9 +45,9 @@ it('a broker that has messages goes on until the others have them', () => {
 it('a node that becomes meta-only before it was drained says so', async () => {
   const meta = createMemoryMeta();
   const put = (key: string, value: object) => meta.put(key, Buffer.from(JSON.stringify(value)));
-  const said: string[] = [];
-  const look = async (id: number) => {
-    const node = { config: { node_id: id }, log: { warn: (text: string) => said.push(text) } };
+  const logged: string[] = [];
+  const poll = async (id: number) => {
+    const node = { config: { node_id: id }, log: { warn: (text: string) => logged.push(text) } };
     await warnOfMessages(node as unknown as Node, meta);
   };
   const shard = { name: 's', uid: 1, epoch: 1, logStart: 0, replication: 3, config: { cleanup: 'keep' } };
@@ -56,9 +56,9 @@ it('a node that becomes meta-only before it was drained says so', async () => {
   const segment = { epoch: 1, state: 'open', base: 0, generation: 0, replicas };
   await put('journal/segments/0000000001/0000000001', segment);
   for (const node of [1, 2, 3]) await put(`journal/nodes/${node}`, { incarnation: 'a' });
-  await look(2);
-  expect(said).toEqual([]);
-  await look(1);
-  expect(said).toEqual([expect.stringContaining('`robust-server journal drain 1`')]);
+  await poll(2);
+  expect(logged).toEqual([]);
+  await poll(1);
+  expect(logged).toEqual([expect.stringContaining('`robust-server journal drain 1`')]);
   await meta.close();
 });

@@ -7,8 +7,8 @@ import { type JournalNodeHoldings, listJournalNodes } from '@robustmq/journal-en
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { listNodes } from '@robustmq/node-runtime';
 import { pause } from '@robustmq/stdx/pause';
-import { type Node, takesPart } from '../node/node.js';
-import { whenThere } from '../rpc-clients/retry-until-ready.js';
+import { type Node, runsRole } from '../node/node.js';
+import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 
 const BROKERS = 'brokers-with-journal/';
 /**
@@ -16,21 +16,24 @@ const BROKERS = 'brokers-with-journal/';
  * them may still be starting its journal.
  */
 const ROLES_MS_MAX = 15_000;
-const LOOK_MS = 100;
+const POLL_INTERVAL_MS = 100;
 
 /**
  * Whether this broker also stores messages. If not, the node drops the journal role. Waits for the metadata until the
  * step's deadline.
  */
-export async function keepsMessages(node: Node, meta: MetaClient, signal: AbortSignal): Promise<boolean> {
+export async function storesMessages(node: Node, meta: MetaClient, signal: AbortSignal): Promise<boolean> {
   const here = node.config.node_id;
-  const keeps =
-    takesPart(node, 'journal') &&
-    (await whenThere(node, 'the metadata', { signal, open: () => decide(node, meta, signal) }));
-  if (keeps)
-    await whenThere(node, 'the metadata', { signal, open: () => meta.put(`${BROKERS}${here}`, Buffer.from('{}')) });
+  const stores =
+    runsRole(node, 'journal') &&
+    (await retryUntilReady(node, 'the metadata', { signal, open: () => decide(node, meta, signal) }));
+  if (stores)
+    await retryUntilReady(node, 'the metadata', {
+      signal,
+      open: () => meta.put(`${BROKERS}${here}`, Buffer.from('{}')),
+    });
   else node.roles.delete('journal');
-  return keeps;
+  return stores;
 }
 
 async function decide({ config, clock }: Node, meta: MetaClient, signal: AbortSignal): Promise<boolean> {
@@ -39,10 +42,11 @@ async function decide({ config, clock }: Node, meta: MetaClient, signal: AbortSi
   for (;;) {
     const registered = new Set((await listNodes(meta)).map(({ nodeId }) => nodeId));
     const found = await messageNodes(meta); // a node registers after its journal is listed
-    const haveAllSaid = [...config.meta.peers.keys()].every((peer) => peer === here || registered.has(peer));
+    const haveAllRegistered = [...config.meta.peers.keys()].every((peer) => peer === here || registered.has(peer));
     const isKnown = found.nodes.some(({ node }) => node === here);
-    if (!hasToKeep(here, found) || isKnown || haveAllSaid || clock.now() >= untilMs) return hasToKeep(here, found);
-    await pause(clock, LOOK_MS, signal);
+    if (!mustStoreMessages(here, found) || isKnown || haveAllRegistered || clock.now() >= untilMs)
+      return mustStoreMessages(here, found);
+    await pause(clock, POLL_INTERVAL_MS, signal);
     signal.throwIfAborted();
   }
 }
@@ -75,7 +79,7 @@ async function messageNodes(meta: MetaClient): Promise<MessageNodes> {
  * A broker that has messages continues to store them until `journal drain` has moved them. Drained nodes are ignored,
  * so draining all journal nodes moves storage to the brokers.
  */
-export function hasToKeep(here: number, { nodes, brokers }: MessageNodes): boolean {
+export function mustStoreMessages(here: number, { nodes, brokers }: MessageNodes): boolean {
   const own = nodes.find(({ node }) => node === here);
   if (own !== undefined && (own.mode === 'serves' || own.segments + own.shards > 0)) return true;
   return !nodes.some(({ node, mode }) => node !== here && mode === 'serves' && !brokers.has(node));

@@ -7,7 +7,7 @@ import type { RpcServer } from '@robustmq/node-runtime';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { checkJournal } from '../health/journal-health.js';
 import { type Node, pathOf } from '../node/node.js';
-import { copiesOfNewShards } from '../node/replica-count.js';
+import { replicationFactorForNewShards } from '../node/replica-count.js';
 import { JournalNodeList } from './journal-node-list.js';
 import { openTier } from './journal-tier.js';
 import { LostRecords } from './lost-records.js';
@@ -18,7 +18,7 @@ export interface JournalRole extends AsyncDisposable {
   /** See Journal.handOver(). */
   handOver(removed: () => readonly number[]): Promise<void>;
   /** Whether all shards are local, so that no request goes to another node. */
-  readonly isAlone: boolean;
+  readonly isStandalone: boolean;
 }
 
 /**
@@ -32,7 +32,7 @@ export async function startJournalRole(
   leftAlone: 'waits' | 'goes on' = 'waits',
 ): Promise<JournalRole> {
   const { config, clock, prng, disk, log, metrics } = node;
-  const replicationFactor = await copiesOfNewShards(node.loaded, meta.client);
+  const replicationFactor = await replicationFactorForNewShards(node.loaded, meta.client);
   const { data_dirs: directories } = config.journal;
   const options = {
     directory: directories.length === 0 ? pathOf(node, 'journal') : directories,
@@ -54,7 +54,7 @@ export async function startJournalRole(
   // Replicated shards need the replica transport regardless of the current settings. A recovered cluster has such
   // shards too.
   const hasShared = (await mostCopiesOfShards(meta.client)) > 1 || (await isRecovered(meta.client));
-  const alone = isAlone(node) && !hasShared;
+  const alone = isStandalone(node) && !hasShared;
   const transport = alone ? undefined : replicaTransport(node, meta.client, rpc);
   const journal = await startJournal(options, {
     disk,
@@ -73,11 +73,11 @@ export async function startJournalRole(
   const service = mountJournalService(options, { storage, claims, onLeft, clock, rpc, metrics });
   const lost = new LostRecords(meta.client, clock, node.app.name);
   await lost.log(log.child({ part: 'journal' }));
-  node.health.bind('storage', () => lost.besides(checkJournal(journal)));
+  node.health.bind('storage', () => lost.appendTo(checkJournal(journal)));
   return {
     storage,
     handOver: (removed) => journal.handOver(removed),
-    isAlone: alone,
+    isStandalone: alone,
     [Symbol.asyncDispose]: async () => {
       service.close();
       await journal.close();
@@ -89,9 +89,9 @@ export async function startJournalRole(
 
 /**
  * Whether the settings name no other journal node. A recovered node may still have shards of other nodes;
- * JournalRole.isAlone accounts for that.
+ * JournalRole.isStandalone accounts for that.
  */
-export function isAlone({ config: { meta, journal } }: Node): boolean {
+export function isStandalone({ config: { meta, journal } }: Node): boolean {
   return meta.backend !== 'etcd' && meta.peers.size <= 1 && journal.replication_factor === 1;
 }
 

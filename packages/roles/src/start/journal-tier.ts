@@ -7,7 +7,7 @@ import type { Node } from '../node/node.js';
 import { withSetting } from './storage-role.js';
 
 /** How long startup waits for the object store. A healthy store responds within a second. */
-const PATIENCE_MS = 5_000;
+const PROBE_MS_MAX = 5_000;
 
 /**
  * Returns undefined if no store is configured. An unreachable store does not block startup, because segments stay on
@@ -19,11 +19,11 @@ export async function openTier(node: Node): Promise<S3Objects | undefined> {
   if (bucket === undefined) return undefined;
   const credentials =
     id === undefined || secret === undefined ? {} : { credentials: { accessKeyId: id, secretAccessKey: secret } };
-  const place = { bucket, prefix: `${prefix}${node.config.cluster_name}/journal/`, ...credentials };
+  const location = { bucket, prefix: `${prefix}${node.config.cluster_name}/journal/`, ...credentials };
   let objects: S3Objects | undefined;
   try {
     objects = await S3Objects.load({
-      ...place,
+      ...location,
       ...(endpoint === undefined ? {} : { endpoint }),
       ...(node.loaded.given.has('journal.tier.region') && { region }), // otherwise the SDK resolves it
     });
@@ -38,13 +38,13 @@ export async function openTier(node: Node): Promise<S3Objects | undefined> {
 /** Rejects only on a permanent error. */
 async function probe(objects: S3Objects, { clock, log }: Node): Promise<void> {
   let stopWaiting = () => {};
-  const silence = new Promise<never>((_, reject) => {
-    const giveUp = () => reject(new StorageError('UNAVAILABLE', `it said nothing for ${PATIENCE_MS} ms`));
-    const timer = clock.setTimer(PATIENCE_MS, giveUp);
+  const timeout = new Promise<never>((_, reject) => {
+    const onTimeout = () => reject(new StorageError('UNAVAILABLE', `it said nothing for ${PROBE_MS_MAX} ms`));
+    const timer = clock.setTimer(PROBE_MS_MAX, onTimeout);
     stopWaiting = () => timer.cancel();
   });
   try {
-    await Promise.race([objects.probe(), silence]);
+    await Promise.race([objects.probe(), timeout]);
   } catch (error) {
     if (!(error instanceof StorageError) || error.next === 'never') throw error;
     log.warn({ part: 'journal' }, `segments stay on this disk until the object store answers: ${errorMessage(error)}`);

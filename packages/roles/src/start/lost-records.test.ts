@@ -7,12 +7,12 @@ import { LostRecords } from './lost-records.js';
 it('tells at once what is lost, also while the metadata does not answer', async () => {
   const clock = new ManualClock();
   const value = Buffer.from(JSON.stringify({ shard: 's', from: 1, to: 5, end: 'known', atMs: 0 }));
-  let answer: Promise<unknown> = Promise.resolve({ kvs: [{ key: 'journal/lost/1/1', value }] });
-  const lost = new LostRecords({ range: () => answer } as unknown as MetaClient, clock, 'broker-only');
+  let response: Promise<unknown> = Promise.resolve({ kvs: [{ key: 'journal/lost/1/1', value }] });
+  const lost = new LostRecords({ range: () => response } as unknown as MetaClient, clock, 'broker-only');
   await lost.log(nullLogger);
-  answer = new Promise(() => {});
-  for (let asked = 0; asked < 3; asked++) {
-    expect(lost.besides({ ok: true })).toEqual({
+  response = new Promise(() => {});
+  for (let request = 0; request < 3; request++) {
+    expect(lost.appendTo({ ok: true })).toEqual({
       ok: true,
       detail: expect.stringMatching(/1 ranges of records.*`broker-only losses confirm`/),
     });

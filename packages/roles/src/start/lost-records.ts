@@ -8,14 +8,14 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 
 /** How long the result is cached, because health may be polled many times a second. */
-const FRESH_MS = 10_000;
+const CACHE_MS = 10_000;
 
 export class LostRecords {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
   readonly #program: string;
   #text: string | undefined;
-  #lookedMs = Number.NEGATIVE_INFINITY;
+  #checkedMs = Number.NEGATIVE_INFINITY;
 
   /** `program` is the executable that has the `losses confirm` command. */
   constructor(meta: MetaClient, clock: Clock, program: string) {
@@ -39,11 +39,11 @@ export class LostRecords {
    * Adds lost records to a passing health check. The list is refreshed in the background, because the metadata may have
    * no leader. A later caller sees the change.
    */
-  besides(result: CheckResult): CheckResult {
+  appendTo(result: CheckResult): CheckResult {
     if (!result.ok) return result;
     const now = this.#clock.now();
-    if (now - this.#lookedMs >= FRESH_MS) {
-      this.#lookedMs = now;
+    if (now - this.#checkedMs >= CACHE_MS) {
+      this.#checkedMs = now;
       lostRanges(this.#meta).then(
         (ranges) => {
           this.#text = this.#textOf(ranges);

@@ -13,12 +13,12 @@ import {
 import { MiB } from '@robustmq/stdx/byte-size';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { writeKnownMembers } from '../data-directory/known-members.js';
-import { lastLook } from '../health/cached-probe.js';
+import { cachedProbe } from '../health/cached-probe.js';
 import { ETCD_ALARMS, MetadataWrites } from '../health/metadata-writes.js';
 import { watchMissingPeers } from '../health/missing-peers.js';
-import { closesWhenRecalled, type Node, pathOf, takesPart } from '../node/node.js';
+import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
 import { metaClientFor } from '../rpc-clients/meta-client.js';
-import { refuseCopy } from './identity-conflicts.js';
+import { assertNotCopiedDirectory } from './identity-conflicts.js';
 import { RestoreWatch } from './restore-watch.js';
 
 export interface MetaRole extends AsyncDisposable {
@@ -30,7 +30,7 @@ export interface MetaRole extends AsyncDisposable {
 }
 
 /** The timeout of the metadata health probe. */
-const LOOK_MS_MAX = 800;
+const PROBE_MS_MAX = 800;
 
 /** The largest timeout that startMeta accepts; the start step has a deadline of its own. */
 const START_TIMEOUT_MS_MAX = 600_000;
@@ -46,7 +46,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
   const peers = [...config.meta.peers].map(([id, address]) => [String(id), formatAddress(address)] as const);
   // A single node also advertises its address, for etcdctl and for nodes that join later.
   const own = { [config.node_id]: formatAddress({ host: config.advertise_host, port: rpc.address.port }) };
-  if (peers.length > 1) await refuseCopy(node, peers.find(([id]) => id === String(config.node_id))?.[1]);
+  if (peers.length > 1) await assertNotCopiedDirectory(node, peers.find(([id]) => id === String(config.node_id))?.[1]);
   using _missing = watchMissingPeers(node);
   let isRemoved = false;
   const meta = await startMeta(
@@ -79,14 +79,14 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
       },
     },
   );
-  const close = closesWhenRecalled(node, () => meta.close());
+  const close = closeOnRecovery(node, () => meta.close());
   if (peers.length <= 1 && !meta.isWritable()) {
     const refusal = noSpace(node, meta);
     await close();
     throw refusal;
   }
   const writes = new MetadataWrites('embedded', meta.client, clock);
-  node.health.bind('metadata', () => standingOf(meta, writes));
+  node.health.bind('metadata', () => metadataHealth(meta, writes));
   const otherGroups = config.meta.groups.filter((group) => group !== 'metadata');
   const others = new Map<GroupName, MetaClient>(
     otherGroups.map((group) => [group, writes.monitored(meta.group(group).client)]),
@@ -111,7 +111,7 @@ function noSpace({ config }: Node, meta: MetaService): MetaError {
 }
 
 /** A full disk does not make a node unready, because it still serves reads and another node could do no better. */
-async function standingOf(meta: MetaService, writes: MetadataWrites): Promise<CheckResult> {
+async function metadataHealth(meta: MetaService, writes: MetadataWrites): Promise<CheckResult> {
   if (!meta.isReady()) return { ok: false, reason: meta.whyLeaderless() ?? NO_QUORUM };
   const warnings = meta.warnings();
   if (warnings.length === 0) return await writes.check('after a failure');
@@ -129,29 +129,29 @@ export function metaHint({ config }: Pick<Node, 'config'>): string {
   }
   const peers = [...config.meta.peers.values()].map(formatAddress).join(', ');
   if (peers === '') return '';
-  const todo = `The metadata nodes are ${peers} (meta.peers): are enough of them started, and can they be reached?`;
-  const unreached = whyUnreached(config);
-  return unreached === undefined ? todo : `${todo} ${unreached}`;
+  const advice = `The metadata nodes are ${peers} (meta.peers): are enough of them started, and can they be reached?`;
+  const unreached = explainUnreachable(config);
+  return unreached === undefined ? advice : `${advice} ${unreached}`;
 }
 
 /**
  * Returns a warning if gRPC is bound to loopback but peers are on other machines. This is not an error, because a
  * tunnel may be in use.
  */
-export function whyUnreached({ node_id: here, grpc, meta }: Config): string | undefined {
+export function explainUnreachable({ node_id: here, grpc, meta }: Config): string | undefined {
   if (!isLoopback(grpc.bind.host)) return undefined;
   const elsewhere = [...meta.peers].filter(([node, { host }]) => node !== here && !isLoopback(host));
   if (elsewhere.length === 0) return undefined;
   const who = elsewhere.map(([node, address]) => `node ${node} (${formatAddress(address)})`).join(' and ');
-  const todo = `Unless a tunnel leads here, set it to 0.0.0.0:${grpc.bind.port}`;
-  return `grpc.bind is ${formatAddress(grpc.bind)}, which only this machine reaches, and not ${who}. ${todo}`;
+  const advice = `Unless a tunnel leads here, set it to 0.0.0.0:${grpc.bind.port}`;
+  return `grpc.bind is ${formatAddress(grpc.bind)}, which only this machine reaches, and not ${who}. ${advice}`;
 }
 
 /** Waits until a metadata node or etcd responds, up to the step's deadline. */
 export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<MetaRole> {
   const { config, clock, prng, log } = node;
   const deps = { clock, logger: log.child({ part: 'meta' }) };
-  const onMembers = (members: KnownMembers) => void remember(node, members);
+  const onMembers = (members: KnownMembers) => void persistMembers(node, members);
   const client = await metaClientFor(config, { ...deps, onMembers, prng: prng.fork('meta') });
   const others = new Map<GroupName, MetaClient>();
   for (const group of config.meta.groups) {
@@ -160,7 +160,7 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
   }
   try {
     using _missing = watchMissingPeers(node);
-    await firstAnswer(node, { client, signal });
+    await awaitFirstResponse(node, { client, signal });
   } catch (error) {
     await client.close();
     throw error;
@@ -168,15 +168,15 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
   const writes = new MetadataWrites(config.meta.backend, client, clock);
   for (const [group, other] of others) others.set(group, writes.monitored(other));
   const check = async () => {
-    const [read, written] = await Promise.all([lookAt(node, client), writes.check('always')]);
+    const [read, written] = await Promise.all([probeMetadata(node, client), writes.check('always')]);
     return read.ok ? written : read;
   };
-  node.health.bind('metadata', lastLook(check, clock));
+  node.health.bind('metadata', cachedProbe(check, clock));
   const restores = config.meta.backend === 'etcd' ? new RestoreWatch({ ...deps, meta: client }) : undefined;
   // A journal cannot restart within the process, and must not continue with segments that the metadata no longer has.
   const first = restores?.next;
   first?.addEventListener('abort', () => {
-    if (takesPart(node, 'journal')) node.context.fail(first.reason);
+    if (runsRole(node, 'journal')) node.context.fail(first.reason);
   });
   return {
     client: writes.client,
@@ -190,7 +190,7 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
 }
 
 /** Persists the addresses of the metadata nodes for the next start. */
-async function remember({ disk, config, log }: Node, members: KnownMembers): Promise<void> {
+async function persistMembers({ disk, config, log }: Node, members: KnownMembers): Promise<void> {
   const { addresses } = members;
   try {
     await writeKnownMembers(disk, config.data_path, members);
@@ -201,7 +201,7 @@ async function remember({ disk, config, log }: Node, members: KnownMembers): Pro
 }
 
 /** Retries until a node responds. Each attempt tries every node. Throws permanent errors. */
-async function firstAnswer(
+async function awaitFirstResponse(
   { config, log }: Node,
   { client, signal }: { readonly client: MetaClient; readonly signal: AbortSignal },
 ): Promise<void> {
@@ -210,8 +210,8 @@ async function firstAnswer(
       await client.get(WELL_KNOWN_KEY, { signal });
       return;
     } catch (error) {
-      const mayComeUp = error instanceof CodedError && (error.next === 'later' || error.next === 'unknown');
-      if (!mayComeUp || signal.aborted) throw error;
+      const isRetryable = error instanceof CodedError && (error.next === 'later' || error.next === 'unknown');
+      if (!isRetryable || signal.aborted) throw error;
       // watchMissingPeers() logs unreachable metadata nodes.
       if (config.meta.backend === 'etcd' && attempt === 1) log.warn(`waiting for the metadata: ${errorMessage(error)}`);
     }
@@ -221,8 +221,8 @@ async function firstAnswer(
 /** The key is arbitrary. The probe only checks that a linearizable read succeeds. */
 const WELL_KNOWN_KEY = 'nodes/';
 
-async function lookAt({ config, clock }: Node, client: MetaClient): Promise<CheckResult> {
-  const limit = limitedSignal({ afterMs: LOOK_MS_MAX, clock });
+async function probeMetadata({ config, clock }: Node, client: MetaClient): Promise<CheckResult> {
+  const limit = limitedSignal({ afterMs: PROBE_MS_MAX, clock });
   try {
     await client.get(WELL_KNOWN_KEY, { signal: limit.signal });
     return { ok: true };

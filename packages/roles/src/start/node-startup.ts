@@ -18,44 +18,51 @@ import {
 } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
-import { SilentNodes } from '../claim/silent-nodes.js';
+import { UnreachableNodes } from '../claim/silent-nodes.js';
 import { writeAdminToken } from '../data-directory/admin-token.js';
-import { noteServer } from '../data-directory/running-server.js';
+import { writeServerFile } from '../data-directory/running-server.js';
 import { serveDashboard } from '../http-api/dashboard.js';
 import { History } from '../http-api/metrics-history.js';
-import { ownNode } from '../http-api/query-handlers.js';
-import { closedRoutes } from '../http-api/routes/protected-routes.js';
-import { ageLiveObjects, ageNewClients } from '../memory/gc-tuning.js';
-import { returnMemory } from '../memory/idle-memory-release.js';
-import { SharedAddress } from '../node/address-conflicts.js';
-import { AllNodes } from '../node/cluster-fan-out.js';
-import { type Node, takesPart } from '../node/node.js';
-import { clientsInWords, messagesInWords } from '../node/status-descriptions.js';
-import { whenThere } from '../rpc-clients/retry-until-ready.js';
-import { ownAnswers, summaryOf } from './broker-requests.js';
-import { watchCore } from './cpu-saturation.js';
-import { introduce, refuseCopy } from './identity-conflicts.js';
+import { createQueryHandler } from '../http-api/query-handlers.js';
+import { protectedRoutes } from '../http-api/routes/protected-routes.js';
+import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
+import { releaseIdleMemory } from '../memory/idle-memory-release.js';
+import { AddressConflicts } from '../node/address-conflicts.js';
+import { ClusterFanOut } from '../node/cluster-fan-out.js';
+import { type Node, runsRole } from '../node/node.js';
+import { describeClients, describeStorage } from '../node/status-descriptions.js';
+import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
+import { localHandlers, summaryOf } from './broker-requests.js';
+import { watchCpuSaturation } from './cpu-saturation.js';
+import { assertNotCopiedDirectory, describeNode } from './identity-conflicts.js';
 import type { JournalRole } from './journal-role.js';
-import { whyUnreached } from './meta-role.js';
+import { explainUnreachable } from './meta-role.js';
 import { withAllTakenPorts } from './port-conflicts.js';
 import { adviceFor, thisMachine } from './process-count.js';
 import { followRemovedNodes } from './removed-nodes.js';
-import { dashboardLink, firstScreen, hasDashboard, showScreen, terminalScreen, tookInWords } from './startup-banner.js';
+import {
+  bannerLogLines,
+  dashboardUrl,
+  formatStartupTime,
+  hasDashboard,
+  showBanner,
+  terminalBanner,
+} from './startup-banner.js';
 
 /**
  * How long a started node may take to become ready. An election takes one or two seconds, or longer on a busy machine.
  */
 const READY_MS_MAX = 30_000;
-const LOOK_MS = 100;
+const POLL_INTERVAL_MS = 100;
 
 /** Starts the gRPC server. Services that are not mounted yet respond with UNAVAILABLE. */
 export async function startGrpc(node: Node): Promise<RpcServer> {
   const { config, log, clock, health, steps } = node;
   const history = new History(node);
-  node.facts.ask = ownNode({ ...node, history, summary: () => summaryOf(node) });
+  node.facts.ask = createQueryHandler({ ...node, history, summary: () => summaryOf(node) });
   const services = [
-    ...(takesPart(node, 'meta') ? META_SERVICES : []),
-    ...(takesPart(node, 'journal') ? [...JOURNAL_SERVICES, ...REPLICA_SERVICES] : []),
+    ...(runsRole(node, 'meta') ? META_SERVICES : []),
+    ...(runsRole(node, 'journal') ? [...JOURNAL_SERVICES, ...REPLICA_SERVICES] : []),
   ];
   const rpc = await startRpcServer(
     {
@@ -68,12 +75,12 @@ export async function startGrpc(node: Node): Promise<RpcServer> {
       directoryId: node.directory.id,
       node: { clusterName: config.cluster_name, nodeId: config.node_id },
     },
-    { log: log.child({ part: 'grpc' }), clock, health, answers: ownAnswers(node), activity: () => steps.activity },
+    { log: log.child({ part: 'grpc' }), clock, health, answers: localHandlers(node), activity: () => steps.activity },
   ).catch(async (error: unknown) => {
     throw await withAllTakenPorts(error, config, node.addresses.values());
   });
   node.addresses.set('grpc', formatAddress(rpc.address));
-  const unreached = whyUnreached(config);
+  const unreached = explainUnreachable(config);
   if (unreached !== undefined) log.warn(unreached);
   return rpc;
 }
@@ -86,12 +93,12 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
   const { config, loaded, log, clock, health, metrics } = node;
   const { bind } = config.http;
   if (bind === 'off') {
-    await noteServer(node);
+    await writeServerFile(node);
     return undefined;
   }
   // before the metadata is available
-  const allNodes = () => node.facts.allNodes ?? new AllNodes(node, ownAnswers(node));
-  const dashboard = serveDashboard(node, allNodes);
+  const fanOut = () => node.facts.fanOut ?? new ClusterFanOut(node, localHandlers(node));
+  const dashboard = serveDashboard(node, fanOut);
   const token = await writeAdminToken(config.data_path).catch((error: unknown) => {
     log.debug(`admin.token was not written: ${errorMessage(error)}`);
     return undefined;
@@ -99,20 +106,20 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
   const deps = {
     ...{ log: log.child({ part: 'http' }), clock, health, metrics },
     status: () => statusOf(node),
-    clients: (matching: string) => allNodes().clients(matching),
+    clients: (matching: string) => fanOut().clients(matching),
     brokers: async () => {
       const isBridging = node.facts.orphanedQueues !== undefined;
       const [all, silent, asked] = await Promise.all([
-        allNodes().brokers(),
+        fanOut().brokers(),
         node.facts.silentNodes?.list() ?? [],
-        isBridging && allNodes().ask('bridges', () => ({}), { whom: 'brokers', without: [] }),
+        isBridging && fanOut().query('bridges', () => ({}), { targets: 'brokers', without: [] }),
       ]);
-      const hasAnswered = new Set(all.answers.map((answer) => answer.node)); // such a node has only lost the metadata
-      const silentNodes = silent.filter((one) => !hasAnswered.has(one.node));
+      const hasResponded = new Set(all.answers.map((response) => response.node)); // such a node has only lost the metadata
+      const silentNodes = silent.filter((one) => !hasResponded.has(one.node));
       return { ...all, silentNodes, ...(asked ? { bridges: asked.answers } : {}) };
     },
     others: dashboard.handler,
-    refuses: closedRoutes({ config, token, identify: dashboard.identify }),
+    refuses: protectedRoutes({ config, token, identify: dashboard.identify }),
   };
   const tls = await loadHttpTls(config.http.tls);
   const http = await startHttpServer({ bind, tls }, deps).catch(async (error: unknown) => {
@@ -133,7 +140,7 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     },
   });
   node.addresses.set('http', formatAddress(http.address));
-  await noteServer(node);
+  await writeServerFile(node);
   return http;
 }
 
@@ -156,12 +163,12 @@ async function statusOf(node: Node): Promise<object> {
     connections: facts.connections?.(),
     brokers: facts.brokers?.(),
     processes: facts.processes?.(),
-    silentNodes: await facts.silentNodes?.listAgain(),
+    silentNodes: await facts.silentNodes?.refresh(),
     dashboard: hasDashboard(node),
     ...(isBroker
       ? {
-          messages: messagesInWords({ ...config, roles: [...roles] }, await facts.copies?.()),
-          clients: clientsInWords(config),
+          messages: describeStorage({ ...config, roles: [...roles] }, await facts.copies?.()),
+          clients: describeClients(config),
         }
       : {}),
   };
@@ -186,10 +193,10 @@ export async function startRegistration(
 ): Promise<NodeRegistration> {
   const { app, config, context, clock, log, health, directory, steps } = node;
   const removed = () => node.facts.removedMembers?.() ?? [];
-  if (!takesPart(node, 'meta')) {
+  if (!runsRole(node, 'meta')) {
     const registered = await listNodes(meta, { signal }).catch(() => []); // registerNode() waits for the metadata
-    await refuseCopy(node, registered.find(({ nodeId }) => nodeId === config.node_id)?.addresses['grpc']);
-    await introduce(node, registered);
+    await assertNotCopiedDirectory(node, registered.find(({ nodeId }) => nodeId === config.node_id)?.addresses['grpc']);
+    await describeNode(node, registered);
   }
   const registration = await registerNode(
     {
@@ -215,32 +222,32 @@ export async function startRegistration(
   );
   health.bind('registration', () => registration.check());
   node.facts.meta = meta;
-  node.facts.allNodes = new AllNodes(node, ownAnswers(node), meta);
-  node.facts.silentNodes = new SilentNodes({ meta, clock, log, removed });
-  const untilStopped = AbortSignal.any([context.stopSignal, node.recalled]);
-  const address = new SharedAddress(config, (text) => log.warn(text));
-  void node.facts.allNodes.follow(untilStopped, (nodes) => address.look(nodes));
+  node.facts.fanOut = new ClusterFanOut(node, localHandlers(node), meta);
+  node.facts.silentNodes = new UnreachableNodes({ meta, clock, log, removed });
+  const untilStopped = AbortSignal.any([context.stopSignal, node.recoveryRequested]);
+  const address = new AddressConflicts(config, (text) => log.warn(text));
+  void node.facts.fanOut.follow(untilStopped, (nodes) => address.check(nodes));
   void node.facts.silentNodes.follow(untilStopped);
   if (journal) void followRemovedNodes({ meta, clock, removed }, untilStopped);
   return registration;
 }
 
 /** Updates the registered addresses. Clients are served while this waits for the metadata. */
-async function tellAddresses(node: Node, registration: NodeRegistration): Promise<void> {
-  const signal = AbortSignal.any([node.context.stopSignal, node.recalled]);
+async function registerAddresses(node: Node, registration: NodeRegistration): Promise<void> {
+  const signal = AbortSignal.any([node.context.stopSignal, node.recoveryRequested]);
   const open = async () => {
     await registration.update({ addresses: advertised(node) });
-    if (takesPart(node, 'broker')) await node.facts.silentNodes?.expect({ ...node.config, roles: [...node.roles] });
+    if (runsRole(node, 'broker')) await node.facts.silentNodes?.expect({ ...node.config, roles: [...node.roles] });
   };
-  await whenThere(node, 'the metadata', { signal, open });
+  await retryUntilReady(node, 'the metadata', { signal, open });
 }
 
 /** Reports that the broker has restarted and is listening again. */
 export async function reportServingAgain(node: Node, registration: NodeRegistration): Promise<void> {
-  await tellAddresses(node, registration);
+  await registerAddresses(node, registration);
   node.steps.note(undefined);
   if (node.health.standsBy !== undefined) return; // the broker was replaced again
-  await noteServer(node);
+  await writeServerFile(node);
   node.log.info(Object.fromEntries(node.addresses), 'this node serves clients again');
 }
 
@@ -253,7 +260,7 @@ interface Missing {
 /**
  * Returns undefined when the node is ready. Retries failed checks for a while, because an election may be in progress.
  */
-async function whatIsMissing({ health, clock, steps }: Node): Promise<Missing | undefined> {
+async function awaitReadiness({ health, clock, steps }: Node): Promise<Missing | undefined> {
   const untilMs = clock.now() + READY_MS_MAX;
   for (;;) {
     const { status, checks } = await health.report();
@@ -264,7 +271,7 @@ async function whatIsMissing({ health, clock, steps }: Node): Promise<Missing | 
     if (clock.now() >= untilMs || health.standsBy !== undefined)
       return { why, serves: failing.some(({ serves }) => serves === undefined) ? 'nothing' : 'unknown' };
     steps.note(why);
-    await pause(clock, LOOK_MS);
+    await pause(clock, POLL_INTERVAL_MS);
   }
 }
 
@@ -274,38 +281,46 @@ async function whatIsMissing({ health, clock, steps }: Node): Promise<Missing | 
  * client.
  */
 export async function reportReady(node: Node, registration: NodeRegistration): Promise<void> {
-  returnMemory(node.clock, node.recalled);
-  ageLiveObjects();
+  releaseIdleMemory(node.clock, node.recoveryRequested);
+  promoteLiveObjects();
   if (node.facts.connections !== undefined)
-    ageNewClients(node.clock, () => node.facts.connections?.() ?? 0, node.recalled);
+    promoteNewClients(node.clock, () => node.facts.connections?.() ?? 0, node.recoveryRequested);
   adviseCores(node);
-  await tellAddresses(node, registration);
-  const missing = await whatIsMissing(node);
+  await registerAddresses(node, registration);
+  const missing = await awaitReadiness(node);
   if (node.health.standsBy !== undefined) return; // another broker took over; reportServingAgain() reports later
   if (missing?.serves === 'nothing')
     throw new RuntimeError('START_FAILED', `everything is started, and not ready: ${missing.why}`);
   const state = missing?.serves === 'reads' ? 'started for reading only' : 'started, and not ready';
   if (missing) node.log.warn(`${state}, until that ends: ${missing.why}`);
-  const copies = await node.facts.copies?.();
+  const replicas = await node.facts.copies?.();
   if (node.log.show) {
     const columns = process.stdout.columns || undefined; // some terminals have no size
-    const dashboard = await dashboardLink(node);
-    showScreen(
+    const dashboard = await dashboardUrl(node);
+    showBanner(
       node,
-      terminalScreen(asItServes(node), { state: `is ready${tookInWords(node)}`, copies, dashboard, columns }),
+      terminalBanner(withEffectiveRoles(node), {
+        state: `is ready${formatStartupTime(node)}`,
+        copies: replicas,
+        dashboard,
+        columns,
+      }),
     );
-  } else for (const line of firstScreen(asItServes(node), copies)) node.log.info(line);
+  } else for (const line of bannerLogLines(withEffectiveRoles(node), replicas)) node.log.info(line);
 }
 
-function adviseCores({ facts, clock, log, context, recalled }: Node): void {
+function adviseCores({ facts, clock, log, context, recoveryRequested }: Node): void {
   const advice = adviceFor(thisMachine());
   if (advice === undefined || facts.connections === undefined || facts.processes !== undefined) return;
   const cpuMs = () => {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1000;
   };
-  watchCore({ clock, cpuMs, onBusy: () => log.warn(advice) }, AbortSignal.any([context.stopSignal, recalled]));
+  watchCpuSaturation(
+    { clock, cpuMs, onBusy: () => log.warn(advice) },
+    AbortSignal.any([context.stopSignal, recoveryRequested]),
+  );
 }
 
 /** Returns the node with its effective roles, which may be fewer than the configured roles. */
-const asItServes = (node: Node): Node => ({ ...node, config: { ...node.config, roles: [...node.roles] } });
+const withEffectiveRoles = (node: Node): Node => ({ ...node, config: { ...node.config, roles: [...node.roles] } });

@@ -35,8 +35,8 @@ export async function withAllTakenPorts(error: unknown, config: Config, own: Ite
     return new RuntimeError('PORT_IN_USE', message, { cause: error });
   }
   const ports = taken.map(({ bind }) => formatAddress(bind)).join(', ');
-  const todo = `Stop the other program (ss -ltnp shows it), or start this one with ports of its own: ${flags.join(' ')}`;
-  return new RuntimeError('PORT_IN_USE', `the ports ${ports} are in use. ${todo}`, { cause: error });
+  const advice = `Stop the other program (ss -ltnp shows it), or start this one with ports of its own: ${flags.join(' ')}`;
+  return new RuntimeError('PORT_IN_USE', `the ports ${ports} are in use. ${advice}`, { cause: error });
 }
 
 /** QUIC is excluded because it uses UDP. */

@@ -34,11 +34,11 @@ export interface ProcessPlan {
 }
 
 /** Errors: CONFIG_INVALID if several processes are requested but cannot share a port. */
-export function processCount(asked: number | 'auto', machine: Machine): ProcessPlan {
-  const obstacle = asked === 1 ? undefined : obstacleOn(machine);
-  if (obstacle === undefined) return planOf(asked === 'auto' ? Math.min(machine.cores, AUTO_MAX) : asked);
-  if (asked === 'auto') return { ...planOf(1), why: `mqtt.processes = "auto" is 1 here: ${obstacle}` };
-  throw new RuntimeError('CONFIG_INVALID', `mqtt.processes is ${asked}, and only 1 is possible here: ${obstacle}`);
+export function processCount(request: number | 'auto', machine: Machine): ProcessPlan {
+  const obstacle = request === 1 ? undefined : obstacleOn(machine);
+  if (obstacle === undefined) return planOf(request === 'auto' ? Math.min(machine.cores, AUTO_MAX) : request);
+  if (request === 'auto') return { ...planOf(1), why: `mqtt.processes = "auto" is 1 here: ${obstacle}` };
+  throw new RuntimeError('CONFIG_INVALID', `mqtt.processes is ${request}, and only 1 is possible here: ${obstacle}`);
 }
 
 const planOf = (processes: number): ProcessPlan => ({

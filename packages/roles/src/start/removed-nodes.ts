@@ -14,20 +14,20 @@ interface RemovedNodesDeps {
 }
 
 /** The poll interval. The metadata is queried only while a removed node may still be running. */
-const LOOK_EVERY_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 
 /** Runs until the signal aborts. Every node may run this, because the changes are idempotent. */
 export async function followRemovedNodes(
   { meta, clock, removed }: RemovedNodesDeps,
   signal: AbortSignal,
 ): Promise<void> {
-  const leftOut = new Set<number>();
+  const excluded = new Set<number>();
   while (!signal.aborted) {
-    for (const node of removed().filter((one) => !leftOut.has(one))) {
+    for (const node of removed().filter((one) => !excluded.has(one))) {
       // the metadata has its own health check
       const outcome = await leaveJournalNodeOut(meta, node).catch(() => 'not asked');
-      if (outcome === 'left out') leftOut.add(node);
+      if (outcome === 'left out') excluded.add(node);
     }
-    await pause(clock, LOOK_EVERY_MS, signal);
+    await pause(clock, POLL_INTERVAL_MS, signal);
   }
 }

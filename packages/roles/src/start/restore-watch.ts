@@ -14,7 +14,7 @@ import { WRITE_PROBE } from '../health/metadata-writes.js';
 const MARKER_KEY = 'restore-marker';
 const CHECK_EVERY_MS = 1_000;
 const MARK_EVERY_MS = 5_000;
-const WHAT_IS_LOST = 'changes of users, access rules, bans, sessions and subscriptions since its snapshot are lost';
+const LOSS_DESCRIPTION = 'changes of users, access rules, bans, sessions and subscriptions since its snapshot are lost';
 
 interface MarkerState {
   /** The revision of the whole store. */
@@ -80,7 +80,7 @@ export class RestoreWatch {
     const { revision, version, modRevision } = state;
     this.#seen = { revision, version };
     if (isEarlier(state)) {
-      const text = `etcd was restored to an earlier state: ${WHAT_IS_LOST}`;
+      const text = `etcd was restored to an earlier state: ${LOSS_DESCRIPTION}`;
       logger.error({ revision, revisionBefore: before.revision }, text);
       this.#isLossUnrecorded = true;
       const restored = this.#next;
@@ -88,7 +88,11 @@ export class RestoreWatch {
       restored.abort(new MetaError('FUTURE_REVISION', text));
     }
     if (this.#isLossUnrecorded) {
-      const loss = { kind: 'metadata', why: `etcd was restored, and ${WHAT_IS_LOST}`, atMs: clock.wallTime() } as const;
+      const loss = {
+        kind: 'metadata',
+        why: `etcd was restored, and ${LOSS_DESCRIPTION}`,
+        atMs: clock.wallTime(),
+      } as const;
       await meta.transact({ when: [], then: [new LossStore(meta, clock).recording(loss)] }, { signal });
       this.#isLossUnrecorded = false;
     } else if (revision > modRevision && clock.now() - this.#markedMs >= MARK_EVERY_MS) {

@@ -9,11 +9,11 @@ import { pause } from '@robustmq/stdx/pause';
 import type { Node } from '../node/node.js';
 
 /** The fraction of the shutdown deadline available for draining. The rest is reserved for closing. */
-const PART_OF_STOP = 0.75;
+const DRAIN_FRACTION = 0.75;
 /** The interval at which a drained broker checks whether any peer accepts clients. */
-const LOOK_MS = 1000;
+const CHECK_INTERVAL_MS = 1000;
 /** The number of consecutive checks that must find no such peer, because a peer may only have been slow. */
-const LOOKS_ALONE = 2;
+const CHECKS_WITHOUT_PEER = 2;
 
 export class SharedBroker implements AsyncDisposable {
   readonly #node: Pick<Node, 'config' | 'context' | 'clock' | 'log' | 'health'>;
@@ -67,10 +67,10 @@ export class SharedBroker implements AsyncDisposable {
   async #serveWhenNeeded(signal: AbortSignal): Promise<void> {
     const { config, clock, log } = this.#node;
     for (let alone = 0; ; ) {
-      await pause(clock, LOOK_MS, signal);
+      await pause(clock, CHECK_INTERVAL_MS, signal);
       if (signal.aborted) return;
       alone = this.#broker.othersTakeClients ? 0 : alone + 1;
-      if (alone < LOOKS_ALONE) continue;
+      if (alone < CHECKS_WITHOUT_PEER) continue;
       alone = 0;
       try {
         await this.#serve();
@@ -85,14 +85,14 @@ export class SharedBroker implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#drained.abort();
     const { stopSignal, shutdownRequested } = this.#node.context;
-    if (stopSignal.aborted && (await shutdownRequested()).kind === 'signal') await this.#emptyInTime();
+    if (stopSignal.aborted && (await shutdownRequested()).kind === 'signal') await this.#drainWithinDeadline();
     await this.#broker.close();
   }
 
-  async #emptyInTime(): Promise<void> {
+  async #drainWithinDeadline(): Promise<void> {
     const { config, clock, log } = this.#node;
     const { drain_delay_seconds: delay, drain_seconds: over, redirect } = config.mqtt.cluster;
-    const allowedMs = config.shutdown.deadline_ms * PART_OF_STOP;
+    const allowedMs = config.shutdown.deadline_ms * DRAIN_FRACTION;
     const part = Math.min(1, allowedMs / ((delay + over) * 1000));
     const { connectionCount: clients, othersTakeClients } = this.#broker;
     if (clients > 0 && othersTakeClients)

@@ -9,7 +9,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 /** A listener process stores no messages, so a larger young generation would only waste memory. */
 const NODE_OPTIONS = ['--max-semi-space-size=4', '--v8-pool-size=1'];
 /** The file descriptor of the IPC channel in the listener process. */
-const LINK = 3;
+const IPC_FD = 3;
 /** The maximum number of stderr characters logged when a process fails. */
 const QUOTED_CHARACTERS = 300;
 
@@ -27,15 +27,15 @@ function spawned(): StartedProcess {
   const program = fileURLToPath(new URL('./listener-process.mjs', import.meta.url));
   const child = spawn(process.execPath, [...NODE_OPTIONS, program], { stdio: ['ignore', 'ignore', 'pipe', 'pipe'] });
   const stream = pipeTo(child);
-  let said = '';
+  let logged = '';
   child.stderr?.on('data', (chunk: Buffer) => {
-    said = (said + String(chunk)).slice(0, QUOTED_CHARACTERS);
+    logged = (logged + String(chunk)).slice(0, QUOTED_CHARACTERS);
   });
   const ended = new Promise<string>((resolve) => {
     child.on('error', (error) => resolve(error.message));
     child.on('close', (code, signal) => {
       const how = signal === null ? `exit code ${code}` : `killed by ${signal}`;
-      resolve(said === '' ? how : `${how}, ${said.trim()}`);
+      resolve(logged === '' ? how : `${how}, ${logged.trim()}`);
     });
   });
   return { stream, pid: child.pid, ended, kill: () => void child.kill('SIGKILL') };
@@ -43,6 +43,6 @@ function spawned(): StartedProcess {
 
 /** Without a free file descriptor, Node.js creates no pipes and emits an `error` event. */
 function pipeTo({ stdio }: Partial<Pick<ChildProcess, 'stdio'>>): Duplex {
-  const pipe = stdio?.[LINK];
+  const pipe = stdio?.[IPC_FD];
   return pipe instanceof Duplex ? pipe : new PassThrough().destroy();
 }

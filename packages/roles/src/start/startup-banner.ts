@@ -2,20 +2,20 @@
 // one screen; otherwise each item is a log line.
 
 import { relative } from 'node:path';
-import { typedCommand } from '../cli-parser/suggested-command.js';
-import { linkTo, newCode } from '../http-api/logins.js';
+import { suggestedCommand } from '../cli-parser/suggested-command.js';
+import { loginUrl, newCode } from '../http-api/logins.js';
 import { listenersOf } from '../node/listeners.js';
 import type { Node } from '../node/node.js';
-import type { MessageCopies } from '../node/replica-count.js';
-import { brokersInWords, clientsInWords, messagesInWords } from '../node/status-descriptions.js';
+import type { ReplicaStatus } from '../node/replica-count.js';
+import { describeBrokers, describeClients, describeStorage } from '../node/status-descriptions.js';
 import { type Row, rows } from '../node/text-table.js';
-import { fromHere } from '../rpc-clients/local-address.js';
+import { localAddress } from '../rpc-clients/local-address.js';
 
-export type ShownNode = Pick<Node, 'app' | 'loaded' | 'config' | 'addresses' | 'firstSteps' | 'facts'>;
+export type ShownNode = Pick<Node, 'app' | 'loaded' | 'config' | 'addresses' | 'exampleCommands' | 'facts'>;
 
 /** Returns the banner as log lines. */
-export function firstScreen(node: ShownNode, copies?: MessageCopies): string[] {
-  const { config, addresses, firstSteps } = node;
+export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): string[] {
+  const { config, addresses, exampleCommands } = node;
   const listeners = listenersOf(node).map(
     ({ what, scheme, address, path }) => `${what} at ${path === '' ? '' : `${scheme}://`}${address}${path}`,
   );
@@ -33,25 +33,25 @@ export function firstScreen(node: ShownNode, copies?: MessageCopies): string[] {
     lines.push(`metadata: etcd at ${etcd.endpoints.join(', ')}, under ${etcd.namespace}${config.cluster_name}/`);
   if (!config.roles.includes('broker')) return lines;
   const brokers = node.facts.brokers?.();
-  if (brokers !== undefined) lines.push(`brokers: ${brokersInWords(brokers)}`);
+  if (brokers !== undefined) lines.push(`brokers: ${describeBrokers(brokers)}`);
   const processes = node.facts.processes?.();
   if (processes !== undefined) lines.push(`cores: ${`${processes.length + 1} processes`}`);
-  lines.push(`storage: ${messagesInWords(config, copies)}`);
+  lines.push(`storage: ${describeStorage(config, replicas)}`);
   const rules = config.storage.rules.filter((rule) => rule.includes(' '));
   if (rules.length > 0) lines.push(`but for messages of these topics (storage.rules): ${rules.join(', ')}`);
   const addUser = addUserOf(node);
-  lines.push(`who may connect: ${clientsInWords(config)}${addUser === '' ? '' : `: ${addUser}`}`);
+  lines.push(`who may connect: ${describeClients(config)}${addUser === '' ? '' : `: ${addUser}`}`);
   if (http !== undefined && hasDashboard(node))
-    lines.push(`a link that logs in to the dashboard: ${typedCommand(node, 'dashboard')}`);
-  const [subscribe, publish] = firstSteps;
+    lines.push(`a link that logs in to the dashboard: ${suggestedCommand(node, 'dashboard')}`);
+  const [subscribe, publish] = exampleCommands;
   if (subscribe !== undefined) lines.push(`try: ${subscribe}    and in another window: ${publish}`);
   return lines;
 }
 
-export interface ScreenOptions {
+export interface BannerOptions {
   /** `is ready (0.4 s)`, or the standby state. */
   readonly state: string;
-  readonly copies?: MessageCopies | undefined;
+  readonly copies?: ReplicaStatus | undefined;
   /** A dashboard login URL. */
   readonly dashboard?: string | undefined;
   /** The width of the terminal. */
@@ -59,28 +59,28 @@ export interface ScreenOptions {
 }
 
 /** Returns the compact banner for a terminal. */
-export function terminalScreen(node: ShownNode, { state, copies, dashboard = '', columns }: ScreenOptions): string[] {
-  const { app, config, addresses, firstSteps } = node;
+export function terminalBanner(node: ShownNode, { state, copies, dashboard = '', columns }: BannerOptions): string[] {
+  const { app, config, addresses, exampleCommands } = node;
   const title = `${app.name} ${app.version} ${state}`;
   const http = addresses.get('http');
   const listeners = listenersOf(node);
   if (listeners.length === 0) {
     const shown: Row[] = [
       ['Other nodes', addresses.get('grpc') ?? ''],
-      ['Metrics', http === undefined ? '' : `http://${fromHere(http)}/metrics`],
+      ['Metrics', http === undefined ? '' : `http://${localAddress(http)}/metrics`],
     ];
     return [title, '', ...rows(shown, columns)];
   }
-  const [subscribe = '', publish = ''] = firstSteps;
+  const [subscribe = '', publish = ''] = exampleCommands;
   const brokers = node.facts.brokers?.();
   const processes = node.facts.processes?.();
   const shown: Row[] = [
-    ['MQTT', listeners.map(({ scheme, address, path }) => `${scheme}://${fromHere(address)}${path}`).join('  ')],
+    ['MQTT', listeners.map(({ scheme, address, path }) => `${scheme}://${localAddress(address)}${path}`).join('  ')],
     ['Dashboard', dashboard, 'whole'],
-    ['Brokers', brokers === undefined ? '' : brokersInWords(brokers)],
+    ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
     ['Cores', processes === undefined ? '' : `${processes.length + 1} processes`],
-    ['Messages', messagesInWords({ ...config, data_path: shortPath(config.data_path) }, copies)],
-    ['Clients', clientsInWords(config)],
+    ['Messages', describeStorage({ ...config, data_path: shortPath(config.data_path) }, copies)],
+    ['Clients', describeClients(config)],
     ['Add a user', addUserOf(node), 'whole'],
     ['Try', subscribe, 'whole'],
     ['', publish, 'whole'],
@@ -95,14 +95,14 @@ export const hasDashboard = ({ app, config }: Pick<Node, 'app' | 'config'>): boo
  * Returns a dashboard login URL. It is shown only on the terminal, because logs have more readers. Returns undefined if
  * there is no dashboard or the metadata is unavailable.
  */
-export async function dashboardLink(
+export async function dashboardUrl(
   node: Pick<Node, 'app' | 'config' | 'addresses' | 'facts'>,
 ): Promise<string | undefined> {
   const http = node.addresses.get('http');
   const { meta } = node.facts;
   if (http === undefined || meta === undefined || !hasDashboard(node)) return undefined;
   return await newCode(meta).then(
-    (code) => linkTo(fromHere(http), code),
+    (code) => loginUrl(localAddress(http), code),
     () => undefined,
   );
 }
@@ -115,11 +115,11 @@ function shortPath(path: string): string {
 
 /** Returns the command that adds a user; empty when clients need none. */
 function addUserOf(node: Pick<Node, 'app' | 'loaded' | 'config'>): string {
-  return node.config.mqtt.auth.anonymous === 'everywhere' ? '' : typedCommand(node, 'users add NAME');
+  return node.config.mqtt.auth.anonymous === 'everywhere' ? '' : suggestedCommand(node, 'users add NAME');
 }
 
 /** Returns the banner of a standby node. */
-export function standByScreen({ app, facts }: Pick<Node, 'app' | 'facts'>, columns?: number): string[] {
+export function standbyBanner({ app, facts }: Pick<Node, 'app' | 'facts'>, columns?: number): string[] {
   const { node, mqtt = '' } = facts.activeBroker ?? {};
   const shown: Row[] = [
     ['MQTT', mqtt],
@@ -129,7 +129,7 @@ export function standByScreen({ app, facts }: Pick<Node, 'app' | 'facts'>, colum
 }
 
 /** Prints a banner. The title is bold if colors are enabled. */
-export function showScreen({ log, config, context }: Pick<Node, 'log' | 'config' | 'context'>, lines: string[]): void {
+export function showBanner({ log, config, context }: Pick<Node, 'log' | 'config' | 'context'>, lines: string[]): void {
   if (!['trace', 'debug', 'info'].includes(config.log.level)) return;
   const [title = '', ...rest] = lines;
   log.show?.([context.environment.noColor ? title : `${BOLD}${title}${PLAIN}`, ...rest]);
@@ -140,7 +140,7 @@ const PLAIN = '\x1b[22m';
 /** A longer startup time is not shown, because it means that the node was on standby. */
 const TOOK_MS_MAX = 60_000;
 
-export function tookInWords({ steps }: Pick<Node, 'steps'>): string {
+export function formatStartupTime({ steps }: Pick<Node, 'steps'>): string {
   const tookMs = steps.elapsedMs;
   return tookMs > TOOK_MS_MAX ? '' : ` (${(tookMs / 1000).toFixed(1)} s)`;
 }

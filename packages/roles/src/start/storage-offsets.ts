@@ -120,7 +120,7 @@ export class StorageOffsets {
 }
 
 /** A transaction is limited to 128 operations. Further shards are recorded when they are opened. */
-const LOSSES_AT_ONCE_MAX = 100;
+const LOSS_BATCH_SIZE = 100;
 
 function merge(before: Checkpoints, { confirmedEnds, rollbacks }: Observed) {
   const checkpoints = new Map(before);
@@ -130,7 +130,7 @@ function merge(before: Checkpoints, { confirmedEnds, rollbacks }: Observed) {
     if (isCheckpointed(shard) && end > (known?.end ?? 0)) checkpoints.set(nameOf(shard), { ...known, end });
   }
   for (const { shard, from, to } of rollbacks) {
-    if (!isCheckpointed(shard) || from >= to || losses.length >= LOSSES_AT_ONCE_MAX) continue;
+    if (!isCheckpointed(shard) || from >= to || losses.length >= LOSS_BATCH_SIZE) continue;
     const { end = 0, loss: last } = checkpoints.get(nameOf(shard)) ?? {};
     // Every broker reports the same rollback, each with the end that it had seen.
     const isSame = last !== undefined && to <= last.resumeAt;

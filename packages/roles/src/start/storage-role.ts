@@ -19,10 +19,10 @@ import {
 } from '@robustmq/storage-adapter/external';
 import { RoutedShardStorage } from '@robustmq/storage-adapter/routed';
 import type { BrokerClaim } from '../claim/broker-claim.js';
-import { lastLook } from '../health/cached-probe.js';
+import { cachedProbe } from '../health/cached-probe.js';
 import { StorageHealth } from '../health/storage-health.js';
-import { closesWhenRecalled, type Node, pathOf, takesPart } from '../node/node.js';
-import { whenThere } from '../rpc-clients/retry-until-ready.js';
+import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
+import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { JournalNodeList } from './journal-node-list.js';
 import type { MetaRole } from './meta-role.js';
 import { StorageOffsets } from './storage-offsets.js';
@@ -44,7 +44,7 @@ export interface StorageRoleDeps {
 }
 
 /** How long publishers are blocked while a shard accepts no writes. After that, their messages are rejected. */
-const HELD_MS_MAX = 300_000;
+const BLOCKED_MS_MAX = 300_000;
 /**
  * Offsets reserved per millisecond. This exceeds any stream's rate, so each instance starts above the previous
  * instance's offsets.
@@ -56,7 +56,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
   const { config } = node;
   const { type, rules } = config.storage;
   const opened: Pick<ShardStorage, 'close'>[] = [];
-  const close = closesWhenRecalled(node, async () => {
+  const close = closeOnRecovery(node, async () => {
     for (const storage of opened.reverse()) await storage.close();
   });
   const open = async (wanted: StorageType): Promise<ShardStorage> => {
@@ -69,7 +69,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
           logger: node.log.child({ part: 'storage' }),
         })
       : undefined;
-    const storage = await whenThere(node, `the storage ${wanted}`, {
+    const storage = await retryUntilReady(node, `the storage ${wanted}`, {
       signal,
       open: () =>
         openStorage(node, wanted, { meta: deps.meta, offsets }).catch((error: unknown) => {
@@ -86,11 +86,11 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
   try {
     const main = await open(type);
     // A node with the journal role already has a health check for its local journal.
-    if (!takesPart(node, 'journal') || type !== 'journal') {
+    if (!runsRole(node, 'journal') || type !== 'journal') {
       const health = new StorageHealth(type, main, node.clock);
       node.health.bind(
         'storage',
-        lastLook(() => health.check(), node.clock),
+        cachedProbe(() => health.check(), node.clock),
       );
     } else if (main instanceof RemoteShardStorage) {
       const health = new StorageHealth(type, main, node.clock);
@@ -99,12 +99,12 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
     const others: Partial<Record<StorageType, ShardStorage>> = {};
     for (const name of otherStorages(config)) {
       // A `-` prefix discards the messages in that storage.
-      const other = rules.includes(`-${name}`) ? fleetingStorage(node) : await open(name);
+      const other = rules.includes(`-${name}`) ? volatileStorage(node) : await open(name);
       others[name] = other;
       const health = new StorageHealth(name, other, node.clock);
       node.health.bind(
         `storage ${name}`,
-        lastLook(async () => withoutHarm(await health.check()), node.clock),
+        cachedProbe(async () => asDegraded(await health.check()), node.clock),
       );
     }
     return { storage: withMemoryStreams(node, main), others, [Symbol.asyncDispose]: close };
@@ -126,14 +126,14 @@ export function withSetting(error: unknown, table: string): unknown {
 /**
  * Creates an in-memory storage. Its first offset rises with every restart, so that returning readers detect the loss.
  */
-function fleetingStorage({ clock }: Node): MemoryShardStorage {
+function volatileStorage({ clock }: Node): MemoryShardStorage {
   return new MemoryShardStorage({ clock, firstOffset: parseOffset(Math.floor(clock.wallTime()) * OFFSETS_PER_MS) });
 }
 
 /** Routes streams with store=memory to an in-memory storage, and everything else to `storage`. */
 function withMemoryStreams(node: Node, storage: ShardStorage): ShardStorage {
   if (!node.config.mqtt.topics.streams.some((line) => / store=memory /.test(line))) return storage;
-  return new RoutedShardStorage({ fallback: storage, memory: fleetingStorage(node) });
+  return new RoutedShardStorage({ fallback: storage, memory: volatileStorage(node) });
 }
 
 /** Each cluster uses its own prefix or schema, because the storage service may be shared. */
@@ -149,7 +149,7 @@ async function openStorage(
     case 'journal':
       return await openRemoteJournal(node, meta);
     case 'memory':
-      return fleetingStorage(node);
+      return volatileStorage(node);
     case 'level': {
       const directory = pathOf(node, 'level');
       // Earlier versions left the directory, and so all messages, world-readable.
@@ -167,9 +167,12 @@ async function openStorage(
       const { bucket = '', endpoint, region, prefix, access_key_id: id, secret_access_key: secret } = storage.s3;
       const credentials =
         id === undefined || secret === undefined ? {} : { credentials: { accessKeyId: id, secretAccessKey: secret } };
-      const place = { bucket, prefix: `${prefix}${cluster}/`, ...credentials };
+      const location = { bucket, prefix: `${prefix}${cluster}/`, ...credentials };
       const givenRegion = node.loaded.given.has('storage.s3.region') && { region }; // otherwise the SDK resolves it
-      return await openS3Storage({ ...place, ...(endpoint === undefined ? {} : { endpoint }), ...givenRegion }, deps);
+      return await openS3Storage(
+        { ...location, ...(endpoint === undefined ? {} : { endpoint }), ...givenRegion },
+        deps,
+      );
     }
     case 'postgres': {
       const { url = '', schema } = storage.postgres; // validation requires a url
@@ -190,7 +193,7 @@ function openRemoteJournal(
   return RemoteShardStorage.open(
     {
       ...{ clusterName: config.cluster_name, secret: config.grpc.secret, credentials: tls?.client },
-      giveUpMs: HELD_MS_MAX,
+      giveUpMs: BLOCKED_MS_MAX,
     },
     {
       logger: log.child({ part: 'storage' }),
@@ -206,5 +209,5 @@ function openRemoteJournal(
 }
 
 /** Downgrades a failure to degraded, because topics in the other storages are still served. */
-const withoutHarm = (result: CheckResult): CheckResult =>
+const asDegraded = (result: CheckResult): CheckResult =>
   result.ok ? result : { ok: true, degraded: true, detail: result.reason };

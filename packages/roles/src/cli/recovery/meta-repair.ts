@@ -6,7 +6,7 @@ import { type Config, EXIT_CODES, type ExitCode } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
-import { metaRefusal } from '../../recovery/meta-directory-error.js';
+import { metaDirectoryError } from '../../recovery/meta-directory-error.js';
 import { randomSeed } from '../../rpc-clients/random-seed.js';
 import type { RepairFlags } from './recovery-flags.js';
 
@@ -36,7 +36,7 @@ export async function repairMeta(
     );
     return EXIT_CODES.ok;
   } catch (error) {
-    throw metaRefusal(error);
+    throw metaDirectoryError(error);
   }
 }
 

@@ -26,15 +26,15 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { type Disk, directoryHolder, isHeldElsewhere, nodeDisk } from '@robustmq/wal';
 import { forgetHolders } from '../../claim/claim-record.js';
-import { asRunning } from '../../node/server-control.js';
-import { carryOutRecovery } from '../../recovery/apply-recovery.js';
-import { nothingToRecover, type Survey, whoIsLost } from '../../recovery/lost-nodes.js';
-import { metaRefusal } from '../../recovery/meta-directory-error.js';
-import { goneOnWithout } from '../../recovery/recovered-nodes.js';
-import { orderPath, type RecoveryOrder, writeOrder } from '../../recovery/recovery-request.js';
-import { type LoneMetadata, openAlone } from '../../recovery/standalone-metadata.js';
-import { answeringNodes } from '../../rpc-clients/node-probe.js';
-import { askMetadata } from '../metadata-access.js';
+import { withRunningAddresses } from '../../node/server-control.js';
+import { applyRecovery } from '../../recovery/apply-recovery.js';
+import { findLostNodes, nothingToRecover, type Survey } from '../../recovery/lost-nodes.js';
+import { metaDirectoryError } from '../../recovery/meta-directory-error.js';
+import { alreadyRecoveredNodes } from '../../recovery/recovered-nodes.js';
+import { type RecoveryRequest, requestPath, writeRequest } from '../../recovery/recovery-request.js';
+import { openStandalone, type StandaloneMetadata } from '../../recovery/standalone-metadata.js';
+import { reachableNodes } from '../../rpc-clients/node-probe.js';
+import { withMetadata } from '../metadata-access.js';
 import type { RecoverFlags } from './recovery-flags.js';
 
 export interface RecoverTerminal {
@@ -43,12 +43,12 @@ export interface RecoverTerminal {
 }
 
 /** How long to wait for a quorum. An election takes one or two seconds. */
-const ANSWER_MS_MAX = 6_000;
+const RESPONSE_MS_MAX = 6_000;
 /**
  * How long to wait for a running node to apply the request. It polls every second, then closes and reopens everything.
  */
-const TAKEN_MS_MAX = 60_000;
-const LOOK_EVERY_MS = 100;
+const ACCEPT_MS_MAX = 60_000;
+const POLL_INTERVAL_MS = 100;
 /** The number of attempts to copy the metadata. A copy from a running node may be inconsistent. */
 const COPIES_MAX = 3;
 
@@ -58,7 +58,7 @@ export async function recoverCluster(
   flags: RecoverFlags,
   { print, input }: RecoverTerminal,
 ): Promise<ExitCode> {
-  const running = await asRunning(loaded).catch((error: unknown) => {
+  const running = await withRunningAddresses(loaded).catch((error: unknown) => {
     if (error instanceof RuntimeError && error.code === 'NO_ANSWER') return undefined; // a stopped single node
     throw error;
   });
@@ -69,30 +69,30 @@ export async function recoverCluster(
       'the metadata is in an etcd of yours (meta.backend): recover that with its own tools',
     );
   const wanted = flags.lost === undefined ? undefined : numbersIn(flags.lost);
-  const isLed = running !== undefined && (await hasMajority(running));
-  const looked = isLed ? await lookAtLiving(config, wanted) : await lookAtCopy(config, wanted);
-  if ('nobodyLost' in looked) {
-    print(nothingToRecover(looked.nobodyLost));
+  const hasLeader = running !== undefined && (await hasMajority(running));
+  const surveyed = hasLeader ? await surveyLiveCluster(config, wanted) : await surveyCopy(config, wanted);
+  if ('nobodyLost' in surveyed) {
+    print(nothingToRecover(surveyed.nobodyLost));
     return EXIT_CODES.ok;
   }
-  const { survey, lost, report } = looked;
+  const { survey, lost, report } = surveyed;
   for (const line of describe(survey, lost, report)) print(line);
   if (wanted === undefined && !(await isConfirmed(lost, input))) {
     print(`nothing was changed; to do this, add --lost ${lost.join(',')}`);
     return EXIT_CODES.ok;
   }
-  if (isLed) await giveUpLiving(config, lost);
-  else await giveUpHere(config, { lost, addresses: onlyOf(survey.addresses, lost) }, print);
+  if (hasLeader) await declareLostOnLiveCluster(config, lost);
+  else await requestLocalRecovery(config, { lost, addresses: onlyOf(survey.addresses, lost) }, print);
   for (const line of nextSteps(survey, lost)) print(line);
   return EXIT_CODES.ok;
 }
 
 /** The result if all peers respond, or there are none. */
-interface NobodyLost {
+interface NoLostNodes {
   readonly nobodyLost: Survey;
 }
 
-interface Looked {
+interface RecoveryPlan {
   readonly survey: Survey;
   readonly lost: readonly number[];
   readonly report: GiveUpReport;
@@ -105,10 +105,10 @@ interface Looked {
 async function hasMajority(config: Config): Promise<boolean> {
   const { peers } = config.meta;
   const others = [...peers].filter(([node]) => node !== config.node_id);
-  const there = await answeringNodes(new Map(others.map(([node, address]) => [node, formatAddress(address)])));
+  const there = await reachableNodes(new Map(others.map(([node, address]) => [node, formatAddress(address)])));
   if (peers.size > 1 && there.size + 1 <= peers.size / 2) return false;
-  const limit = limitedSignal({ afterMs: ANSWER_MS_MAX, clock: systemClock });
-  return await askMetadata(config, (meta) => meta.get('nodes/', { signal: limit.signal }))
+  const limit = limitedSignal({ afterMs: RESPONSE_MS_MAX, clock: systemClock });
+  return await withMetadata(config, (meta) => meta.get('nodes/', { signal: limit.signal }))
     .then(
       () => true,
       () => false,
@@ -120,15 +120,18 @@ async function hasMajority(config: Config): Promise<boolean> {
  * Surveys a cluster whose metadata has a quorum, so that only journal nodes can be lost. The operator must name them,
  * because a stopped node is not a lost node.
  */
-async function lookAtLiving(config: Config, wanted: readonly number[] | undefined): Promise<Looked | NobodyLost> {
-  return await askMetadata(config, async (meta) => {
+async function surveyLiveCluster(
+  config: Config,
+  wanted: readonly number[] | undefined,
+): Promise<RecoveryPlan | NoLostNodes> {
+  return await withMetadata(config, async (meta) => {
     const survey = await surveyOf(config, meta, undefined);
     if (wanted === undefined)
       throw new RuntimeError(
         'USAGE',
         `a majority of the metadata nodes runs, so there is nothing to recover: replace a lost node instead. If all disks with some of the messages are gone for good, name their nodes: --lost ${survey.silent.join(',') || '…'}`,
       );
-    return await lookAround(config, meta, {
+    return await planRecovery(config, meta, {
       survey: { ...survey, silent: survey.silent.filter((node) => wanted.includes(node)) },
       wanted,
     });
@@ -136,34 +139,34 @@ async function lookAtLiving(config: Config, wanted: readonly number[] | undefine
 }
 
 /** Surveys a standalone copy of this node's metadata, because the cluster has no quorum to serve reads. */
-function lookAtCopy(config: Config, wanted: readonly number[] | undefined): Promise<Looked | NobodyLost> {
+function surveyCopy(config: Config, wanted: readonly number[] | undefined): Promise<RecoveryPlan | NoLostNodes> {
   return onCopy(config, async ({ meta: { client }, plan }) =>
-    lookAround(config, client, { survey: await surveyOf(config, client, plan), wanted }),
+    planRecovery(config, client, { survey: await surveyOf(config, client, plan), wanted }),
   );
 }
 
-async function lookAround(
+async function planRecovery(
   { node_id: survivor }: Config,
   meta: MetaClient,
   { survey, wanted }: { readonly survey: Survey; readonly wanted: readonly number[] | undefined },
-): Promise<Looked | NobodyLost> {
-  const lost = whoIsLost(survey, wanted);
+): Promise<RecoveryPlan | NoLostNodes> {
+  const lost = findLostNodes(survey, wanted);
   if (lost.length === 0) return { nobodyLost: survey };
   const nowMs = systemClock.wallTime();
   return { survey, lost, report: await lookAtGivingUp(meta, { nodes: lost, survivor, nowMs }) };
 }
 
-async function onCopy<Result>(config: Config, look: (alone: LoneMetadata) => Promise<Result>): Promise<Result> {
+async function onCopy<Result>(config: Config, poll: (alone: StandaloneMetadata) => Promise<Result>): Promise<Result> {
   const disk = nodeDisk();
   const directory = join(config.data_path, `recover-look-${process.pid}`);
   const from = join(config.data_path, 'meta');
   for (let attempt = 1; ; attempt++) {
     try {
       await copyMetadata({ from, to: directory }, { disk });
-      await using alone = await openAlone(config, { directory, disk });
-      return await look(alone);
+      await using alone = await openStandalone(config, { directory, disk });
+      return await poll(alone);
     } catch (error) {
-      if (attempt === COPIES_MAX || error instanceof RuntimeError) throw metaRefusal(error);
+      if (attempt === COPIES_MAX || error instanceof RuntimeError) throw metaDirectoryError(error);
     } finally {
       await rm(directory, { recursive: true, force: true });
     }
@@ -186,9 +189,9 @@ async function surveyOf(config: Config, meta: MetaClient, plan: RepairPlan | und
       return address === undefined ? [] : [[node, address] as const];
     }),
   );
-  const answering = await answeringNodes(addresses);
+  const answering = await reachableNodes(addresses);
   const silent = others.filter((node) => !answering.has(node));
-  const goneOn = plan ? await goneOnWithout(config, plan, onlyOf(addresses, [...answering])) : [];
+  const goneOn = plan ? await alreadyRecoveredNodes(config, plan, onlyOf(addresses, [...answering])) : [];
   const runs = (await directoryHolder(config.data_path)) !== undefined || (await isHeldElsewhere(config.data_path));
   return { self, runs, voters, answering: [...answering], silent, addresses, goneOn, last: plan?.last };
 }
@@ -206,8 +209,8 @@ async function isConfirmed(lost: readonly number[], input: RecoverTerminal['inpu
   }
 }
 
-async function giveUpLiving(config: Config, nodes: readonly number[]): Promise<void> {
-  await askMetadata(config, async (meta) => {
+async function declareLostOnLiveCluster(config: Config, nodes: readonly number[]): Promise<void> {
+  await withMetadata(config, async (meta) => {
     await giveUpNodes(meta, { nodes, survivor: config.node_id, nowMs: systemClock.wallTime() });
     await forgetHolders(meta, nodes);
   });
@@ -217,36 +220,40 @@ function onlyOf(addresses: ReadonlyMap<number, string>, nodes: readonly number[]
   return new Map([...addresses].filter(([node]) => nodes.includes(node)));
 }
 
-async function giveUpHere(config: Config, order: RecoveryOrder, print: RecoverTerminal['print']): Promise<void> {
+async function requestLocalRecovery(
+  config: Config,
+  order: RecoveryRequest,
+  print: RecoverTerminal['print'],
+): Promise<void> {
   const disk = nodeDisk();
-  await writeOrder(disk, config.data_path, order);
-  if ((await directoryHolder(config.data_path)) === undefined && (await isDoneHere(config, disk))) {
+  await writeRequest(disk, config.data_path, order);
+  if ((await directoryHolder(config.data_path)) === undefined && (await isLocalRecoveryDone(config, disk))) {
     print('done; start this node');
     return;
   }
   print('this node runs: it starts anew without them …');
-  const deadlineMs = systemClock.now() + TAKEN_MS_MAX;
-  while (await disk.exists(orderPath(config.data_path))) {
+  const deadlineMs = systemClock.now() + ACCEPT_MS_MAX;
+  while (await disk.exists(requestPath(config.data_path))) {
     if (systemClock.now() > deadlineMs)
       throw new RuntimeError(
         'STOP_DEADLINE',
-        `the node has not done it within ${TAKEN_MS_MAX / 1000} s: end its process and start it again, and it will. If the other nodes are to be started instead, remove ${orderPath(config.data_path)} first`,
+        `the node has not done it within ${ACCEPT_MS_MAX / 1000} s: end its process and start it again, and it will. If the other nodes are to be started instead, remove ${requestPath(config.data_path)} first`,
       );
-    await pause(systemClock, LOOK_EVERY_MS);
+    await pause(systemClock, POLL_INTERVAL_MS);
   }
   print('done; `status` says when it is ready');
 }
 
 /** Returns false if the node has just started, in which case the node applies the recovery. */
-async function isDoneHere(config: Config, disk: Disk): Promise<boolean> {
+async function isLocalRecoveryDone(config: Config, disk: Disk): Promise<boolean> {
   const { data_path: path, cluster_name: clusterName, node_id: nodeId } = config;
   try {
     await using _held = await openDataDirectory({ path, clusterName, nodeId }, { disk });
-    await carryOutRecovery(config, { disk });
+    await applyRecovery(config, { disk });
     return true;
   } catch (error) {
     if (error instanceof RuntimeError && error.code === 'DATA_PATH_IN_USE') return false;
-    throw metaRefusal(error);
+    throw metaDirectoryError(error);
   }
 }
 

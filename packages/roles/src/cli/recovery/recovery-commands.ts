@@ -18,7 +18,7 @@ import {
 
 export const META_GROUP = { meta: 'care for the metadata of a stopped node' };
 
-export interface RecoveryWork {
+export interface RecoveryHandlers {
   readonly repair: (flags: ConfigFlags & RepairDirectoryFlags) => Promise<ExitCode>;
   readonly recover: (flags: ConfigFlags & RecoverFlags) => Promise<ExitCode>;
   readonly restore: (flags: ConfigFlags & RestoreClusterFlags) => Promise<ExitCode>;
@@ -26,7 +26,7 @@ export interface RecoveryWork {
   readonly restoreMeta: (flags: ConfigFlags & RestoreFlags) => Promise<ExitCode>;
 }
 
-export function recoveryCommands(on: RecoveryWork): Command<Promise<ExitCode>>[] {
+export function recoveryCommands(on: RecoveryHandlers): Command<Promise<ExitCode>>[] {
   return [
     command({
       typed: 'repair',

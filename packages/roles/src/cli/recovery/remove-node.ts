@@ -14,7 +14,7 @@ import { awaitOffline, respondsWith } from './await-offline.js';
 
 /** The command fails if re-replication makes no progress for this long. */
 const STUCK_MS = 120_000;
-const LOOK_EVERY_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 
 type Print = (line: string) => unknown;
 
@@ -28,7 +28,7 @@ export async function removeNode(config: Config, node: number, print: Print): Pr
         throw new RuntimeError('USAGE', `node ${node} is there: stop it first, and then remove it`);
       const isMember = config.meta.backend === 'embedded' && (await removeFromMetadata(config, node)) === 'removed';
       if (isMember) print(`node ${node} is no member of the metadata any more`);
-      const hadRecords = await emptyInJournal(meta, node, print);
+      const hadRecords = await drainJournalNode(meta, node, print);
       const wasListed = await forgetNode(meta, node);
       if (!isMember && !hadRecords && !wasListed)
         throw new RuntimeError('USAGE', `no node ${node} is known here; \`brokers list\` names those that are`);
@@ -45,7 +45,7 @@ async function removeFromMetadata({ grpc }: Config, node: number): Promise<'remo
 }
 
 /** Drains the node and waits until its replicas are re-created elsewhere. Returns whether it was a journal node. */
-async function emptyInJournal(meta: MetaClient, node: number, print: Print): Promise<boolean> {
+async function drainJournalNode(meta: MetaClient, node: number, print: Print): Promise<boolean> {
   if ((await setJournalNodeMode(meta, node, 'drains')) === 'unknown') return false;
   print('where too few nodes are left for all copies, start the node that replaces it meanwhile');
   let least = Number.POSITIVE_INFINITY;
@@ -64,7 +64,7 @@ async function emptyInJournal(meta: MetaClient, node: number, print: Print): Pro
         'NOT_SAFE',
         `${count} copies of node ${node} are left, and nobody makes them: too few other nodes are there, or their disks are full. Start the node that replaces it, and repeat this`,
       );
-    await pause(systemClock, LOOK_EVERY_MS);
+    await pause(systemClock, POLL_INTERVAL_MS);
   }
   if ((await forgetJournalNode(meta, node)) === 'is live')
     throw new RuntimeError('USAGE', `node ${node} takes part in the journal: stop it first`);

@@ -4,8 +4,8 @@ import { createInterface } from 'node:readline/promises';
 import type { Readable } from 'node:stream';
 import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
 import { nodeDisk } from '@robustmq/wal';
-import { damageInWords, repairPrompt } from '../../recovery/damage-messages.js';
-import { metaRefusal } from '../../recovery/meta-directory-error.js';
+import { describeDamage, repairPrompt } from '../../recovery/damage-messages.js';
+import { metaDirectoryError } from '../../recovery/meta-directory-error.js';
 import { type DirectoryDamage, repairDirectory } from '../../recovery/repair-directory.js';
 import type { RepairDirectoryFlags } from './recovery-flags.js';
 
@@ -27,7 +27,7 @@ export async function repairNode(
   try {
     const damage = await repairDirectory(config, disk, 'look');
     const canRepair = damage.needsRepair && damage.refusal === undefined;
-    if (!asJson) for (const line of damageInWords(damage)) print(line);
+    if (!asJson) for (const line of describeDamage(damage)) print(line);
     const isRepaired = canRepair && (yes || (!asJson && (await isConfirmed(damage, input))));
     if (isRepaired) await repairDirectory(config, disk, 'repair');
     if (asJson) print(JSON.stringify({ ...damage, isRepaired }, null, 2));
@@ -36,7 +36,7 @@ export async function repairNode(
     else if (canRepair) print('nothing was changed; to do this, add --yes');
     return isRepaired || !damage.needsRepair ? EXIT_CODES.ok : EXIT_CODES.runtime;
   } catch (error) {
-    throw metaRefusal(error);
+    throw metaDirectoryError(error);
   }
 }
 

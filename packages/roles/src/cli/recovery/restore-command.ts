@@ -17,10 +17,10 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { type Disk, directoryHolder, nodeDisk } from '@robustmq/wal';
 import { forgetAllHolders } from '../../claim/claim-record.js';
-import { copiesOfNewShards } from '../../node/replica-count.js';
-import { metaRefusal } from '../../recovery/meta-directory-error.js';
-import { removeOrder, writeOrder } from '../../recovery/recovery-request.js';
-import { openAlone } from '../../recovery/standalone-metadata.js';
+import { replicationFactorForNewShards } from '../../node/replica-count.js';
+import { metaDirectoryError } from '../../recovery/meta-directory-error.js';
+import { removeRequest, writeRequest } from '../../recovery/recovery-request.js';
+import { openStandalone } from '../../recovery/standalone-metadata.js';
 import { randomSeed } from '../../rpc-clients/random-seed.js';
 import type { RestoreClusterFlags } from './recovery-flags.js';
 
@@ -40,24 +40,24 @@ export async function restoreCluster(
   const meta = data.within('meta');
   try {
     await assertEmpty(disk, meta);
-    await writeOrder(disk, path, 'restoring'); // blocks startup until the restore is complete
+    await writeRequest(disk, path, 'restoring'); // blocks startup until the restore is complete
     const options = { file: from, directory: meta, clusterName, nodeId };
     const state = await restoreSnapshot(options, { disk, prng: createPrng(randomSeed()) });
-    await using alone = await openAlone(config, { directory: meta, disk });
+    await using alone = await openStandalone(config, { directory: meta, disk });
     await forgetAllHolders(alone.meta.client);
-    const copies = journal.map((directory, at) => ({ directory, wal: join(path, `restore-${at}`) }));
-    const replicationFactor = await copiesOfNewShards(loaded, alone.meta.client);
-    const restoring = { meta: alone.meta.client, target, replicationFactor, copies, disk };
+    const replicas = journal.map((directory, at) => ({ directory, wal: join(path, `restore-${at}`) }));
+    const replicationFactor = await replicationFactorForNewShards(loaded, alone.meta.client);
+    const restoring = { meta: alone.meta.client, target, replicationFactor, copies: replicas, disk };
     const restored = await restoreMessages(config, restoring);
-    await removeOrder(disk, path);
+    await removeRequest(disk, path);
     for (const line of describe(config, { state, restored, replicationFactor, from: journal })) print(line);
     return EXIT_CODES.ok;
   } catch (error) {
-    throw metaRefusal(error);
+    throw metaDirectoryError(error);
   }
 }
 
-interface Restoring {
+interface RestoreContext {
   readonly meta: MetaClient;
   readonly target: string;
   readonly replicationFactor: number;
@@ -65,7 +65,7 @@ interface Restoring {
   readonly disk: Disk;
 }
 
-async function restoreMessages(config: Config, restoring: Restoring): Promise<JournalRestored> {
+async function restoreMessages(config: Config, restoring: RestoreContext): Promise<JournalRestored> {
   const { meta, target, replicationFactor, copies, disk } = restoring;
   const { node_id: nodeId, cluster_name: clusterName } = config;
   try {
@@ -106,14 +106,17 @@ async function assertEmpty(disk: Disk, directory: string): Promise<void> {
   );
 }
 
-interface Restored {
+interface RestoreResult {
   readonly state: RestoredState;
   readonly restored: JournalRestored;
   readonly replicationFactor: number;
   readonly from: readonly string[];
 }
 
-function describe({ node_id: node }: Config, { state, restored, replicationFactor: copies, from }: Restored): string[] {
+function describe(
+  { node_id: node }: Config,
+  { state, restored, replicationFactor: copies, from }: RestoreResult,
+): string[] {
   const { keys, revision } = state;
   const { shards, records, lost, unknownShards } = restored;
   const gaps = lost.map(

@@ -19,10 +19,10 @@ import {
   TriedRules,
   Users,
 } from '../../api-schemas/index.js';
-import type { ChangeLog } from '../../node/audit-log.js';
+import type { AuditLog } from '../../node/audit-log.js';
 import {
   banAdded,
-  banLifted,
+  banRemoved,
   passwordSet,
   roleSet,
   rulesRemoved,
@@ -32,8 +32,8 @@ import {
 import { configuredUserWarning, nameWarning } from '../../node/name-warning.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { Cluster } from '../cluster-queries.js';
-import { plural, rightInWords, rightsInWords } from '../display-text.js';
+import type { ClusterQueries } from '../cluster-queries.js';
+import { describePermission, describePermissionChanges, plural } from '../display-text.js';
 
 const CHANGES_SHOWN = 200;
 
@@ -41,13 +41,13 @@ const CHANGES_SHOWN = 200;
 const TRIED_MAX = 100;
 
 export interface AccessDeps {
-  readonly cluster: Cluster;
+  readonly cluster: ClusterQueries;
   readonly clock: Clock;
   /** Returns the current configuration. */
   readonly config: () => Pick<Config, 'mqtt'>;
   /** Errors: NOT_READY until the metadata is available. */
   readonly meta: () => MetaClient;
-  readonly changes: () => ChangeLog;
+  readonly changes: () => AuditLog;
 }
 
 export function accessRoutes(deps: AccessDeps): ApiRoute[] {
@@ -56,9 +56,9 @@ export function accessRoutes(deps: AccessDeps): ApiRoute[] {
 
 const nothing = z.strictObject({});
 
-function warned<Answer extends Done>(answer: Answer, found: readonly (string | undefined)[]): Answer {
+function warned<Answer extends Done>(response: Answer, found: readonly (string | undefined)[]): Answer {
   const warnings = found.filter((warning) => warning !== undefined);
-  return warnings.length === 0 ? answer : { ...answer, say: `${answer.say} Warning: ${warnings[0]}.`, warnings };
+  return warnings.length === 0 ? response : { ...response, say: `${response.say} Warning: ${warnings[0]}.`, warnings };
 }
 
 function userRoutes({ meta, config, changes }: AccessDeps): ApiRoute[] {
@@ -115,8 +115,8 @@ const noUser = (name: string): ApiFailure =>
 
 function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
   const store = (): AccessStore => new AccessStore(meta());
-  const withWarnings = async <Answer extends Done>(change: SetRules, answer: Answer) =>
-    warned(answer, await store().ruleWarnings(config().mqtt.acl.rules, change));
+  const withWarnings = async <Answer extends Done>(change: SetRules, response: Answer) =>
+    warned(response, await store().ruleWarnings(config().mqtt.acl.rules, change));
   return [
     route({
       ...{ method: 'GET', path: '/rules', role: 'admin', about: 'Lists access rules in their order' },
@@ -162,20 +162,20 @@ function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
 }
 
 /** Evaluates the rules on every node against that node's clients. */
-async function tryRules(cluster: Cluster, given: SetRules): Promise<TriedRules> {
-  const { answers, missing } = await cluster.ask('try rules', { ...given, limit: TRIED_MAX });
+async function tryRules(cluster: ClusterQueries, given: SetRules): Promise<TriedRules> {
+  const { answers, missing } = await cluster.query('try rules', { ...given, limit: TRIED_MAX });
   const named = (change: 'lost' | 'gained') =>
     answers.flatMap(({ node, [change]: changes }) =>
       changes.map((one) => {
         const { client, user, topic, action: does } = one;
-        return { client, user, node, change, does, topic, say: rightInWords(one) };
+        return { client, user, node, change, does, topic, say: describePermission(one) };
       }),
     );
   const [lost, gained] = [named('lost'), named('gained')];
   const items = [...lost.slice(0, TRIED_MAX), ...gained.slice(0, TRIED_MAX)];
-  const beyond = answers.reduce((sum, answer) => sum + answer.more, 0);
+  const beyond = answers.reduce((sum, response) => sum + response.more, 0);
   return {
-    say: rightsInWords({ lost: lost.length, gained: gained.length, beyond }),
+    say: describePermissionChanges({ lost: lost.length, gained: gained.length, beyond }),
     ...{ items, more: lost.length + gained.length + beyond - items.length, missing: [...missing] },
   };
 }
@@ -207,7 +207,7 @@ function banRoutes({ meta, clock }: AccessDeps): ApiRoute[] {
     route({
       ...{ method: 'DELETE', path: '/bans', role: 'operate', about: 'Lifts a ban' },
       ...{ input: BanQuery, output: Done },
-      changes: banLifted,
+      changes: banRemoved,
       answer: async (ban) => {
         const outcome = await store().remove(ban);
         return {

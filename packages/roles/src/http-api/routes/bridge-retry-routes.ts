@@ -3,18 +3,18 @@
 import { BridgeName, Done } from '../../api-schemas/index.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { Cluster } from '../cluster-queries.js';
+import type { ClusterQueries } from '../cluster-queries.js';
 import { plural } from '../display-text.js';
-import type { Answer, Input } from '../query-schemas.js';
+import type { Input, QueryResult } from '../query-schemas.js';
 
-export function bridgeRetryRoutes(cluster: Cluster): ApiRoute[] {
+export function bridgeRetryRoutes(cluster: ClusterQueries): ApiRoute[] {
   return [
     route({
       ...{ method: 'POST', path: '/bridge/retry', role: 'operate', about: 'Has a waiting bridge retry at once' },
       ...{ input: BridgeName, output: Done },
       changes: ({ name }) => `had the bridge ${name} retry`,
       answer: async ({ name }) => {
-        await askOwner(cluster, { name, resend: false });
+        await queryOwner(cluster, { name, resend: false });
         return { say: `${name} retries now; \`bridges list\` shows the result.` };
       },
     }),
@@ -23,7 +23,7 @@ export function bridgeRetryRoutes(cluster: Cluster): ApiRoute[] {
       ...{ input: BridgeName, output: Done },
       changes: ({ name }) => `resent the dead letters of the bridge ${name}`,
       answer: async ({ name }) => {
-        const { letters = 0, unrouted = 0, hasMore } = await askOwner(cluster, { name, resend: true });
+        const { letters = 0, unrouted = 0, hasMore } = await queryOwner(cluster, { name, resend: true });
         const count = `${hasMore ? 'more than ' : ''}${plural(letters, 'dead letter', 'dead letters')}`;
         const done =
           letters === 0 && !hasMore
@@ -37,11 +37,14 @@ export function bridgeRetryRoutes(cluster: Cluster): ApiRoute[] {
   ];
 }
 
-async function askOwner(cluster: Cluster, asked: Input<'retry bridge'>): Promise<Answer<'retry bridge'>> {
-  const { answers, missing } = await cluster.ask('retry bridge', asked);
-  const answer = answers.find(({ running }) => running.includes(asked.name));
-  if (answer !== undefined) return answer;
-  const name = JSON.stringify(asked.name);
+async function queryOwner(
+  cluster: ClusterQueries,
+  request: Input<'retry bridge'>,
+): Promise<QueryResult<'retry bridge'>> {
+  const { answers, missing } = await cluster.query('retry bridge', request);
+  const response = answers.find(({ running }) => running.includes(request.name));
+  if (response !== undefined) return response;
+  const name = JSON.stringify(request.name);
   if (missing.length > 0) {
     const silent = missing.map(({ node }) => `node ${node}`).join(', ');
     throw new ApiFailure('NOT_READY', `No node that answers runs a bridge called ${name}; no answer from ${silent}.`, {

@@ -14,22 +14,22 @@ import {
   Events,
   EventsQuery,
 } from '../../api-schemas/index.js';
-import type { SilentNode } from '../../claim/silent-nodes.js';
-import { clientEnded } from '../../node/audit-messages.js';
+import type { UnreachableNode } from '../../claim/silent-nodes.js';
+import { clientDisconnected } from '../../node/audit-messages.js';
 import type { MissingNode } from '../../node/cluster-fan-out.js';
-import { banShortly, KICK_MS } from '../../node/kick-ban.js';
+import { addKickBan, KICK_MS } from '../../node/kick-ban.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { Cluster } from '../cluster-queries.js';
-import { eventOf, stateInWords } from '../display-text.js';
-import type { Answer, Input } from '../query-schemas.js';
+import type { ClusterQueries } from '../cluster-queries.js';
+import { describeState, eventOf } from '../display-text.js';
+import type { Input, QueryResult } from '../query-schemas.js';
 
 const EVENTS_OF_CLIENT_MAX = 20;
 /** The MQTT session expiry interval that means "never". */
 const NEVER = 0xffff_ffff;
 
 export interface ClientDeps {
-  readonly cluster: Cluster;
+  readonly cluster: ClusterQueries;
   readonly clock: Clock;
   /** Errors: NOT_READY. */
   readonly meta: () => MetaClient;
@@ -41,7 +41,7 @@ export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
       ...{ method: 'GET', path: '/clients', role: 'view', about: 'Lists clients and sessions' },
       ...{ input: ClientsQuery, output: Clients },
       answer: async ({ node: only, top, ...query }) => {
-        const { answers, missing } = await cluster.ask('clients', { ...query, top });
+        const { answers, missing } = await cluster.query('clients', { ...query, top });
         const meant = answers.filter(({ node }) => only === undefined || node === only);
         const rows = meant.flatMap(({ node, clients }) => clients.map((client) => rowOf(client, node)));
         const byId = (a: ClientRow, b: ClientRow) => (a.id < b.id ? -1 : 1);
@@ -49,7 +49,7 @@ export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
         const items = rows.slice(0, query.limit);
         const isMore = rows.length > items.length || meant.some(({ clients }) => clients.length === query.limit);
         const next = top === undefined && isMore ? items.at(-1)?.id : undefined;
-        const total = meant.reduce((sum, answer) => sum + answer.total, 0);
+        const total = meant.reduce((sum, response) => sum + response.total, 0);
         return { items, total, ...(next === undefined ? {} : { next }), missing: [...missing] };
       },
     }),
@@ -75,15 +75,15 @@ export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
     route({
       ...{ method: 'DELETE', path: '/client', role: 'operate', about: 'Disconnects a client' },
       ...{ input: EndClientQuery, output: EndedClient },
-      changes: clientEnded,
+      changes: clientDisconnected,
       answer: async ({ id, session }) => {
         const { client, missing } = await findClient(cluster, id);
         if (client === undefined) throw noClient(id, missing);
-        const isAway = client.state === 'away';
-        if (!isAway) await banShortly(id, meta(), clock); // otherwise most clients reconnect at once
-        await cluster.ask('end client', { id, session });
+        const isOffline = client.state === 'away';
+        if (!isOffline) await addKickBan(id, meta(), clock); // otherwise most clients reconnect at once
+        await cluster.query('end client', { id, session });
         const gone = session ? ' Its session is over, and what waited for it is gone.' : '';
-        if (isAway) return { say: `${id} was away.${gone}` };
+        if (isOffline) return { say: `${id} was away.${gone}` };
         return { say: `${id} is disconnected.${gone} It may come back after ${KICK_MS / 1000} seconds.` };
       },
     }),
@@ -100,36 +100,36 @@ export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
   ];
 }
 
-type FoundClient = NonNullable<Answer<'client'>['client']>;
+type FoundClient = NonNullable<QueryResult<'client'>['client']>;
 
 /** Finds a client. A migrating session may be on several nodes; the node with the connection is preferred. */
 export async function findClient(
-  cluster: Cluster,
+  cluster: ClusterQueries,
   id: string,
 ): Promise<{ readonly client?: FoundClient; readonly node?: number; readonly missing: readonly MissingNode[] }> {
-  const { answers, missing } = await cluster.ask('client', { id });
+  const { answers, missing } = await cluster.query('client', { id });
   const found = answers.flatMap(({ node, client }) => (client === undefined ? [] : [{ node, client }]));
   return { ...(found.find(({ client }) => client.state !== 'away') ?? found[0]), missing };
 }
 
 /** Returns events, newest first. `next` is the time from which to page backward. `offline` nodes count as missing. */
 export async function findEvents(
-  cluster: Cluster,
+  cluster: ClusterQueries,
   query: Input<'events'>,
-  offline: readonly SilentNode[] = [],
+  offline: readonly UnreachableNode[] = [],
 ): Promise<Events> {
-  const { answers, missing } = await cluster.ask('events', query);
+  const { answers, missing } = await cluster.query('events', query);
   const all = answers.flatMap(({ node, events }) => events.map((event) => eventOf(event, node)));
   const items: ApiEvent[] = all.sort((one, other) => other.lastMs - one.lastMs).slice(0, query.limit);
   const next = items.length === query.limit ? items.at(-1)?.lastMs : undefined;
-  const asked = new Set([...answers, ...missing].map(({ node }) => node));
+  const request = new Set([...answers, ...missing].map(({ node }) => node));
   const gone = offline.flatMap(({ node, since }) =>
-    asked.has(node) ? [] : [{ node, reason: `it has been offline since ${since}, so its events are not known` }],
+    request.has(node) ? [] : [{ node, reason: `it has been offline since ${since}, so its events are not known` }],
   );
   const oldestMs = Math.min(...items.map(({ atMs }) => atMs));
   const begins = answers.flatMap(({ node, sinceMs = 0 }) => (sinceMs > oldestMs ? [{ node, atMs: sinceMs }] : []));
   // Nodes of earlier versions do not report how far back their events go.
-  const completeSinceMs = Math.max(...answers.map((answer) => answer.completeSinceMs ?? Number.NaN));
+  const completeSinceMs = Math.max(...answers.map((response) => response.completeSinceMs ?? Number.NaN));
   return {
     items,
     ...(next === undefined ? {} : { next: String(next) }),
@@ -139,9 +139,9 @@ export async function findEvents(
   };
 }
 
-function rowOf(client: Answer<'clients'>['clients'][number], node: number): ClientRow {
+function rowOf(client: QueryResult<'clients'>['clients'][number], node: number): ClientRow {
   const { state, waiting } = client;
-  return { ...client, node, say: stateInWords(state, waiting) };
+  return { ...client, node, say: describeState(state, waiting) };
 }
 
 function noClient(id: string, missing: readonly MissingNode[]): ApiFailure {

@@ -29,14 +29,14 @@ const SECURE_PREFIX = '__Host-';
 const isHttps = ({ socket, headers }: IncomingMessage): boolean =>
   socket instanceof TLSSocket || headers['x-forwarded-proto'] === 'https';
 
-interface OpenLogins {
+interface LoginApi {
   readonly routes: readonly ApiRoute[];
   /** Returns the authenticated user, or undefined if the request has no login. Errors: as for a login. */
   readonly identify: (request: IncomingMessage) => Promise<Identity | undefined>;
 }
 
 /** Browsers log in once and get a cookie. Other clients send Basic credentials with each request (RFC 7617). */
-export function openLogins(deps: LoginDeps): OpenLogins {
+export function createLoginApi(deps: LoginDeps): LoginApi {
   const { config, version, clock, logins } = deps;
   const throttle = new LoginThrottle(clock);
 
@@ -46,7 +46,7 @@ export function openLogins(deps: LoginDeps): OpenLogins {
     const isEncrypted = socket instanceof TLSSocket;
     if (config.http.login === 'safe' && !isEncrypted && !isLoopback(address.replace(/^::ffff:/, ''))) throw unsafe();
     const identity = await throttle.attempt(address, given, async () =>
-      'code' in given ? await logins().takeCode(given.code) : await logins().userWith(given),
+      'code' in given ? await logins().redeemCode(given.code) : await logins().userWith(given),
     );
     if (identity !== undefined) return identity;
     throw refused(given);
@@ -101,8 +101,8 @@ const unsafe = (): ApiFailure =>
   });
 
 function refused(given: LoginRequest): ApiFailure {
-  const todo = 'Print another link on the machine of any node: robust-server dashboard';
+  const advice = 'Print another link on the machine of any node: robust-server dashboard';
   if ('code' in given)
-    return new ApiFailure('WRONG_LOGIN', 'This link was used already, or is older than an hour.', { todo });
-  return new ApiFailure('WRONG_LOGIN', 'The name or the password is wrong.', { todo });
+    return new ApiFailure('WRONG_LOGIN', 'This link was used already, or is older than an hour.', { todo: advice });
+  return new ApiFailure('WRONG_LOGIN', 'The name or the password is wrong.', { todo: advice });
 }

@@ -3,8 +3,8 @@
 import { givenSettings, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import * as z from 'zod';
 import { BrokerOrder, Done, Reloaded, Settings } from '../../api-schemas/index.js';
-import { nodeOrdered } from '../../node/audit-messages.js';
-import type { AllNodes } from '../../node/cluster-fan-out.js';
+import { nodeCommandSent } from '../../node/audit-messages.js';
+import type { ClusterFanOut } from '../../node/cluster-fan-out.js';
 import type { Reload } from '../../node/reload.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
@@ -12,19 +12,19 @@ import { type ApiRoute, route } from '../api-server.js';
 export interface NodeRoutesDeps {
   readonly node: number;
   readonly loaded: LoadedConfig;
-  readonly allNodes: () => AllNodes;
+  readonly fanOut: () => ClusterFanOut;
   /** Returns undefined early in startup. */
   readonly reload: () => Reload | undefined;
 }
 
-export function nodeRoutes({ node: here, loaded, allNodes, reload }: NodeRoutesDeps): ApiRoute[] {
+export function nodeRoutes({ node: here, loaded, fanOut, reload }: NodeRoutesDeps): ApiRoute[] {
   return [
     route({
       ...{ method: 'POST', path: '/broker', role: 'operate', about: 'Drains a node, or has it take clients again' },
       ...{ input: BrokerOrder, output: Done },
-      changes: nodeOrdered,
+      changes: nodeCommandSent,
       answer: async ({ node, does }) => {
-        await allNodes()
+        await fanOut()
           .change(node, { kind: does })
           .catch((error: unknown) => {
             if (!(error instanceof RuntimeError) || error.code !== 'USAGE') throw error;

@@ -4,10 +4,10 @@ import { timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Config, HttpHandler } from '@robustmq/node-runtime';
 import { ApiFailure, asFailure } from '../api-error.js';
-import { refuse } from '../api-server.js';
+import { errorResponse } from '../api-server.js';
 import type { Identity } from '../logins.js';
 
-interface ClosedRoutesDeps {
+interface ProtectedRoutesDeps {
   readonly config: Pick<Config, 'http'>;
   /** The admin token, which authenticates local commands. */
   readonly token: string | undefined;
@@ -15,7 +15,7 @@ interface ClosedRoutesDeps {
 }
 
 /** Any role may read these routes. */
-export function closedRoutes({ config, token, identify }: ClosedRoutesDeps): HttpHandler {
+export function protectedRoutes({ config, token, identify }: ProtectedRoutesDeps): HttpHandler {
   const open = new Set<string>(config.http.open);
   return async (request, response) => {
     const [, name = ''] = (request.url ?? '').split(/[/?]/);
@@ -27,7 +27,7 @@ export function closedRoutes({ config, token, identify }: ClosedRoutesDeps): Htt
         headers: { 'www-authenticate': 'Basic realm="RobustMQ", charset="UTF-8"' },
       });
     } catch (error) {
-      await refuse(request, response, asFailure(error));
+      await errorResponse(request, response, asFailure(error));
       return true;
     }
   };

@@ -14,15 +14,15 @@ import {
 } from '../../api-schemas/index.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { Cluster } from '../cluster-queries.js';
-import { OUTCOMES, plural, publishedInWords } from '../display-text.js';
-import type { Answer } from '../query-schemas.js';
+import type { ClusterQueries } from '../cluster-queries.js';
+import { describePublish, OUTCOMES, plural } from '../display-text.js';
+import type { QueryResult } from '../query-schemas.js';
 
 /** The number of receivers listed in a publish response. All receivers are counted. */
 const RECEIVERS_MAX = 100;
 
 export interface TopicDeps {
-  readonly cluster: Cluster;
+  readonly cluster: ClusterQueries;
   /** Errors: NOT_READY. */
   readonly broker: () => RunningBroker;
 }
@@ -33,7 +33,11 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
       ...{ method: 'GET', path: '/topics', role: 'view', about: 'Lists topics with their rates and values' },
       ...{ input: TopicsQuery, output: Topics },
       answer: async ({ under, ...query }, { role }) => {
-        const { answers, missing } = await cluster.ask('topics', { ...query, open: [under ?? null], isSampled: true });
+        const { answers, missing } = await cluster.query('topics', {
+          ...query,
+          open: [under ?? null],
+          isSampled: true,
+        });
         const merged = mergeRows(answers.flatMap(({ rows }) => rows));
         const rows = sortRows(merged, query.sort).slice(0, query.limit);
         const isMore = merged.length > rows.length || answers.some(({ more }) => more.length > 0);
@@ -53,7 +57,7 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
         about: 'Answers with the last and the retained message of a topic',
       },
       ...{ input: TopicQuery, output: Topic },
-      answer: async ({ name }) => await topicNow(cluster, name),
+      answer: async ({ name }) => await topicDetail(cluster, name),
     }),
     route({
       ...{ method: 'POST', path: '/publish', role: 'operate', about: 'Publishes a message, and says who got it' },
@@ -61,7 +65,7 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
       answer: async ({ topic, text, base64, qos, retain }) => {
         const payload = base64 === undefined ? Buffer.from(text) : Buffer.from(base64, 'base64');
         const here = broker();
-        const { answers, missing } = await cluster.ask('receivers', {
+        const { answers, missing } = await cluster.query('receivers', {
           topic,
           qos,
           bytes: payload.length,
@@ -79,11 +83,11 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
           })),
         );
         const count = (outcome: string) => receivers.filter((one) => one.outcome === outcome).length;
-        const more = answers.reduce((sum, answer) => sum + answer.more, 0);
+        const more = answers.reduce((sum, response) => sum + response.more, 0);
         const counts = { got: count('got') + more, will: count('will'), not: count('not') };
         const order = { not: 0, will: 1, got: 2 } as const;
         return {
-          say: publishedInWords(counts, { topic, isRetained: retain && payload.length > 0 }),
+          say: describePublish(counts, { topic, isRetained: retain && payload.length > 0 }),
           ...counts,
           receivers: receivers.sort((a, b) => order[a.outcome] - order[b.outcome]).slice(0, RECEIVERS_MAX),
           missing: [...missing],
@@ -93,10 +97,10 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
   ];
 }
 
-export async function topicNow(cluster: Cluster, name: string): Promise<Topic> {
-  const { answers, missing } = await cluster.ask('topic', { name });
-  const last = answers.flatMap((answer) => answer.last ?? []).sort((a, b) => b.atMs - a.atMs)[0];
-  const retained = answers.flatMap((answer) => answer.retained ?? []).sort((a, b) => b.atMs - a.atMs)[0];
+export async function topicDetail(cluster: ClusterQueries, name: string): Promise<Topic> {
+  const { answers, missing } = await cluster.query('topic', { name });
+  const last = answers.flatMap((response) => response.last ?? []).sort((a, b) => b.atMs - a.atMs)[0];
+  const retained = answers.flatMap((response) => response.retained ?? []).sort((a, b) => b.atMs - a.atMs)[0];
   return {
     ...{ name, rate: answers.reduce((sum, { rate }) => sum + rate, 0) },
     ...(last === undefined ? {} : { last }),
@@ -105,7 +109,7 @@ export async function topicNow(cluster: Cluster, name: string): Promise<Topic> {
   };
 }
 
-type Row = Answer<'topics'>['rows'][number];
+type Row = QueryResult<'topics'>['rows'][number];
 
 /** Merges the rows of several nodes by path, summing the rates and keeping the newest value. */
 export function mergeRows(rows: readonly Row[]): Row[] {
@@ -121,7 +125,7 @@ export function mergeRows(rows: readonly Row[]): Row[] {
     return {
       ...newest,
       rate: same.reduce((sum, { rate }) => sum + rate, 0),
-      topics: knownTogether(same.map(({ topics, sample }) => ({ count: topics, sample }))),
+      topics: mergeTopicCounts(same.map(({ topics, sample }) => ({ count: topics, sample }))),
       isBranch: same.some(({ isBranch }) => isBranch),
       isRetained: same.some(({ isRetained }) => isRetained),
     };
@@ -132,7 +136,9 @@ export function mergeRows(rows: readonly Row[]): Row[] {
  * Estimates the number of distinct topics across nodes. The hash samples show on how many nodes a topic occurs on
  * average. Without samples, as from earlier versions, the largest count is used.
  */
-function knownTogether(nodes: readonly { readonly count: number; readonly sample?: readonly number[] | undefined }[]) {
+function mergeTopicCounts(
+  nodes: readonly { readonly count: number; readonly sample?: readonly number[] | undefined }[],
+) {
   const all = nodes.reduce((sum, { count }) => sum + count, 0);
   const most = Math.max(0, ...nodes.map(({ count }) => count));
   if (nodes.some(({ count, sample }) => count > 0 && !sample?.length)) return most;
@@ -148,11 +154,11 @@ export function sortRows(rows: readonly Row[], by: 'name' | 'rate'): Row[] {
   return [...rows].sort(by === 'name' ? byName : (a, b) => b.rate - a.rate || byName(a, b));
 }
 
-export function seenOf(answers: readonly Answer<'topics'>[]): Topics['seen'] {
+export function seenOf(responses: readonly QueryResult<'topics'>[]): Topics['seen'] {
   return {
-    rate: answers.reduce((sum, { rate }) => sum + rate, 0),
-    oneOf: Math.max(1, ...answers.map(({ oneOf }) => oneOf)),
-    uncounted: knownTogether(answers.map((one) => ({ count: one.uncounted, sample: one.uncountedSample }))),
+    rate: responses.reduce((sum, { rate }) => sum + rate, 0),
+    oneOf: Math.max(1, ...responses.map(({ oneOf }) => oneOf)),
+    uncounted: mergeTopicCounts(responses.map((one) => ({ count: one.uncounted, sample: one.uncountedSample }))),
   };
 }
 

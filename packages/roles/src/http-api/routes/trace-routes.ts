@@ -4,21 +4,21 @@ import { randomBytes } from 'node:crypto';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
 import { BeginTrace, Done, EndTraceQuery, Trace, TraceEntries, TraceQuery, Traces } from '../../api-schemas/index.js';
-import { traceBegun } from '../../node/audit-messages.js';
+import { traceStarted } from '../../node/audit-messages.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { Cluster } from '../cluster-queries.js';
+import type { ClusterQueries } from '../cluster-queries.js';
 
 /** The maximum entries per node in one response. */
 const ENTRIES_MAX = 1_000;
 
-export function traceRoutes(cluster: Cluster, clock: Clock): ApiRoute[] {
+export function traceRoutes(cluster: ClusterQueries, clock: Clock): ApiRoute[] {
   return [
     route({
       ...{ method: 'GET', path: '/traces', role: 'operate', about: 'Lists traces' },
       ...{ input: z.strictObject({}), output: Traces },
       answer: async () => {
-        const { answers, missing } = await cluster.ask('traces', {});
+        const { answers, missing } = await cluster.query('traces', {});
         const byId = new Map(answers.flatMap(({ traces }) => traces).map((trace) => [trace.id, trace]));
         return { items: [...byId.values()], missing: [...missing] };
       },
@@ -26,14 +26,14 @@ export function traceRoutes(cluster: Cluster, clock: Clock): ApiRoute[] {
     route({
       ...{ method: 'POST', path: '/traces', role: 'operate', about: 'Begins a trace' },
       ...{ input: BeginTrace, output: Trace },
-      changes: traceBegun,
+      changes: traceStarted,
       answer: async ({ minutes, ...options }) => {
         const trace = { ...options, id: randomBytes(6).toString('hex') };
         const forMs = minutes * 60_000;
-        const { answers } = await cluster.ask('begin trace', { ...trace, forMs });
+        const { answers } = await cluster.query('begin trace', { ...trace, forMs });
         if (answers.length === 0) throw new ApiFailure('NOT_READY', 'No node serves clients now.', { retryAfterS: 2 });
         if (answers.some(({ state }) => state === 'full')) {
-          await cluster.ask('end trace', { id: trace.id });
+          await cluster.query('end trace', { id: trace.id });
           throw new ApiFailure('TOO_MANY', 'As many traces go on as may.', { todo: 'End one of them first.' });
         }
         return { ...trace, untilMs: clock.wallTime() + forMs };
@@ -43,7 +43,7 @@ export function traceRoutes(cluster: Cluster, clock: Clock): ApiRoute[] {
       ...{ method: 'DELETE', path: '/traces', role: 'operate', about: 'Ends a trace' },
       ...{ input: EndTraceQuery, output: Done },
       answer: async ({ id }) => {
-        await cluster.ask('end trace', { id });
+        await cluster.query('end trace', { id });
         return { say: 'The trace has ended.' };
       },
     }),
@@ -52,9 +52,9 @@ export function traceRoutes(cluster: Cluster, clock: Clock): ApiRoute[] {
       ...{ input: TraceQuery, output: TraceEntries },
       answer: async ({ id, after }) => {
         const written = after.matchAll(/(\d+):(\d+)/g);
-        const places = new Map(Array.from(written, ([, node, number]) => [Number(node), Number(number)]));
-        const { items, missing } = await readTrace(cluster, id, places);
-        return { items, next: Array.from(places, (place) => place.join(':')).join(','), missing: [...missing] };
+        const cursors = new Map(Array.from(written, ([, node, number]) => [Number(node), Number(number)]));
+        const { items, missing } = await readTrace(cluster, id, cursors);
+        return { items, next: Array.from(cursors, (cursor) => cursor.join(':')).join(','), missing: [...missing] };
       },
     }),
   ];
@@ -62,15 +62,15 @@ export function traceRoutes(cluster: Cluster, clock: Clock): ApiRoute[] {
 
 /** Reads new entries. `places` has the number of the last entry read from each node, and is advanced. */
 export async function readTrace(
-  cluster: Cluster,
+  cluster: ClusterQueries,
   id: string,
-  places: Map<number, number>,
+  cursors: Map<number, number>,
 ): Promise<Pick<TraceEntries, 'items' | 'missing'>> {
-  const { answers, missing } = await cluster.ask('trace', (node) => ({
+  const { answers, missing } = await cluster.query('trace', (node) => ({
     ...{ id, limit: ENTRIES_MAX },
-    behind: places.get(node) ?? 0,
+    behind: cursors.get(node) ?? 0,
   }));
-  for (const { node, entries } of answers) places.set(node, entries.at(-1)?.number ?? places.get(node) ?? 0);
+  for (const { node, entries } of answers) cursors.set(node, entries.at(-1)?.number ?? cursors.get(node) ?? 0);
   const items = answers.flatMap(({ node, entries }) =>
     entries.map(({ number, ...entry }) => ({ ...entry, node, id: `${node}-${number}` })),
   );
