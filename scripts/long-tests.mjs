@@ -86,7 +86,7 @@ const LONG_TESTS = {
     'test/cluster-parted',
     'test/cluster-large-messages',
   ],
-  'packages/roles': ['test/shared-claim', 'test/serve-again', 'test/carry-out-recovery'],
+  'packages/roles': ['test/shared-claim', 'test/broker-restart', 'test/apply-recovery'],
   'apps/robust-bench': ['test/load'],
 };
 

@@ -6,7 +6,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { NodeId } from './core/types.js';
 import type { Bootstrap } from './driver/bootstrap.js';
-import type { Introduce } from './driver/bootstrap-introduction.js';
+import type { Introduce } from './driver/bootstrap-handshake.js';
 import { MetaError } from './errors.js';
 
 export interface BootstrapClusterOptions {

@@ -3,10 +3,10 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { Disk } from '@robustmq/wal';
-import type { Introductions } from './driver/bootstrap-introduction.js';
+import type { Introductions } from './driver/bootstrap-handshake.js';
 import type { PeerTransport } from './driver/peer-transport.js';
 import type { MetaError } from './errors.js';
-import type { RpcMount } from './rpc-mount.js';
+import type { RpcMount } from './grpc-service-list.js';
 import type { LevelDatabase } from './storage/level-database.js';
 
 /** The dependencies of a metadata node: MetaDeps with the defaults applied. */

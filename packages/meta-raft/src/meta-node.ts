@@ -1,7 +1,6 @@
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
-import { catchUp } from './catch-up.js';
 import type { MetaClient } from './client/meta-client.js';
 import { CloseStack } from './close-stack.js';
 import { allMembers, isVoter } from './core/membership.js';
@@ -22,6 +21,7 @@ import { createForwardService } from './service/forward-service.js';
 import { createProposalService } from './service/proposal-service.js';
 import { ProposalCounters } from './service/proposal-target.js';
 import type { MemberView, ServiceContext } from './service/service-context.js';
+import { catchUp } from './startup-catch-up.js';
 import { GrpcPeerTransport } from './transport/grpc-peer-transport.js';
 
 /** The rate-limit window for logging rejected joins, because a rejected node may be restarted in a loop. */

@@ -1,6 +1,5 @@
 // Opens a node's identity, Raft log and group states from disk, and assembles the node.
 
-import { type ClaimedNode, claimNode, clusterNames } from './claim-directory.js';
 import type { CloseStack } from './close-stack.js';
 import type { Raft } from './core/raft.js';
 import type { NodeId } from './core/types.js';
@@ -13,6 +12,7 @@ import type { PeerTransport } from './driver/peer-transport.js';
 import { recoverRaft } from './driver/recovery.js';
 import { SnapshotSpool } from './driver/snapshot-spool.js';
 import { MetaError } from './errors.js';
+import { type ClaimedNode, claimNode, clusterNames } from './lock-meta-directory.js';
 import type { MetaNodeDeps } from './meta-node-deps.js';
 import { NodeCluster } from './node-membership.js';
 import type { ResolvedMetaOptions } from './options.js';

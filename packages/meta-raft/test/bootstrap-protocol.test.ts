@@ -7,7 +7,7 @@ import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
 import { bootstrapCluster } from '../src/bootstrap-cluster.js';
 import { Bootstrap } from '../src/driver/bootstrap.js';
-import { type Introduction, introductionOf } from '../src/driver/bootstrap-introduction.js';
+import { type Introduction, introductionOf } from '../src/driver/bootstrap-handshake.js';
 import { IdentityFile } from '../src/driver/node-identity.js';
 import { PeerIncarnations } from '../src/driver/peer-incarnations.js';
 import { MetaError } from '../src/errors.js';

@@ -9,7 +9,7 @@ import { META_SERVICES, type MetaService, startMeta } from '@robustmq/meta-raft'
 import { ReasonCode } from '@robustmq/mqtt-broker';
 import { TestBroker } from '@robustmq/mqtt-broker/testing';
 import { type Config, Health, loadConfig, type RpcServer, startRpcServer } from '@robustmq/node-runtime';
-import { ACCESS_GROUPS, accessCommands } from '../src/cli/access-command-line.js';
+import { ACCESS_GROUPS, accessCommands } from '../src/cli/access-command-definitions.js';
 import { parseCommand } from '../src/cli-parser/program.js';
 
 const SECRET = 'correct horse battery staple';

@@ -16,10 +16,10 @@ import { type LogMethod, nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { nodeDisk } from '@robustmq/wal';
+import { HolderMonitor } from '../src/claim/active-broker-monitor.js';
 import { BrokerClaim, type BrokerClaimOptions } from '../src/claim/broker-claim.js';
 import { attemptClaim, CLAIM_TTL_MS } from '../src/claim/claim-attempt.js';
-import { HolderMonitor } from '../src/claim/holder-monitor.js';
-import { closeWhenLost, startClaimedBroker } from '../src/start/claimed-broker.js';
+import { closeWhenLost, startClaimedBroker } from '../src/start/fenced-broker-start.js';
 
 const opened: (() => unknown)[] = [];
 afterEach(async () => {

@@ -15,7 +15,7 @@ function clusterWith(isSlow: (question: string) => boolean, answer: object = {})
     clock.advance('2s');
     return { answers: [], missing: [{ node: 2, reason: 'no answer within 2000 ms' }] };
   };
-  const cluster = new ClusterQueries(clock, () => ({ ask, here: 2 }) as unknown as ClusterFanOut); // a cluster needs no more of it
+  const cluster = new ClusterQueries(clock, () => ({ query: ask, local: 2 }) as unknown as ClusterFanOut); // a cluster needs no more of it
   return { clock, asked, cluster };
 }
 

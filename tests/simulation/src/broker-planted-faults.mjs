@@ -22,7 +22,7 @@ export const BROKER_PLANTED_FAULTS = [
     name: 'reads-before-claimed',
     what: 'a broker reads what is stored before the storage refuses the one before it',
     from: 32,
-    file: `${ROLES}/start/claimed-broker.ts`,
+    file: `${ROLES}/start/fenced-broker-start.ts`,
     changes: [['await one.claim(epoch, onFenced);', 'void one.claim(epoch, onFenced).catch(() => {});']],
   },
   {

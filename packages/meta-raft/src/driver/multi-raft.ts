@@ -13,6 +13,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { StorageWrite } from '../core/ready.js';
 import type { InstallSnapshot, LogPosition, Membership, Message, NodeId } from '../core/types.js';
 import { MetaError } from '../errors.js';
+import { TurnScheduler } from './coalescing-scheduler.js';
 import type { GroupId } from './group-id.js';
 import type { LogStore, LogWrite } from './log-store.js';
 import { MemberSpace, type Space } from './member-disk-space.js';
@@ -21,7 +22,6 @@ import { type GroupHost, RaftGroup, type RaftGroupOptions } from './raft-group.j
 import type { TurnOutput } from './ready-executor.js';
 import type { StateSnapshot } from './state-machine.js';
 import { Ticker } from './ticker.js';
-import { TurnScheduler } from './turn-scheduler.js';
 
 /**
  * The maximum number of bytes that wait for space in a full log. It exceeds a follower's in-flight window (4 MiB).

@@ -3,7 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { NodeId } from '../core/types.js';
-import type { IntroductionHandler, Introductions } from '../driver/bootstrap-introduction.js';
+import type { IntroductionHandler, Introductions } from '../driver/bootstrap-handshake.js';
 import type { GroupMessage, PeerReceiver, PeerTransport } from '../driver/peer-transport.js';
 import { MetaError } from '../errors.js';
 

@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { CHANNEL_OPTIONS } from '../client/endpoints.js';
 import { fromRpcFailure, toRpcFailure } from '../client/rpc-status.js';
 import type { NodeId } from '../core/types.js';
-import type { Introduce, Introduction, IntroductionHandler } from '../driver/bootstrap-introduction.js';
+import type { Introduce, Introduction, IntroductionHandler } from '../driver/bootstrap-handshake.js';
 import { MetaError } from '../errors.js';
 import {
   type MeetRequest,

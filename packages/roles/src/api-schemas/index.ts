@@ -30,10 +30,11 @@ export {
   EndClientQuery,
   EndedClient,
 } from './clients.js';
+export { Why, WhyRequest, WhyStep } from './diagnosis.js';
+export { LiveEvents, LivePart, LivePong, LiveQuery, LiveStream } from './event-stream.js';
 export { ApiEvent, EventKind, Events, EventsQuery } from './events.js';
 export { ApiError, MissingNode, Payload, qos, Role, ToDo } from './fields.js';
 export { HistoryPoint, HistoryQuery, TopicHistory } from './history.js';
-export { LiveEvents, LivePart, LivePong, LiveQuery, LiveStream } from './live.js';
 export { Login, LoginRequest } from './login.js';
 export { BrokerOrder, Reloaded, Setting, Settings } from './nodes.js';
 export { Figures, NodeRow, Overview, OverviewNow, OverviewQuery, Problem } from './overview.js';
@@ -50,4 +51,3 @@ export {
   TraceQuery,
   Traces,
 } from './traces.js';
-export { Why, WhyRequest, WhyStep } from './why.js';

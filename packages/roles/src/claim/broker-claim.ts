@@ -18,6 +18,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { LONG_AGO, type Moment } from '@robustmq/stdx/moment';
 import { pause } from '@robustmq/stdx/pause';
+import { HolderMonitor, type ProbeHolder } from './active-broker-monitor.js';
 import {
   type AttemptDeps,
   attemptClaim,
@@ -29,8 +30,7 @@ import {
 } from './claim-attempt.js';
 import { CLAIM_KEYS, encodeClaim, type Holder } from './claim-record.js';
 import type { ClusterJoin } from './cluster-join.js';
-import { HolderMonitor, type ProbeHolder } from './holder-monitor.js';
-import { describeRollback } from './rollback-cause.js';
+import { describeRollback } from './rollback-message.js';
 
 const RETRY_MS = 250;
 /** Checking the peers connects to each of them. */

@@ -1,7 +1,7 @@
 // One attempt to acquire the broker claim: the only code that decides whether a node may run a broker.
 //
 // An exclusive claim is taken over when its holder has released it, is dead, has lost its lease and stopped responding
-// (holder-monitor.ts), or was an earlier process on the same data directory. Each takeover has a higher epoch.
+// (active-broker-monitor.ts), or was an earlier process on the same data directory. Each takeover has a higher epoch.
 
 import {
   type KeyValue,
@@ -14,8 +14,8 @@ import {
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
+import type { HolderMonitor } from './active-broker-monitor.js';
 import { CLAIM_KEYS, type ClaimRecord, decodeClaim, encodeClaim, type Holder } from './claim-record.js';
-import type { HolderMonitor } from './holder-monitor.js';
 
 /** The shortest TTL that the metadata grants, for a fast failover. A busy broker is protected by being probed. */
 export const CLAIM_TTL_MS = 2_000;

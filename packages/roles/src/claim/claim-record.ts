@@ -2,8 +2,8 @@
 
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
-import type { HolderAddress } from './holder-monitor.js';
-import { EXPECTED_NODES, forgetNode } from './silent-nodes.js';
+import type { HolderAddress } from './active-broker-monitor.js';
+import { EXPECTED_NODES, forgetNode } from './unreachable-node-tracker.js';
 
 export const CLAIM_KEYS = {
   /** A ClaimRecord, under a lease. */

@@ -7,7 +7,7 @@ import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { decodeText } from '@robustmq/stdx/text-file';
 import { passwordSet, rulesRemoved, rulesSet, userRemoved } from '../node/audit-messages.js';
-import { configuredUserWarning, nameWarning } from '../node/name-warning.js';
+import { configuredUserWarning, nameWarning } from '../node/user-name-warnings.js';
 import { changeMetadata, withMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
 

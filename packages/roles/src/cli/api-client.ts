@@ -7,7 +7,7 @@ import { type Address, type LoadedConfig, limitedSignal, RuntimeError } from '@r
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { ApiError } from '../api-schemas/index.js';
-import { CLUSTER_RESPONSE_MS_MAX, httpAddress, withRunningAddresses } from '../node/server-control.js';
+import { CLUSTER_RESPONSE_MS_MAX, httpAddress, withRunningAddresses } from '../node/status-and-stop.js';
 import { withMetadata } from './metadata-access.js';
 
 interface ApiRequest {

@@ -5,7 +5,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import type { Reloaded } from '../api-schemas/index.js';
 import { type Command, command } from '../cli-parser/program.js';
 import { AuditLog, type Change } from '../node/audit-log.js';
-import { withRunningAddresses } from '../node/server-control.js';
+import { withRunningAddresses } from '../node/status-and-stop.js';
 import type { AccessTerminal } from './access-commands.js';
 import { callApi } from './api-client.js';
 import { CONFIG_FLAGS, type ConfigFlags } from './config-flags.js';

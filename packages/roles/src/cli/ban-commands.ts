@@ -5,7 +5,7 @@ import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/
 import { systemClock } from '@robustmq/stdx/clock';
 import { parseDuration } from '@robustmq/stdx/duration';
 import { banAdded, banRemoved } from '../node/audit-messages.js';
-import { nameWarning } from '../node/name-warning.js';
+import { nameWarning } from '../node/user-name-warnings.js';
 import type { AccessFlags, AccessTerminal } from './access-commands.js';
 import { changeMetadata, withMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';

@@ -11,7 +11,7 @@ import {
 } from '@robustmq/node-runtime';
 import type { BrokerOrder, BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
 import { systemClock } from '@robustmq/stdx/clock';
-import { forgetNode, type UnreachableNode } from '../claim/silent-nodes.js';
+import { forgetNode, type UnreachableNode } from '../claim/unreachable-node-tracker.js';
 import { type Command, command } from '../cli-parser/program.js';
 import { nodeCommandSent } from '../node/audit-messages.js';
 import type { ClusterResponses } from '../node/cluster-fan-out.js';
@@ -22,7 +22,7 @@ import {
   fetchStatus,
   httpAddress,
   withRunningAddresses,
-} from '../node/server-control.js';
+} from '../node/status-and-stop.js';
 import { describeUnreachable } from '../node/status-descriptions.js';
 import type { AccessTerminal } from './access-commands.js';
 import { balanceClients } from './client-balance.js';

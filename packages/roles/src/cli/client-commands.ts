@@ -16,7 +16,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { type Command, command } from '../cli-parser/program.js';
 import type { ClusterClients, MissingNode } from '../node/cluster-fan-out.js';
 import { KICK_MS, kickBan } from '../node/kick-ban.js';
-import { CLUSTER_RESPONSE_MS_MAX, fetchJson, fetchStatus, httpAddress } from '../node/server-control.js';
+import { CLUSTER_RESPONSE_MS_MAX, fetchJson, fetchStatus, httpAddress } from '../node/status-and-stop.js';
 import type { AccessTerminal } from './access-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 import { withMetadata } from './metadata-access.js';

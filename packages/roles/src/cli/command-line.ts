@@ -16,8 +16,8 @@ import {
 import { type Command, command, type Program, parseCommand } from '../cli-parser/program.js';
 import { commandOf } from '../cli-parser/suggested-command.js';
 import type { App } from '../node/app.js';
-import { showStatus, stopNode, withRunningAddresses } from '../node/server-control.js';
-import { ACCESS_GROUPS, accessCommands } from './access-command-line.js';
+import { showStatus, stopNode, withRunningAddresses } from '../node/status-and-stop.js';
+import { ACCESS_GROUPS, accessCommands } from './access-command-definitions.js';
 import { tryRules, tryRulesCommand } from './acl-dry-run.js';
 import { auditReloadCommands } from './audit-reload-commands.js';
 import { BRIDGE_GROUP, bridgeCommands } from './bridge-commands.js';
@@ -29,11 +29,11 @@ import { dashboardCommand, printLoginUrl } from './dashboard-command.js';
 import { diagnosticCommands } from './diagnostic-commands.js';
 import { loadWithIdentity } from './directory-identity.js';
 import { JOURNAL_GROUP, journalCommands } from './journal-commands.js';
+import { watchCommands } from './live-traffic-commands.js';
 import { localNode } from './local-cluster.js';
 import { META_GROUP, recoveryCommands } from './recovery/recovery-commands.js';
 import { RETAINED_GROUP, retainedCommands } from './retained-commands.js';
 import { sessionCommands } from './session-commands.js';
-import { watchCommands } from './watch-commands.js';
 
 type Outcome = Promise<ExitCode | undefined>;
 

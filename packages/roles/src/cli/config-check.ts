@@ -21,7 +21,7 @@ import { checkServerUrl } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
 import { readRunningServer } from '../data-directory/running-server.js';
 import type { AppIdentity } from '../node/node.js';
-import { withRunningAddresses } from '../node/server-control.js';
+import { withRunningAddresses } from '../node/status-and-stop.js';
 import { metaClientFor } from '../rpc-clients/meta-client.js';
 import { checkBridges } from '../start/bridge-role.js';
 import { brokerOptions } from '../start/broker-role.js';

@@ -1,6 +1,6 @@
 import { EXIT_CODES, type ExitCode, formatAddress, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { type Command, command } from '../cli-parser/program.js';
-import { httpAddress, withRunningAddresses } from '../node/server-control.js';
+import { httpAddress, withRunningAddresses } from '../node/status-and-stop.js';
 import type { AccessTerminal } from './access-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags } from './config-flags.js';
 import { withMetadata } from './metadata-access.js';

@@ -9,7 +9,7 @@ import {
 } from '@robustmq/journal-engine/client';
 import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
-import { forgetNode } from '../claim/silent-nodes.js';
+import { forgetNode } from '../claim/unreachable-node-tracker.js';
 import { type Command, command } from '../cli-parser/program.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 import { withMetadata } from './metadata-access.js';

@@ -5,7 +5,7 @@ import { type LoadedConfig, limitedSignal, RuntimeError } from '@robustmq/node-r
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { countReplicas, mostMissingFirst, type ReplicaCount } from '../node/replica-count.js';
-import { withRunningAddresses } from '../node/server-control.js';
+import { withRunningAddresses } from '../node/status-and-stop.js';
 import { withMetadata } from './metadata-access.js';
 
 const WAIT_MS_MAX = 600_000;

@@ -7,7 +7,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
-import type { UnreachableNode } from '../claim/silent-nodes.js';
+import type { UnreachableNode } from '../claim/unreachable-node-tracker.js';
 import type { ClusterFanOut, ClusterResponses, MissingNode } from '../node/cluster-fan-out.js';
 import { type Input, QUERIES, type QueryName, type QueryResult } from './query-schemas.js';
 

@@ -2,7 +2,7 @@
 
 import type { Config } from '@robustmq/node-runtime';
 import type { Figures, NodeRow, Overview, OverviewNow, Problem } from '../api-schemas/index.js';
-import type { UnreachableNode } from '../claim/silent-nodes.js';
+import type { UnreachableNode } from '../claim/unreachable-node-tracker.js';
 import type { MissingNode } from '../node/cluster-fan-out.js';
 import { listenersOf } from '../node/listeners.js';
 import { describeClients } from '../node/status-descriptions.js';
@@ -10,7 +10,7 @@ import { localAddress } from '../rpc-clients/local-address.js';
 import type { ClusterQueries } from './cluster-queries.js';
 import { withProgramName } from './display-text.js';
 import type { MassDisconnects } from './mass-disconnect.js';
-import { problemsOf } from './problems.js';
+import { problemsOf } from './overview-problems.js';
 import type { Input, QueryResult } from './query-schemas.js';
 import { SPANS, wholeSteps } from './time-series.js';
 

@@ -28,7 +28,7 @@ import { watchExpiry } from '@robustmq/stdx/expiry-report';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { type Disk, nodeDisk } from '@robustmq/wal';
-import type { UnreachableNodes } from '../claim/silent-nodes.js';
+import type { UnreachableNodes } from '../claim/unreachable-node-tracker.js';
 import { removeStaleServerFile, writeServerFile } from '../data-directory/running-server.js';
 import { applyRecovery } from '../recovery/apply-recovery.js';
 import { repairWithoutLoss } from '../recovery/lossless-repair.js';

@@ -4,7 +4,7 @@ import { plannedCopies } from '@robustmq/journal-engine/client';
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import type { Config } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
-import type { UnreachableNode } from '../claim/silent-nodes.js';
+import type { UnreachableNode } from '../claim/unreachable-node-tracker.js';
 import type { ReplicaCount, ReplicaStatus } from './replica-count.js';
 
 /** `copies` is undefined if the journal has a single node. */

@@ -2,7 +2,7 @@
 
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import { type HealthReport, isWildcard, parseAddress } from '@robustmq/node-runtime';
-import type { UnreachableNode } from '../claim/silent-nodes.js';
+import type { UnreachableNode } from '../claim/unreachable-node-tracker.js';
 import { localAddress } from '../rpc-clients/local-address.js';
 import { healthProblems, NOT_STARTED } from './health-problems.js';
 import { AWAITING_READINESS } from './startup-steps.js';

@@ -10,7 +10,7 @@ import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import { createPrng } from '@robustmq/stdx/prng';
 import { StorageError } from '@robustmq/storage-adapter';
 import { STANDBY_MS_MAX } from '../claim/broker-claim.js';
-import { describeRollback } from '../claim/rollback-cause.js';
+import { describeRollback } from '../claim/rollback-message.js';
 import type { Node } from '../node/node.js';
 import { STEPS } from '../node/startup-steps.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';

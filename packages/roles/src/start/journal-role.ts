@@ -9,9 +9,9 @@ import { checkJournal } from '../health/journal-health.js';
 import { type Node, pathOf } from '../node/node.js';
 import { replicationFactorForNewShards } from '../node/replica-count.js';
 import { JournalNodeList } from './journal-node-list.js';
-import { openTier } from './journal-tier.js';
 import { LostRecords } from './lost-records.js';
 import type { MetaRole } from './meta-role.js';
+import { openTier } from './tiered-storage.js';
 
 export interface JournalRole extends AsyncDisposable {
   readonly storage: ShardStorage;

@@ -18,8 +18,8 @@ import { ETCD_ALARMS, MetadataWrites } from '../health/metadata-writes.js';
 import { watchMissingPeers } from '../health/missing-peers.js';
 import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
 import { metaClientFor } from '../rpc-clients/meta-client.js';
+import { RestoreWatch } from './etcd-restore-detector.js';
 import { assertNotCopiedDirectory } from './identity-conflicts.js';
-import { RestoreWatch } from './restore-watch.js';
 
 export interface MetaRole extends AsyncDisposable {
   readonly client: MetaClient;

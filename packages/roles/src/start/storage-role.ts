@@ -25,7 +25,7 @@ import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { JournalNodeList } from './journal-node-list.js';
 import type { MetaRole } from './meta-role.js';
-import { StorageOffsets } from './storage-offsets.js';
+import { StorageOffsets } from './storage-rollback-detector.js';
 
 type StorageType = Config['storage']['type'];
 

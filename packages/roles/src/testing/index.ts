@@ -1,3 +1,3 @@
 // Broker failover internals for simulations. Apps use only claimBroker() and startBrokerRole().
 export { BrokerClaim } from '../claim/broker-claim.js';
-export { closeWhenLost, startClaimedBroker } from '../start/claimed-broker.js';
+export { closeWhenLost, startClaimedBroker } from '../start/fenced-broker-start.js';

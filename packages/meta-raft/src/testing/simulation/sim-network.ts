@@ -3,7 +3,7 @@
 
 import type { Prng } from '@robustmq/stdx/prng';
 import type { InstallSnapshot, NodeId } from '../../core/types.js';
-import type { Introduce, Introduction, IntroductionHandler } from '../../driver/bootstrap-introduction.js';
+import type { Introduce, Introduction, IntroductionHandler } from '../../driver/bootstrap-handshake.js';
 import type { GroupId } from '../../driver/group-id.js';
 import type { PeerIncarnations } from '../../driver/peer-incarnations.js';
 import type { GroupMessage, PeerReceiver, PeerTransport } from '../../driver/peer-transport.js';

@@ -13,7 +13,7 @@ import type { RaftConfig } from '../../core/config.js';
 import type { Raft } from '../../core/raft.js';
 import type { NodeId } from '../../core/types.js';
 import { Bootstrap } from '../../driver/bootstrap.js';
-import { type Introduction, introductionOf } from '../../driver/bootstrap-introduction.js';
+import { type Introduction, introductionOf } from '../../driver/bootstrap-handshake.js';
 import { type AlignedGroup, GroupAlignment } from '../../driver/group-alignment.js';
 import { GROUP_IDS, type GroupName } from '../../driver/group-id.js';
 import { MultiRaft } from '../../driver/multi-raft.js';
@@ -226,7 +226,7 @@ export class SimNode {
     multi.start();
   }
 
-  /** Founders bootstrap as in claim-directory.ts, and other nodes wait to be added. */
+  /** Founders bootstrap as in lock-meta-directory.ts, and other nodes wait to be added. */
   async #establishMembership(prng: Prng): Promise<IdentityFile> {
     const { world, network, settings } = this.#deps;
     const { id, host, disk } = this;

@@ -26,7 +26,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { type Disk, directoryHolder, isHeldElsewhere, nodeDisk } from '@robustmq/wal';
 import { forgetHolders } from '../../claim/claim-record.js';
-import { withRunningAddresses } from '../../node/server-control.js';
+import { withRunningAddresses } from '../../node/status-and-stop.js';
 import { applyRecovery } from '../../recovery/apply-recovery.js';
 import { findLostNodes, nothingToRecover, type Survey } from '../../recovery/lost-nodes.js';
 import { metaDirectoryError } from '../../recovery/meta-directory-error.js';

@@ -7,7 +7,7 @@ import { type Config, EXIT_CODES, type ExitCode, formatAddress, RuntimeError } f
 import { loadRpcTls } from '@robustmq/node-runtime/tls';
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import { forgetNode } from '../../claim/silent-nodes.js';
+import { forgetNode } from '../../claim/unreachable-node-tracker.js';
 import { reachable } from '../../rpc-clients/local-address.js';
 import { changeMetadata } from '../metadata-access.js';
 import { awaitOffline, respondsWith } from './await-offline.js';

@@ -29,7 +29,7 @@ import {
   rulesSet,
   userRemoved,
 } from '../../node/audit-messages.js';
-import { configuredUserWarning, nameWarning } from '../../node/name-warning.js';
+import { configuredUserWarning, nameWarning } from '../../node/user-name-warnings.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
 import type { ClusterQueries } from '../cluster-queries.js';

@@ -14,7 +14,7 @@ import {
   Events,
   EventsQuery,
 } from '../../api-schemas/index.js';
-import type { UnreachableNode } from '../../claim/silent-nodes.js';
+import type { UnreachableNode } from '../../claim/unreachable-node-tracker.js';
 import { clientDisconnected } from '../../node/audit-messages.js';
 import type { MissingNode } from '../../node/cluster-fan-out.js';
 import { addKickBan, KICK_MS } from '../../node/kick-ban.js';

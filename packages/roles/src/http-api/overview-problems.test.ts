@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { NodeRow } from '../api-schemas/index.js';
-import { problemsOf } from './problems.js';
+import { problemsOf } from './overview-problems.js';
 
 const META = ['meta'];
 const BROKER = ['broker', 'journal'];

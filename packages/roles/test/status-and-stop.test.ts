@@ -12,7 +12,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { nodeDisk } from '@robustmq/wal';
 import { readRunningServer, writeServerFile } from '../src/data-directory/running-server.js';
 import { runNode } from '../src/node/node.js';
-import { fetchJson } from '../src/node/server-control.js';
+import { fetchJson } from '../src/node/status-and-stop.js';
 
 async function ask(answer: (response: ServerResponse) => void, atMostMs?: number): Promise<unknown> {
   const server = createServer((_request, response) => answer(response)).listen(0, '127.0.0.1');

@@ -8,7 +8,7 @@ import { channelCredentials } from './client/first-byte-timeout.js';
 import type { CloseStack } from './close-stack.js';
 import type { NodeId } from './core/types.js';
 import { Bootstrap } from './driver/bootstrap.js';
-import { type Introduction, introductionOf } from './driver/bootstrap-introduction.js';
+import { type Introduction, introductionOf } from './driver/bootstrap-handshake.js';
 import { clusterIdOf, IdentityFile } from './driver/node-identity.js';
 import { MetaError } from './errors.js';
 import { RaftPeerServiceService } from './gen/robustmq/raft/v1/raft.js';

@@ -5,7 +5,7 @@ import { LossStore } from '@robustmq/mqtt-broker/access';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { WRITE_PROBE } from '../health/metadata-writes.js';
-import { RestoreWatch } from './restore-watch.js';
+import { RestoreWatch } from './etcd-restore-detector.js';
 
 async function write(meta: MetaClient, times: number): Promise<void> {
   for (let i = 0; i < times; i++) await meta.put('key', Buffer.from(`${i}`));

@@ -4,7 +4,7 @@ import { Health, loadConfig } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { Node } from '../node/node.js';
-import { SharedBroker } from './shared-broker.js';
+import { SharedBroker } from './broker-drain.js';
 
 it('a drained node takes clients again when no other node does any more', async () => {
   const clock = new ManualClock();

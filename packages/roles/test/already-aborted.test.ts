@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events';
 import { expect, it } from '@jest/globals';
 import { closeOnRecovery } from '../src/node/node.js';
-import { closeWhenLost } from '../src/start/claimed-broker.js';
+import { closeWhenLost } from '../src/start/fenced-broker-start.js';
 
 const aborted = AbortSignal.abort(new Error('it happened before'));
 

@@ -6,7 +6,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { parseShardId } from '@robustmq/storage-adapter';
 import { ROLLBACK_MARGIN, type Rollback } from '@robustmq/storage-adapter/external';
-import { StorageOffsets } from './storage-offsets.js';
+import { StorageOffsets } from './storage-rollback-detector.js';
 
 const shard = parseShardId('mqtt/default/messages/0');
 

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { deflateRawSync } from 'node:zlib';
 import { expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { Ballast } from './ballast.js';
+import { Ballast } from './disk-space-reserve.js';
 import { nodeDisk } from './node-disk.js';
 
 it.each([

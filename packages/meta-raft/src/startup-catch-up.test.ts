@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { catchUp } from './catch-up.js';
+import { catchUp } from './startup-catch-up.js';
 import { RaftCluster } from './testing/raft-cluster.js';
 
 /**

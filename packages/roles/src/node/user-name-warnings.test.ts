@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
-import { configuredUserWarning, nameWarning } from './name-warning.js';
+import { configuredUserWarning, nameWarning } from './user-name-warnings.js';
 
 it.each([
   ['\u201cpump-7\u201d', /a typographic quote/],
