@@ -12,16 +12,16 @@ import { type Authorizer, both, reservedTopicsAuthorizer } from './access/author
 import type { Bans } from './access/bans.js';
 import { DenialCause } from './access/denial-cause.js';
 import { Permission } from './access/fail-closed-authorizer.js';
-import type { PolicyRights } from './access/permission-recheck.js';
+import type { PolicyPermissions } from './access/permission-recheck.js';
 import type { BrokerAedes } from './aedes/broker-aedes.js';
 import type { BrokerHooks } from './connection/broker-hooks.js';
-import { ClientHooks, type ClientHooksDeps } from './connection/client-hooks.js';
+import { HookRunner, type HookRunnerDeps } from './connection/client-hooks.js';
 import { ClientLog } from './connection/client-log.js';
 import { type ConnectionDeps, newConnectionCounters } from './connection/connection-deps.js';
 import { sharedByConnections } from './connection/shared-resources.js';
 import type { OutboundMemory } from './delivery/outbound-memory.js';
 import type { ObservedEngine } from './engine/engine.js';
-import type { ProgramMessages } from './in-process-pubsub.js';
+import type { InProcessPubSub } from './in-process-pubsub.js';
 import { LimitReport } from './limits/limit-report.js';
 import { ProtocolChecks } from './limits/protocol-checks.js';
 import { OwnershipCheck } from './metadata/ownership-check.js';
@@ -38,7 +38,7 @@ export interface BrokerDeps<Opened = never> {
   /** The configured access rules and authenticators, which run before the hooks. open() takes ownership of them. */
   readonly access?: Access;
   /** Rechecks permissions that were granted earlier. Default: a granted permission is never revoked. */
-  readonly rights?: PolicyRights;
+  readonly rights?: PolicyPermissions;
   /** Client bans. open() takes ownership of them. */
   readonly bans?: Bans;
   /** Detects whether another process may have replaced this broker. Default: the broker is never replaced. */
@@ -69,21 +69,21 @@ function authorizerOf({ access, hooks }: Pick<BrokerDeps, 'access' | 'hooks'>): 
   return hooks?.authorizer ? both(ruled, hooks.authorizer) : ruled;
 }
 
-export interface BrokerParts {
+export interface BrokerComponents {
   readonly engine: ObservedEngine;
   readonly options: ResolvedBrokerOptions;
   readonly deps: BrokerDeps;
-  readonly messages: ProgramMessages;
+  readonly messages: InProcessPubSub;
 }
 
 /** Returns the application's hooks with the dependencies that clients and bridges need to call them. */
-export function hooksOf({ options, deps }: Pick<BrokerParts, 'options' | 'deps'>): ClientHooksDeps {
+export function hooksOf({ options, deps }: Pick<BrokerComponents, 'options' | 'deps'>): HookRunnerDeps {
   const { clock, logger = nullLogger, hooks = {} } = deps;
   return { hooks, clock, logger, timeoutMs: options.permissionTimeoutMs };
 }
 
 /** Builds the dependencies that all connections of a broker share. */
-export function connectionDepsOf({ engine, options, deps }: BrokerParts): ConnectionDeps {
+export function connectionDepsOf({ engine, options, deps }: BrokerComponents): ConnectionDeps {
   const { clock, logger = nullLogger } = deps;
   const reached = deps.reached ?? new LimitReport(clock, logger);
   const authorizer = authorizerOf(deps);
@@ -92,7 +92,7 @@ export function connectionDepsOf({ engine, options, deps }: BrokerParts): Connec
   const memory = { waiting: deps.waiting, packetBytesMax: options.limits.largePacketsBytesMax };
   const shared = sharedByConnections(clock, memory);
   shared.turn.traces = reached.events.traces;
-  const drawnId = randomBytes(4).toString('hex');
+  const generatedId = randomBytes(4).toString('hex');
   return {
     serves: 'clients',
     engine,
@@ -104,7 +104,7 @@ export function connectionDepsOf({ engine, options, deps }: BrokerParts): Connec
     ),
     rights: deps.rights,
     permission: new Permission({ authorizer, clock, logger, timeoutMs: options.permissionTimeoutMs }),
-    hooks: new ClientHooks(hooksOf({ options, deps })),
+    hooks: new HookRunner(hooksOf({ options, deps })),
     topics: options.topics,
     ...shared,
     clock,
@@ -120,7 +120,7 @@ export function connectionDepsOf({ engine, options, deps }: BrokerParts): Connec
     checks: new ProtocolChecks(options.checks, { clock, logger }),
     limits: options.limits,
     counters: newConnectionCounters(),
-    clusterId: deps.clusterId ?? (async () => drawnId),
+    clusterId: deps.clusterId ?? (async () => generatedId),
     newClientId: deps.newClientId ?? (() => `auto-${randomBytes(16).toString('base64url')}`),
   };
 }

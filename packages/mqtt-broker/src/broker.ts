@@ -10,23 +10,23 @@ import type { Access } from './access/access.js';
 import type { ClientIdentity } from './access/authorizer.js';
 import type { Ban } from './access/ban.js';
 import type { Bans } from './access/bans.js';
-import type { RightChanges } from './admin/acl-impact.js';
+import type { PermissionChanges } from './admin/acl-impact.js';
 import { type BrokerAedes, hostedAedes } from './aedes/broker-aedes.js';
-import { type BrokerDeps, type BrokerParts, connectionDepsOf, hooksOf } from './broker-deps.js';
+import { type BrokerComponents, type BrokerDeps, connectionDepsOf, hooksOf } from './broker-deps.js';
 import { registerClusterMetrics } from './cluster-metrics.js';
-import { type AskedRequest, type JudgedAnswer, judgeRequest } from './connection/authorization-dry-run.js';
+import { type DryRunRequest, type DryRunResult, dryRunRequest } from './connection/authorization-dry-run.js';
 import { bridgeLinkDeps, type LinkOptions } from './connection/bridge-link.js';
-import type { ClientHooksDeps } from './connection/client-hooks.js';
+import type { HookRunnerDeps } from './connection/client-hooks.js';
 import { Connection } from './connection/connection.js';
 import type { ConnectionDeps } from './connection/connection-deps.js';
 import { excludeOnChange } from './connection/disconnect-revoked-clients.js';
 import { isRedirect, type Redirect } from './connection/redirect.js';
 import type { ListenedTo, MessageListener } from './delivery/local-message.js';
-import { type DrainOptions, drainBroker, type OthersTake, rebalanceClients, type SendAwayOptions } from './drain.js';
+import { type DrainOptions, drainBroker, type PeersAccept, rebalanceClients, type SendAwayOptions } from './drain.js';
 import type { ObservedEngine } from './engine/engine.js';
 import type { EngineStats } from './engine-api/engine-contract.js';
-import { type ProgramMessage, ProgramMessages } from './in-process-pubsub.js';
-import { ConnectLimiter, type ListenerLoad, type TurnAway } from './limits/connect-limiter.js';
+import { InProcessPubSub, type ProgramMessage } from './in-process-pubsub.js';
+import { ConnectLimiter, type LimitRefusal, type ListenerLoad } from './limits/connect-limiter.js';
 import type { LimitName, LimitReport } from './limits/limit-report.js';
 import { OpenSockets } from './limits/open-sockets.js';
 import type { ProtocolChecks } from './limits/protocol-checks.js';
@@ -57,15 +57,15 @@ export interface Reconfiguration {
 const LINK_BYTES = 64 * 1024;
 
 /** The maximum number of refused connections awaiting a CONNACK. Further ones are closed without a response. */
-const REFUSED_AT_ONCE = 64;
+const REFUSING_MAX = 64;
 
 export class Broker implements AsyncDisposable {
   #aedes: BrokerAedes<Broker> | undefined;
   readonly #engine: ObservedEngine;
-  readonly #messages: ProgramMessages;
+  readonly #messages: InProcessPubSub;
   readonly #onClosed: (() => Promise<void>) | undefined;
   readonly #options: ResolvedBrokerOptions;
-  readonly #hooks: ClientHooksDeps;
+  readonly #hooks: HookRunnerDeps;
   /** Used for new connections. Open connections keep the object that they were created with. */
   #connectionDeps: ConnectionDeps;
   readonly #sys: SysTopics;
@@ -96,7 +96,7 @@ export class Broker implements AsyncDisposable {
     if (this.#connections.size === 0) this.#onEmpty?.();
   };
 
-  private constructor(parts: BrokerParts) {
+  private constructor(parts: BrokerComponents) {
     const { engine, options, deps, messages } = parts;
     const { clock, logger = nullLogger, metrics = nullMetrics } = deps;
     this.#engine = engine;
@@ -109,7 +109,7 @@ export class Broker implements AsyncDisposable {
     this.#openListener = deps.openListener ?? openListener;
     this.#connections = new ChurnSet();
     this.#connectLimiter = new ConnectLimiter(options.connects, clock);
-    this.#sockets = new OpenSockets(options.connects.connectionsMax + REFUSED_AT_ONCE, (address) =>
+    this.#sockets = new OpenSockets(options.connects.connectionsMax + REFUSING_MAX, (address) =>
       this.#countRejected('connections', address),
     );
     this.#connectionDeps = connectionDepsOf(parts);
@@ -130,7 +130,7 @@ export class Broker implements AsyncDisposable {
   static async open(engine: ObservedEngine, options: ResolvedBrokerOptions, deps: BrokerDeps<Broker>): Promise<Broker> {
     const { clock, logger = nullLogger, hooks } = deps;
     registerClusterMetrics(deps.metrics ?? nullMetrics, () => engine.clusterNumbers);
-    const messages = new ProgramMessages(engine, {
+    const messages = new InProcessPubSub(engine, {
       limits: options.limits.topics,
       clock,
       logger,
@@ -192,8 +192,8 @@ export class Broker implements AsyncDisposable {
   }
 
   /** Evaluates a client request without executing it, and returns the verdict with its reason. */
-  judge(request: AskedRequest): Promise<JudgedAnswer> {
-    return judgeRequest(this.#connectionDeps, request);
+  judge(request: DryRunRequest): Promise<DryRunResult> {
+    return dryRunRequest(this.#connectionDeps, request);
   }
 
   /**
@@ -203,7 +203,7 @@ export class Broker implements AsyncDisposable {
   async compareRules(
     { name, rules }: { readonly name: string; readonly rules: readonly string[] },
     limit: number,
-  ): Promise<RightChanges> {
+  ): Promise<PermissionChanges> {
     const { rights: before } = this.#connectionDeps;
     if (this.#access === undefined || before === undefined) return { lost: [], gained: [], more: 0 };
     const { acl, changed } = this.#access.rulesWith(name, rules);
@@ -211,7 +211,7 @@ export class Broker implements AsyncDisposable {
   }
 
   /** Returns the ban that applies to this client, if any. */
-  banOf(client: Pick<AskedRequest, 'clientId' | 'username'>): Ban | undefined {
+  banOf(client: Pick<DryRunRequest, 'clientId' | 'username'>): Ban | undefined {
     return this.#bans?.find({ address: '', ...client });
   }
 
@@ -352,7 +352,7 @@ export class Broker implements AsyncDisposable {
     const parts = {
       clock: this.#connectionDeps.clock,
       connections: this.#connections,
-      othersTake: () => this.#othersTake(),
+      peersAccept: () => this.#peersAccept(),
       closeListeners: () => {
         this.#state = 'drained';
         // QUIC connections share the listening socket, so it stays open and new clients are refused individually.
@@ -365,11 +365,11 @@ export class Broker implements AsyncDisposable {
   /** Accepts clients again after drain(), on the same addresses. Errors: ADDRESS_IN_USE. */
   async serve(): Promise<void> {
     this.#drainAbort?.abort();
-    if (this.#state === 'drained') await this.#listenAgain();
+    if (this.#state === 'drained') await this.#reopenListeners();
     if (this.#state === 'open') this.#engine.takeClients('yes');
   }
 
-  async #listenAgain(): Promise<void> {
+  async #reopenListeners(): Promise<void> {
     const opened = new Map<number, Listener>();
     assert(this.#listeners.length === this.#options.listeners.length, 'listeners stand in the order of the options');
     try {
@@ -390,17 +390,17 @@ export class Broker implements AsyncDisposable {
 
   /** Disconnects `count` clients so that they move to less loaded peers. Resolves when they have been notified. */
   async sendAway(count: number, options: SendAwayOptions): Promise<void> {
-    const othersTake = () => (this.#state === 'open' ? this.#othersTake() : 'no');
+    const peersAccept = () => (this.#state === 'open' ? this.#peersAccept() : 'no');
     const { clock } = this.#connectionDeps;
-    await rebalanceClients({ clock, connections: this.#connections, othersTake }, { ...options, count });
+    await rebalanceClients({ clock, connections: this.#connections, peersAccept: peersAccept }, { ...options, count });
   }
 
   /** Whether at least one reachable peer accepts clients. */
   get othersTakeClients(): boolean {
-    return this.#othersTake() === 'yes';
+    return this.#peersAccept() === 'yes';
   }
 
-  #othersTake(): OthersTake {
+  #peersAccept(): PeersAccept {
     const { here, nodes = [], silent = [], drained = [] } = this.cluster ?? {};
     const taking = nodes.filter((node) => node !== here && !drained.includes(node));
     if (taking.length === 0) return 'no';
@@ -577,9 +577,9 @@ export class Broker implements AsyncDisposable {
   }
 
   /** Refuses a connection. The client receives the reason unless too many refusals are already in progress. */
-  #refuse(transport: ClientTransport, turnedAway: TurnAway): void {
+  #refuse(transport: ClientTransport, turnedAway: LimitRefusal): void {
     this.#countRejected(turnedAway.limit, transport.peer.address);
-    if (this.#refusing >= REFUSED_AT_ONCE) {
+    if (this.#refusing >= REFUSING_MAX) {
       transport.destroy();
       return;
     }
@@ -589,6 +589,6 @@ export class Broker implements AsyncDisposable {
       assert(this.#refusing >= 0, 'who is turned away leaves once');
       this.#forget(connection);
     };
-    this.#start(new Connection(transport, this.#connectionDeps, { onClosed, turnedAway }));
+    this.#start(new Connection(transport, this.#connectionDeps, { onClosed, limitRefusal: turnedAway }));
   }
 }

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { Connection } from './connection/connection.js';
-import { drainBroker, type OthersTake, rebalanceClients } from './drain.js';
+import { drainBroker, type PeersAccept, rebalanceClients } from './drain.js';
 import { ReasonCode } from './protocol/reason-codes.js';
 
 const DRAIN = { delayMs: 5_000, overMs: 10_000 };
@@ -12,7 +12,7 @@ let beganMs: number;
 /** Disconnected clients, with the milliseconds elapsed since the start. */
 let left: { readonly atMs: number; readonly told: unknown; readonly why: string | undefined }[];
 let listenersClosedMs: number | undefined;
-let othersTake: OthersTake;
+let peersAccept: PeersAccept;
 let signal: AbortController;
 
 beforeEach(() => {
@@ -21,7 +21,7 @@ beforeEach(() => {
   beganMs = clock.now();
   left = [];
   listenersClosedMs = undefined;
-  othersTake = 'yes';
+  peersAccept = 'yes';
   signal = new AbortController();
 });
 
@@ -41,7 +41,7 @@ function empty(options: Partial<Parameters<typeof drainBroker>[1]> = {}): Promis
   const closeListeners = () => {
     listenersClosedMs = clock.now() - beganMs;
   };
-  const broker = { clock, connections, othersTake: () => othersTake, closeListeners };
+  const broker = { clock, connections, peersAccept: () => peersAccept, closeListeners };
   return drainBroker(broker, { ...DRAIN, ...options }, signal.signal);
 }
 
@@ -82,7 +82,7 @@ describe('A broker that is emptied', () => {
     come(2_000);
     const emptied = empty({ delayMs: 0 });
     await pass(4_950);
-    othersTake = 'no';
+    peersAccept = 'no';
     await pass(50);
     await emptied;
     expect(left.length).toBe(1_000);
@@ -93,10 +93,10 @@ describe('A broker that is emptied', () => {
     const emptied = empty({ delayMs: 0 });
     await pass(4_950);
     expect(left.length).toBe(500);
-    othersTake = 'unheard';
+    peersAccept = 'unheard';
     await pass(2_000);
     expect(left.length).toBe(500);
-    othersTake = 'yes';
+    peersAccept = 'yes';
     await pass(2_500);
     expect(left.length).toBe(750);
     await pass(2_500);
@@ -106,7 +106,7 @@ describe('A broker that is emptied', () => {
 
   it.each([0, 5_000])('keeps them when the others are not heard any more, with a delay of %i ms', async (delayMs) => {
     come(1_000);
-    othersTake = 'unheard';
+    peersAccept = 'unheard';
     const emptied = empty({ delayMs });
     clock.advance(1_000); // no peer was reachable during the stall
     await pass(2_600);
@@ -128,7 +128,7 @@ describe('A broker that is emptied', () => {
 it('A broker that has more clients than others sends so many of them away, evenly', async () => {
   come(1, '$bridge/cloud'); // skipped: it would reconnect
   come(999);
-  const sent = rebalanceClients({ clock, connections, othersTake: () => othersTake }, { count: 500, overMs: 10_000 });
+  const sent = rebalanceClients({ clock, connections, peersAccept: () => peersAccept }, { count: 500, overMs: 10_000 });
   await pass(2_450);
   expect(left.length).toBe(250);
   await pass(2_550);
@@ -143,7 +143,7 @@ it('A broker that has more clients than others sends so many of them away, evenl
 
 it('Clients that are told several servers are told another one first in their turn', async () => {
   come(4);
-  const broker = { clock, connections, othersTake: () => othersTake };
+  const broker = { clock, connections, peersAccept: () => peersAccept };
   const sent = rebalanceClients(broker, { count: 4, overMs: 0, serverReference: 'b:1883 c:1883 d:1883' });
   await pass(50);
   await sent;

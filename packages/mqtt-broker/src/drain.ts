@@ -26,12 +26,12 @@ export interface DrainOptions extends SendAwayOptions {
 }
 
 /** Whether a peer accepts clients. `unheard`: such peers exist, but none is currently reachable. */
-export type OthersTake = 'yes' | 'unheard' | 'no';
+export type PeersAccept = 'yes' | 'unheard' | 'no';
 
 interface DrainedBroker {
   readonly clock: Clock;
   readonly connections: Iterable<Connection> & { readonly size: number };
-  readonly othersTake: () => OthersTake;
+  readonly peersAccept: () => PeersAccept;
   readonly closeListeners: () => void;
 }
 
@@ -48,13 +48,13 @@ assert(PER_SECOND_MIN * STEP_MS >= 1000, 'in each step at least one client goes'
 type Step = 'go' | 'wait' | 'end';
 
 /** Returns a function that decides the next step. Call it once per step. */
-function stepsWhile(othersTake: () => OthersTake): () => Step {
-  let unheard = 0;
+function stepsWhile(peersAccept: () => PeersAccept): () => Step {
+  let unreachable = 0;
   return () => {
-    const others = othersTake();
-    unheard = others === 'unheard' ? unheard + 1 : 0;
+    const others = peersAccept();
+    unreachable = others === 'unheard' ? unreachable + 1 : 0;
     if (others === 'yes') return 'go';
-    return others === 'unheard' && unheard <= UNREACHABLE_STEPS_MAX ? 'wait' : 'end';
+    return others === 'unheard' && unreachable <= UNREACHABLE_STEPS_MAX ? 'wait' : 'end';
   };
 }
 
@@ -64,9 +64,9 @@ export async function drainBroker(
   { delayMs, ...options }: DrainOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const { clock, connections, othersTake, closeListeners } = broker;
+  const { clock, connections, peersAccept, closeListeners } = broker;
   const untilMs = clock.now() + delayMs;
-  const look = stepsWhile(othersTake);
+  const look = stepsWhile(peersAccept);
   const next = () => (connections.size === 0 || signal.aborted ? 'end' : look());
   while (clock.now() < untilMs && next() !== 'end') await pause(clock, STEP_MS, signal);
   if (signal.aborted) return;
@@ -82,7 +82,7 @@ export async function drainBroker(
  * are skipped because they connect only to their own node's broker.
  */
 export async function rebalanceClients(
-  { clock, connections, othersTake }: Omit<DrainedBroker, 'closeListeners'>,
+  { clock, connections, peersAccept }: Omit<DrainedBroker, 'closeListeners'>,
   { count, overMs, serverReference }: SendAwayOptions & { readonly count: number },
 ): Promise<void> {
   const chosen = [...connections]
@@ -91,7 +91,7 @@ export async function rebalanceClients(
   const reference = rotating(serverReference);
   const leave = (connection: Connection) =>
     send(connection, reference(), ReasonCode.useAnotherServer, 'other nodes have fewer clients');
-  await evenly(chosen, { clock, overMs, next: stepsWhile(othersTake) }, leave);
+  await evenly(chosen, { clock, overMs, next: stepsWhile(peersAccept) }, leave);
 }
 
 /** Rotates the server list on each call, because clients connect to the first server listed. */

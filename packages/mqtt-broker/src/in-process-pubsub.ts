@@ -8,7 +8,7 @@ import { type Durability, StorageError } from '@robustmq/storage-adapter';
 import { canBeSent } from './connection/hook-results.js';
 import type { ListenedTo, LocalMessage, MessageListener } from './delivery/local-message.js';
 import type { SessionEngine } from './engine-api/engine-contract.js';
-import { CountedLines } from './limits/counting-log.js';
+import { CountingLog } from './limits/counting-log.js';
 import { MqttError } from './protocol/errors.js';
 import { TEXT_BYTES_MAX } from './protocol/packet-writer.js';
 import { type MessageProperties, type QoS, VARIABLE_BYTE_INTEGER_MAX } from './protocol/packets.js';
@@ -34,7 +34,7 @@ const EXPIRY_SECONDS_MAX = 0xffff_ffff;
 /** Characters that are also rejected in strings from clients (protocol/decode-utf8.ts). */
 const UNWANTED = /[\p{Cc}\p{Cs}\p{Noncharacter_Code_Point}]/u;
 
-export interface ProgramMessagesDeps {
+export interface InProcessPubSubDeps {
   readonly limits: TopicLimits;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -42,21 +42,21 @@ export interface ProgramMessagesDeps {
   readonly durability: Durability | undefined;
 }
 
-export class ProgramMessages implements Pick<SessionEngine, 'subscribe'> {
+export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
   readonly #engine: Pick<SessionEngine, 'publish' | 'subscribe'>;
   readonly #limits: TopicLimits;
   readonly #logger: Logger;
   readonly #durability: Durability | undefined;
-  readonly #refusals: CountedLines<'publish()' | 'subscribe()'>;
+  readonly #refusals: CountingLog<'publish()' | 'subscribe()'>;
   /** `closed and said`: the warning about calls after close() has been logged. */
   #state: 'open' | 'closed' | 'closed and said' = 'open';
 
-  constructor(engine: Pick<SessionEngine, 'publish' | 'subscribe'>, deps: ProgramMessagesDeps) {
+  constructor(engine: Pick<SessionEngine, 'publish' | 'subscribe'>, deps: InProcessPubSubDeps) {
     this.#engine = engine;
     this.#limits = deps.limits;
     this.#logger = deps.logger;
     this.#durability = deps.durability;
-    this.#refusals = new CountedLines(deps.clock, (call, fields) =>
+    this.#refusals = new CountingLog(deps.clock, (call, fields) =>
       deps.logger.warn(fields, `${call} was called with what no client could send, so nobody hears of it`),
     );
   }
@@ -97,7 +97,7 @@ export class ProgramMessages implements Pick<SessionEngine, 'subscribe'> {
       throw new MqttError('INVALID_OPTION', 'subscribe() takes a topic filter and a function that gets the messages');
     if (typeof topicFilter !== 'string')
       throw new MqttError('TOPIC_FILTER_INVALID', `subscribe(${shown(topicFilter)}): a topic filter is text`);
-    const why = whyNoFilter(topicFilter, this.#limits);
+    const why = whyInvalidFilter(topicFilter, this.#limits);
     if (why === undefined) return this.#engine.subscribe(topicFilter, listener, from);
     this.#refusals.count('subscribe()', { error: `subscribe(${shown(topicFilter)}): ${why}` });
     return () => {};
@@ -136,7 +136,7 @@ function checkedMessage(message: ProgramMessage, limits: TopicLimits): LocalMess
   const retain = message.retain ?? false;
   const properties = message.properties ?? undefined;
   const seconds = message.messageExpiryInterval ?? undefined;
-  const why = whyNoName(topicName, limits);
+  const why = whyInvalidName(topicName, limits);
   if (why !== undefined) throw new MqttError('TOPIC_NAME_INVALID', `publish() to ${shown(topicName)}: ${why}`);
   const refused = (text: string) => new MqttError('INVALID_OPTION', `publish() to ${shown(topicName)}: ${text}`);
   if (qos !== 0 && qos !== 1 && qos !== 2) throw refused(`qos is ${shown(qos)}: 0, 1 or 2 is legal`);
@@ -161,12 +161,12 @@ function bytesOf(payload: unknown): Buffer | undefined {
   return Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
 }
 
-function whyNoName(topicName: unknown, limits: TopicLimits): string | undefined {
+function whyInvalidName(topicName: unknown, limits: TopicLimits): string | undefined {
   if (typeof topicName !== 'string') return 'a topic name is text';
   return checkTopicName(topicName, limits)?.why ?? whyUnwanted(topicName);
 }
 
-function whyNoFilter(topicFilter: string, limits: TopicLimits): string | undefined {
+function whyInvalidFilter(topicFilter: string, limits: TopicLimits): string | undefined {
   const target = parseTopicFilter(topicFilter, limits);
   if (target.kind === 'invalid') return target.why;
   if (target.kind !== 'plain') return `prefixes such as $share/ and $replay/ are for clients; consume() reads streams`;

@@ -9,7 +9,7 @@ import { Bans } from './access/bans.js';
 import { HttpAuthorizer } from './access/http-authorizer.js';
 import { registerClusterMetrics } from './cluster-metrics.js';
 import { newConnectionCounters } from './connection/connection-deps.js';
-import { ReadTurn } from './connection/read-scheduler.js';
+import { ReadScheduler } from './connection/read-scheduler.js';
 import { FlushScheduler } from './delivery/flush-scheduler.js';
 import { InboundMemory } from './delivery/inbound-memory.js';
 import { resolveFlapping } from './limits/flap-detector.js';
@@ -35,7 +35,7 @@ describe('The metrics of the broker', () => {
     registerBrokerMetrics(registry, {
       counters: newConnectionCounters(),
       turn: new FlushScheduler(clock),
-      reads: new ReadTurn(clock),
+      reads: new ReadScheduler(clock),
       packets: new InboundMemory(clock, 0),
       limits: new LimitReport(clock, nullLogger),
       checks: new ProtocolChecks({}, { clock, logger: nullLogger }),

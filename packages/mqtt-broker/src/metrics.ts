@@ -28,7 +28,7 @@ export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerN
   );
   metrics.gauge(
     { name: 'mqtt_clients_behind', help: 'Clients whose sockets take nothing more at the moment.' },
-    () => numbers.turn.waiting.clientsBehind,
+    () => numbers.turn.waiting.blockedClients,
   );
   metrics.counter(
     { name: 'mqtt_publishers_held_total', help: 'Times a publisher was not read from for a while, by why.' },

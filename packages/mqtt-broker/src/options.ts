@@ -2,11 +2,11 @@
 // options and their server settings.
 
 import { KiB } from '@robustmq/stdx/byte-size';
-import { ADVICE_FOR_PROGRAMS, type AuthOptions } from './access/auth-options.js';
+import { type AuthOptions, LIBRARY_ADVICE } from './access/auth-options.js';
 import type { AnonymousRule } from './access/authenticator.js';
 import { AutoSubscribe, type AutoSubscription } from './connection/auto-subscribe.js';
 import type { ConnectionLimits } from './connection/connection-deps.js';
-import { ClientTopics } from './connection/topic-resolver.js';
+import { TopicResolver } from './connection/topic-resolver.js';
 import { TopicRewrite } from './connection/topic-rewrite.js';
 import { type EngineOptions, type ResolvedEngineOptions, resolveEngineOptions } from './engine-api/engine-options.js';
 import type { ConnectLimits } from './limits/connect-limiter.js';
@@ -57,7 +57,7 @@ export interface ResolvedBrokerOptions {
   readonly flapping: ResolvedFlappingOptions;
   readonly permissionTimeoutMs: number;
   readonly engine: ResolvedEngineOptions;
-  readonly topics: ClientTopics;
+  readonly topics: TopicResolver;
   readonly sysIntervalMs: number;
   /** One warning per stream, storage rule, rewrite rule or automatic subscription that is probably a mistake. */
   readonly warnings: readonly string[];
@@ -91,7 +91,7 @@ export function resolveBrokerOptions(given: BrokerOptions): ResolvedBrokerOption
     auth: {
       ...given.auth,
       anonymous: given.auth?.anonymous ?? 'loopback',
-      advice: given.auth?.advice ?? ADVICE_FOR_PROGRAMS,
+      advice: given.auth?.advice ?? LIBRARY_ADVICE,
     },
     limits: connectionLimits(limits, engine),
     connects: limits,
@@ -99,7 +99,7 @@ export function resolveBrokerOptions(given: BrokerOptions): ResolvedBrokerOption
     flapping: resolveFlapping(given.flapping ?? {}),
     permissionTimeoutMs: limits.permissionTimeoutMs,
     engine,
-    topics: new ClientTopics({
+    topics: new TopicResolver({
       rewrite: TopicRewrite.of(given.rewrite ?? [], warn),
       autoSubscribe: AutoSubscribe.of(given.autoSubscribe ?? [], warn),
       delayMaxSeconds: engine.delayMaxSeconds,

@@ -6,10 +6,10 @@ import type { Prng } from '@robustmq/stdx/prng';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { type Access, openAccess } from './access/access.js';
 import { Bans } from './access/bans.js';
-import { PolicyRights } from './access/permission-recheck.js';
+import { PolicyPermissions } from './access/permission-recheck.js';
 import { Broker } from './broker.js';
 import type { BrokerDeps } from './broker-deps.js';
-import { clusterOfOne } from './cluster/cluster-of-one.js';
+import { singleNodeCluster } from './cluster/cluster-of-one.js';
 import { type ClusterPlace, ClusterView } from './cluster/cluster-view.js';
 import { OutboundMemory } from './delivery/outbound-memory.js';
 import type { ObservedEngine } from './engine/engine.js';
@@ -110,7 +110,7 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
   // it.
   const others = deps.cluster
     ? new ClusterView(deps.cluster, { meta, sessions, storages, clock, logger, reached })
-    : clusterOfOne({ ...given, logger, reached });
+    : singleNodeCluster({ ...given, logger, reached });
   const ownership = others.ownershipCheck();
   const waiting = new OutboundMemory(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
   const watching = { meta, tenant, clock, logger, metrics, onProgress: deps.onProgress };
@@ -119,7 +119,7 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
     openAccess(options.auth, { ...watching, permissionTimeoutMs, admissionTimeoutMs: limits.admissionTimeoutMs }),
     deps.bans ?? Bans.open(options.flapping, watching),
   );
-  const rights = new PolicyRights(access.acl, hooks?.authorizer);
+  const rights = new PolicyPermissions(access.acl, hooks?.authorizer);
   try {
     const engine = await createEngine(options.engine, {
       storage,

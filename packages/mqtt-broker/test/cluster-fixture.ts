@@ -4,7 +4,7 @@ import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
-import type { CurrentRights } from '../src/access/permission-recheck.js';
+import type { CurrentPermissions } from '../src/access/permission-recheck.js';
 import { ClusterView } from '../src/cluster/cluster-view.js';
 import { createEngine } from '../src/engine/engine.js';
 import type { SessionEngine } from '../src/engine-api/engine-contract.js';
@@ -43,7 +43,7 @@ export class Cluster {
   readonly #frozen = new Set<number>();
 
   /** What brokers ask that are started from now on; by default all is allowed. */
-  rights: CurrentRights | undefined;
+  rights: CurrentPermissions | undefined;
 
   /** `one`: a broker that is alone. */
   mode: 'one' | 'many';

@@ -26,7 +26,7 @@ it.each(['lives on', 'dies soon after'])(
     first.subscribe('t');
     const publisher = await cluster.connect(a, { clientId: 'p' });
     await cluster.pass(50);
-    const { told } = b.others;
+    const { announcer: told } = b.others;
     const hold = told.hold.bind(told);
     told.hold = (filter, kind) => {
       cluster.part(a, b); // before the other one hears of the filter

@@ -115,14 +115,14 @@ it.each(['here', 'at another broker', 'after a restart'])(
     const back = await cluster.connect(where === 'at another broker' ? c : a, options);
     await cluster.pass(100);
     expect(back.log).toEqual([`pubrel ${first?.packetId} 0x00`]);
-    const sentAgain = [second, third].map((one, i) => [
+    const resentOffsets = [second, third].map((one, i) => [
       one?.payload,
       one?.packetId,
       true,
       [`stream-offset ${i + 1}`],
       [7],
     ]);
-    expect(described(back)).toEqual(sentAgain);
+    expect(described(back)).toEqual(resentOffsets);
     back.link.onPubcomp(first?.packetId ?? 0, 0);
     await cluster.pass(100);
     expect(described(back).slice(2)).toEqual([['3', expect.any(Number), false, ['stream-offset 3'], [7]]]);

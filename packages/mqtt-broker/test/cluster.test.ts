@@ -148,7 +148,7 @@ describe('A client id', () => {
   it('keeps its session where it comes back to a broker that took it for expired, and had given it away', async () => {
     const brief = durable('dev', { expirySeconds: 5 });
     await cluster.during((await cluster.connect(a, brief)).disconnect());
-    const { questions } = a.others;
+    const { takeover: questions } = a.others;
     const onFrame = questions.onFrame.bind(questions);
     questions.onFrame = (frame, from) => {
       if (frame.type !== FrameType.outcome) onFrame(frame, from);

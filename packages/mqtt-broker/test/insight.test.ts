@@ -88,14 +88,14 @@ describe('live topics', () => {
 it('topics beyond the bound are counted in their branches, with who publishes them', async () => {
   const clock = new ManualClock();
   const live = new LiveTopics(clock);
-  live.look();
+  live.view();
   const publish = (topicName: string, payload: string) => {
     const message = { topicName, payload: Buffer.from(payload), qos: 0, retain: false, publisherId: 'sensor' } as const;
     live.count({ ...message, properties: undefined, publishedAtMs: 0, expiresAtMs: undefined }, {});
   };
   publish('plant/line', 'runs');
   for (let i = 0; i < 30_000; i++) publish(`plant/line/device-${i}`, `${i}`);
-  const { counting } = live.look();
+  const { counting } = live.view();
   expect(counting.topics).toBe(20_000);
   expect(counting.uncounted.value).toBeGreaterThan(9_900);
   const line = nodeAt(counting.root, 'plant/line');
@@ -307,13 +307,13 @@ describe('a rate', () => {
 it('the flow names no silent publisher, and merges a fleet by prefix without hiding a flood', () => {
   const clock = new ManualClock();
   const live = new LiveTopics(clock);
-  live.look();
+  live.view();
   const publish = (publisherId: string) => {
     const message = { topicName: `plant/${publisherId}`, payload: Buffer.alloc(0), qos: 0, retain: false } as const;
     live.count({ ...message, publisherId, properties: undefined, publishedAtMs: 0, expiresAtMs: undefined }, {});
   };
   const report = () => {
-    const { counting } = live.look();
+    const { counting } = live.view();
     const flow = new Publishers(counting, { filter: '#', groupOf: () => 'plant', topicsMax: 9, isGrouped: true });
     for (const topic of topicsBelow(counting.root)) flow.offer(topic, clock.now());
     return flow.report();

@@ -21,7 +21,7 @@ let broker: TestBroker;
 
 beforeEach(async () => {
   LogPositions.prototype.arrive = function (this: LogPositions) {
-    if (this.isAway) noted = [...this.left()];
+    if (this.isOffline) noted = [...this.unreadRanges()];
     arrive.call(this);
   };
   broker = await TestBroker.start({ engine: { trimIntervalMs: 1_000 } });

@@ -136,7 +136,12 @@ describe.each(['one', 'many'] as const)(
           beforeWrite();
           return transact(...given);
         };
-        const layoutDeps = { clock, logger: nullLogger, beforeNewSlots: async () => {}, answers: async () => false };
+        const layoutDeps = {
+          clock,
+          logger: nullLogger,
+          beforeNewSlots: async () => {},
+          isReachable: async () => false,
+        };
         const agreement = mode === 'many' ? new ShardLayout(meta, 'default', layoutDeps) : undefined;
         const before = await shards();
         const opened = openMessageShards(resolveEngineOptions({}), { storage, otherStorages: [], agreement });

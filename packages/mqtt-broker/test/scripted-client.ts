@@ -4,7 +4,12 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { SessionPort } from '../src/delivery/client-port.js';
 import { FlushScheduler } from '../src/delivery/flush-scheduler.js';
 import { Outbox } from '../src/delivery/outbox.js';
-import type { DetachReason, LinkToSession, PublishTerms, SessionEngine } from '../src/engine-api/engine-contract.js';
+import type {
+  DetachReason,
+  LinkToSession,
+  PublishDecisions,
+  SessionEngine,
+} from '../src/engine-api/engine-contract.js';
 import { ClientFrameDecoder } from '../src/protocol/client-frame-decoder.js';
 import type {
   ConnectPacket,
@@ -208,7 +213,7 @@ export class ScriptedClient {
   publish(
     topicName: string,
     payload: string,
-    { terms, ...options }: Partial<PublishPacket> & { terms?: PublishTerms } = {},
+    { terms, ...options }: Partial<PublishPacket> & { terms?: PublishDecisions } = {},
   ): number {
     const qos = options.qos ?? 1;
     const packetId = options.packetId ?? (qos === 0 ? 0 : this.#nextId++);

@@ -7,7 +7,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { formatPasswordHash } from '../src/access/password-hash.js';
 import { PasswordUsers } from '../src/access/password-users.js';
-import { KeptUsers } from '../src/access/stored-users.js';
+import { StoredUsers } from '../src/access/stored-users.js';
 
 const KEY = 'mqtt/default/users/ann';
 
@@ -17,7 +17,7 @@ it('a hash that costs too little is replaced when its user logs in', async () =>
   const key = scryptSync('secret', salt, 32, { cost: 1024, blockSize: 8, parallelization: 1 });
   const hash = formatPasswordHash({ kind: 'scrypt', cost: 1024, blockSize: 8, parallelization: 1, salt, key });
   const { revision } = await meta.put(KEY, Buffer.from(JSON.stringify({ hash, scram: 'none' })));
-  const kept = await KeptUsers.open({ meta, tenant: 'default', clock: new ManualClock(), logger: nullLogger });
+  const kept = await StoredUsers.open({ meta, tenant: 'default', clock: new ManualClock(), logger: nullLogger });
   const transact = jest.spyOn(meta, 'transact');
   const users = new PasswordUsers([kept]);
   const peer = { address: '192.0.2.1', port: 1, scope: 'remote' } as const;
@@ -38,7 +38,7 @@ it('a hash that costs too little is replaced when its user logs in', async () =>
 it('the upgrade of a stored password does not bring back a user who is removed meanwhile', async () => {
   const meta = createMemoryMeta();
   await meta.put(KEY, Buffer.from('{}')); // no verifier for SCRAM yet
-  const kept = await KeptUsers.open({ meta, tenant: 'default', clock: new ManualClock(), logger: nullLogger });
+  const kept = await StoredUsers.open({ meta, tenant: 'default', clock: new ManualClock(), logger: nullLogger });
   const transact = jest.spyOn(meta, 'transact');
   const verified = kept.onVerified('ann', Buffer.from('secret'));
   await meta.delete({ key: KEY });

@@ -8,7 +8,7 @@ export const ONE_BROKER_PLANTED_FAULTS = [
     name: 'resumes-at-the-end',
     what: 'after a restart a persistent session resumes at the end of the log instead of its cursor',
     file: `${BROKER}/session/cursor-committer.ts`,
-    changes: [['const places = this.#placesOf(one, offsets);', 'const places = this.#deps.shards.ends;']],
+    changes: [['const places = this.#cursorsOf(one, offsets);', 'const places = this.#deps.shards.ends;']],
   },
   {
     name: 'group-resumes-at-the-end',

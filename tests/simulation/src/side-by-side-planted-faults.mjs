@@ -26,7 +26,10 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     from: 12,
     file: `${CLUSTER}/low-watermarks.ts`,
     changes: [
-      ['while (places.some((offset, shard) => offset < (this.#published[shard] ?? 0)))', 'while (places.length < 0)'],
+      [
+        'while (positions.some((offset, shard) => offset < (this.#published[shard] ?? 0)))',
+        'while (positions.length < 0)',
+      ],
       [
         'await this.publish(lowest(needed, lowest(this.#loweredBefore, this.#lowered)));',
         'await this.publish(needed);',
@@ -38,7 +41,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a broker hands out its own messages before those of others that lie before them',
     seconds: 1,
     file: `${BROKER}/log/log-follower.ts`,
-    changes: [['if (at.offset === handedOut.endOf(at.shard)) {', 'if (at.offset >= handedOut.endOf(at.shard)) {']],
+    changes: [['if (at.offset === dispatched.endOf(at.shard)) {', 'if (at.offset >= dispatched.endOf(at.shard)) {']],
   },
   {
     name: 'will-without-producer',
@@ -59,8 +62,8 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     file: `${BROKER}/shared-subscriptions/remote-members.ts`,
     changes: [
       [
-        "for (const loan of loans) this.#end(loan, 'returned');",
-        "for (const loan of loans) this.#end(loan, 'settled');",
+        "for (const forwarding of forwardings) this.#end(forwarding, 'returned');",
+        "for (const forwarding of forwardings) this.#end(forwarding, 'settled');",
       ],
     ],
   },
@@ -115,7 +118,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     file: `${MIGRATION}/session-handover.ts`,
     changes: [
       ['await waitUntil(clock, () => !isStoring(),', 'await waitUntil(clock, () => !isStoring() || true,'],
-      ['await this.#surroundings.leftBehind.settled(clientId);', '', `${BROKER}/session-lifecycle/session-registry.ts`],
+      ['await this.#services.pendingWrites.settled(clientId);', '', `${BROKER}/session-lifecycle/session-registry.ts`],
     ],
   },
   {
@@ -144,10 +147,10 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     seconds: 1,
     file: `${CLUSTER}/peer-connection.ts`,
     changes: [
-      ['this.#confirm(inForce);\n    this.#toldInForce', 'void inForce;\n    this.#toldInForce'],
+      ['this.#confirm(applied);\n    this.#acknowledged', 'void applied;\n    this.#acknowledged'],
       [
         "throw new MqttError('PROTOCOL_ERROR', 'the other broker has more in force than it was sent');",
-        'inForce = this.#inForce + this.records;',
+        'applied = this.#applied + this.records;',
         `${CLUSTER}/unconfirmed-frames.ts`,
       ],
     ],
@@ -158,7 +161,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     from: 158,
     seconds: 1,
     file: `${CLUSTER}/peer-connections.ts`,
-    changes: [['peer.dismiss();\n      this.#deps.onGone(peer);', 'this.#deps.onGone(peer);']],
+    changes: [['peer.dismiss();\n      this.#deps.onPeerLeft(peer);', 'this.#deps.onPeerLeft(peer);']],
   },
   {
     name: 'expired-removed-blindly',
@@ -174,7 +177,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     seconds: 1,
     from: 19,
     file: `${BROKER}/retained/retained-store.ts`,
-    changes: [['await this.#isKeptElsewhere();', '']],
+    changes: [['await this.#awaitPeerWrites();', '']],
   },
   {
     name: 'older-retained-last',

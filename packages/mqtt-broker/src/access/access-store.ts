@@ -14,8 +14,8 @@ import { type Changes, WatchedPrefix } from '../metadata/watched-prefix.js';
 import { MqttError } from '../protocol/errors.js';
 import { type AclRule, DENY_ALL, parseAclRule, parseStoredRule } from './acl-rule.js';
 import { HashQueue } from './hash-queue.js';
-import { ProvenPasswords } from './password-cache.js';
-import { NOBODY, verifyPassword } from './password-hash.js';
+import { PasswordCache } from './password-cache.js';
+import { DUMMY_HASH, verifyPassword } from './password-hash.js';
 import { ruleWarnings } from './rule-warnings.js';
 import { decodeUser, encodeUser, KEEP_CONNECTIONS, type UserRecord, withRole } from './user-record.js';
 import type { UserRole } from './user-role.js';
@@ -25,7 +25,7 @@ const aclPrefix = (tenant: string): string => `mqtt/${tenant}/acl/`;
 /** Limits a name so that it fits in a metadata key. */
 const NAME_BYTES_MAX = 1024;
 /** Cache size for the verified passwords of dashboard and HTTP API users. */
-const PROVEN_MAX = 1000;
+const CACHED_PASSWORDS_MAX = 1000;
 /** Queue for HTTP logins. Each login occupies one of the 64 connections, and health probes need some of them. */
 const httpLogins = new HashQueue(32);
 assert(2 * NAME_BYTES_MAX < DEFAULT_REQUEST_LIMITS.keyBytesMax, 'a key has room for a name and its prefix');
@@ -57,7 +57,7 @@ export interface User {
 export class AccessStore {
   readonly #meta: MetaClient;
   readonly #tenant: string;
-  readonly #proven = new ProvenPasswords(PROVEN_MAX);
+  readonly #passwordCache = new PasswordCache(CACHED_PASSWORDS_MAX);
 
   constructor(meta: MetaClient, tenant = 'default') {
     this.#meta = meta;
@@ -71,8 +71,8 @@ export class AccessStore {
   async setUser(name: string, password: string, { scram = 'kept', role }: SetUserOptions = {}): Promise<void> {
     checkName(name);
     if (password === '') throw new MqttError('INVALID_OPTION', 'the password is empty');
-    const kept = role ?? (await this.#user(name))?.role ?? 'none';
-    const record = await encodeUser({ password, scram, role: kept === 'none' ? undefined : kept });
+    const stored = role ?? (await this.#user(name))?.role ?? 'none';
+    const record = await encodeUser({ password, scram, role: stored === 'none' ? undefined : stored });
     await this.#meta.put(usersPrefix(this.#tenant) + name, record);
   }
 
@@ -99,10 +99,10 @@ export class AccessStore {
   async isPassword(name: string, password: string): Promise<boolean> {
     const hash = (await this.#user(name))?.hash;
     const given = Buffer.from(password);
-    if (hash !== undefined && this.#proven.has(name, given, hash)) return true;
-    const outcome = await httpLogins.run(() => verifyPassword(given, hash ?? NOBODY));
+    if (hash !== undefined && this.#passwordCache.has(name, given, hash)) return true;
+    const outcome = await httpLogins.run(() => verifyPassword(given, hash ?? DUMMY_HASH));
     if (outcome !== 'equal' || hash === undefined) return false;
-    this.#proven.add(name, given, hash);
+    this.#passwordCache.add(name, given, hash);
     return true;
   }
 
@@ -147,7 +147,7 @@ export class AccessStore {
   ): Promise<readonly string[]> {
     const sets = [...(await this.rules()), ...(change === undefined ? [] : [change])];
     const byName = new Map(sets.map(({ name, rules }) => [name, rules.flatMap(readableRule)]));
-    const stored = inOrderOfNames(byName);
+    const stored = sortedByName(byName);
     return ruleWarnings([...configured.flatMap(readableRule), ...stored], change ? byName.get(change.name) : stored);
   }
 
@@ -190,7 +190,7 @@ export interface WatchDeps {
 export type RuleSets = ReadonlyMap<string, readonly AclRule[]>;
 
 /** Returns all rules in evaluation order. */
-export const inOrderOfNames = (sets: RuleSets): readonly AclRule[] =>
+export const sortedByName = (sets: RuleSets): readonly AclRule[] =>
   [...sets].sort(([a], [b]) => (a < b ? -1 : 1)).flatMap(([, rules]) => rules);
 
 /**
@@ -207,14 +207,14 @@ export async function watchRules(
       if (value === undefined) byName.delete(name);
       else byName.set(name, await readRules(value, { name, before: byName.get(name) ?? [], ...deps }));
     }
-    onRules(inOrderOfNames(byName), byName);
+    onRules(sortedByName(byName), byName);
   };
-  let inForce = Promise.resolve();
+  let active = Promise.resolve();
   const onChange = (changes: Changes): void => {
-    inForce = inForce.then(() => read(changes)); // serializes the changes
+    active = active.then(() => read(changes)); // serializes the changes
   };
   const watched = await WatchedPrefix.open(aclPrefix(tenant), { ...deps, onChange });
-  await inForce;
+  await active;
   return watched;
 }
 

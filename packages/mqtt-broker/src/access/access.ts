@@ -6,7 +6,7 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { MqttError } from '../protocol/errors.js';
-import { inOrderOfNames, type RuleSets, watchRules } from './access-store.js';
+import { type RuleSets, sortedByName, watchRules } from './access-store.js';
 import { Acl } from './acl.js';
 import { type AclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.js';
 import { TIMEOUT_MS_MAX } from './auth-http-client.js';
@@ -23,7 +23,7 @@ import { configuredUsers, PasswordUsers, type UserSource } from './password-user
 import { RemovedUsers } from './removed-users.js';
 import { ruleWarnings } from './rule-warnings.js';
 import { ScramAuthenticator } from './scram-authenticator.js';
-import { KeptUsers } from './stored-users.js';
+import { StoredUsers } from './stored-users.js';
 
 export interface AccessDeps {
   /** See StartBrokerDeps. */
@@ -67,17 +67,21 @@ export interface Access {
 const REMOVAL_MARGIN_MS = 60_000;
 
 /** Caps `timeoutMs` at `atMostMs`. A larger value is only a warning, because earlier versions accepted it. */
-function withinTime<Http extends Pick<HttpAuthOptions, 'timeoutMs'>>(
+function withTimeout<Http extends Pick<HttpAuthOptions, 'timeoutMs'>>(
   http: Http,
-  { setting, atMostMs, logger }: { readonly setting: string; readonly atMostMs: number; readonly logger: Logger },
+  {
+    setting,
+    timeoutMsMax,
+    logger,
+  }: { readonly setting: string; readonly timeoutMsMax: number; readonly logger: Logger },
 ): Http {
   const { timeoutMs = 0 } = http;
-  if (timeoutMs <= atMostMs || timeoutMs > TIMEOUT_MS_MAX) return http;
+  if (timeoutMs <= timeoutMsMax || timeoutMs > TIMEOUT_MS_MAX) return http;
   logger.warn(
-    { timeoutMs, used: atMostMs },
+    { timeoutMs, used: timeoutMsMax },
     `${setting}.timeout_ms is longer than a client waits for an answer: set it to what is used`,
   );
-  return { ...http, timeoutMs: atMostMs };
+  return { ...http, timeoutMs: timeoutMsMax };
 }
 
 /** Errors: INVALID_OPTION; MetaError. */
@@ -86,17 +90,17 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   const { rules = [], http } = aclOptions;
   const acl = new Acl(rules.map(parseConfiguredRule), aclOptions);
   const refusals = new LimitedLog(deps.clock, deps.logger);
-  warnOfUnaskedUsers(options, deps.logger);
-  const inTime = { setting: 'acl.http', atMostMs: deps.permissionTimeoutMs, logger: deps.logger };
+  warnOfUncheckedUsers(options, deps.logger);
+  const inTime = { setting: 'acl.http', timeoutMsMax: deps.permissionTimeoutMs, logger: deps.logger };
   const authorizer =
-    http === undefined ? acl : both(acl, new HttpAuthorizer(withinTime(http, inTime), { ...deps, refusals }));
+    http === undefined ? acl : both(acl, new HttpAuthorizer(withTimeout(http, inTime), { ...deps, refusals }));
   let sets: RuleSets = new Map();
   const rulesWith: Access['rulesWith'] = (name, lines) => {
     const before = sets.get(name) ?? [];
     const rules = lines.map(parseStoredRule);
     const [old, given] = [before, rules].map((some) => new Set(some.map(({ line }) => line)));
     return {
-      acl: acl.with(inOrderOfNames(new Map([...sets, [name, rules]]))),
+      acl: acl.with(sortedByName(new Map([...sets, [name, rules]]))),
       changed: [...before.filter(({ line }) => !given?.has(line)), ...rules.filter(({ line }) => !old?.has(line))],
     };
   };
@@ -150,7 +154,7 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
 }
 
 /** Warns about users whose passwords are never checked. This is not an error, because earlier versions accepted it. */
-export function warnOfUnaskedUsers({ order, users = {}, passwordFile }: AuthOptions, logger: Logger): void {
+export function warnOfUncheckedUsers({ order, users = {}, passwordFile }: AuthOptions, logger: Logger): void {
   const hasUsers = Object.keys(users).length > 0 || passwordFile !== undefined;
   if (hasUsers && order !== undefined && !order.includes('password'))
     logger.warn(
@@ -194,8 +198,8 @@ async function open(method: AuthMethod, opening: Opening): Promise<Authenticator
   if (method === 'certificate') return new CertificateUsers(certificate, psk);
   if (method === 'jwt' && jwt !== undefined) return await JwtAuthenticator.open(jwt, deps.clock);
   if (method === 'http' && http !== undefined) {
-    const { admissionTimeoutMs: atMostMs, logger, clock } = deps;
-    return new HttpAuthenticator(withinTime(http, { setting: 'auth.http', atMostMs, logger }), clock);
+    const { admissionTimeoutMs: timeoutMsMax, logger, clock } = deps;
+    return new HttpAuthenticator(withTimeout(http, { setting: 'auth.http', timeoutMsMax, logger }), clock);
   }
   const sources: UserSource[] = [configuredUsers(users)];
   if (passwordFile !== undefined) {
@@ -204,14 +208,14 @@ async function open(method: AuthMethod, opening: Opening): Promise<Authenticator
     files.push(file);
     sources.push(file);
   }
-  const kept = await KeptUsers.open(deps);
+  const kept = await StoredUsers.open(deps);
   closers.push(kept);
   // Users in the configuration or the password file take precedence over users in the metadata.
-  const isElsewhere = (username: string): boolean => sources.some((source) => source.hashOf(username) !== undefined);
+  const isExternal = (username: string): boolean => sources.some((source) => source.hashOf(username) !== undefined);
   for (const source of [...files, kept])
     source.onRemoved = (usernames) =>
-      removedUsers.add(usernames.filter((name) => !isElsewhere(name) && kept.hashOf(name) === undefined));
-  const scramOf = (username: string) => (isElsewhere(username) ? undefined : kept.scramOf(username));
+      removedUsers.add(usernames.filter((name) => !isExternal(name) && kept.hashOf(name) === undefined));
+  const scramOf = (username: string) => (isExternal(username) ? undefined : kept.scramOf(username));
   enhanced.push(
     new ScramAuthenticator({
       get scramSize() {

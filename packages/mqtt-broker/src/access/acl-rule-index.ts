@@ -6,14 +6,14 @@ interface Level {
   /** Child nodes by level, including `+` and `#`. */
   readonly below: Map<string, Level>;
   /** Ascending indexes of the rules whose filter ends at this node, grouped by keyOf(). */
-  readonly places: Map<string, number[]>;
+  readonly ruleIndexes: Map<string, number[]>;
 }
 
 /** The subject of a rule, or the client that makes a request. */
-type Asking = Pick<AclRule, 'clientId' | 'username'>;
+type Subject = Pick<AclRule, 'clientId' | 'username'>;
 
 /** An ordered rule list, indexed by client and topic level, so that a check visits only a few of thousands of rules. */
-export class OrderedRules {
+export class RuleIndex {
   readonly #all: readonly AclRule[];
   readonly #topics = newLevel();
 
@@ -23,22 +23,22 @@ export class OrderedRules {
       let end = this.#topics;
       for (const level of widestOf(rule).split('/')) end = childOf(end, level);
       const key = keyOf(rule);
-      const same = end.places.get(key);
+      const same = end.ruleIndexes.get(key);
       if (same) same.push(place);
-      else end.places.set(key, [place]);
+      else end.ruleIndexes.set(key, [place]);
     }
   }
 
   /**
    * Calls `ask` in rule order for each rule that may apply to the client and topic. Returns the first defined result.
    */
-  firstOf<Answer>(topic: string, client: Asking, ask: (rule: AclRule) => Answer | undefined): Answer | undefined {
+  firstOf<Answer>(topic: string, client: Subject, ask: (rule: AclRule) => Answer | undefined): Answer | undefined {
     const keys = ['', keyOf({ clientId: undefined, username: client.username })];
     if (client.clientId !== undefined) keys.push(keyOf(client));
-    const places: number[] = [];
+    const ruleIndexes: number[] = [];
     for (const level of meeting(this.#topics, topic.split('/')))
-      for (const key of new Set(keys)) for (const place of level.places.get(key) ?? []) places.push(place);
-    for (const place of places.sort((a, b) => a - b)) {
+      for (const key of new Set(keys)) for (const place of level.ruleIndexes.get(key) ?? []) ruleIndexes.push(place);
+    for (const place of ruleIndexes.sort((a, b) => a - b)) {
       const rule = this.#all[place];
       assert(rule !== undefined, 'a rule stands at its place in the order');
       const answer = ask(rule);
@@ -48,7 +48,7 @@ export class OrderedRules {
   }
 }
 
-const newLevel = (): Level => ({ below: new Map(), places: new Map() });
+const newLevel = (): Level => ({ below: new Map(), ruleIndexes: new Map() });
 
 function childOf({ below }: Level, name: string): Level {
   const known = below.get(name) ?? newLevel();
@@ -59,7 +59,7 @@ function childOf({ below }: Level, name: string): Level {
 const widestOf = ({ filter }: AclRule): string => (typeof filter === 'string' ? filter : filter.widest);
 
 /** Returns the index key. A rule that names both a client and a user is indexed by the client. */
-function keyOf({ clientId, username }: Asking): string {
+function keyOf({ clientId, username }: Subject): string {
   if (clientId !== undefined) return `client ${clientId}`;
   return username === undefined ? '' : `user ${username}`;
 }

@@ -106,7 +106,7 @@ const RULE: EntrySyntax<RuleFields & { readonly slip: string | undefined }> = {
     if (permission === undefined || action === undefined || !/^(?!user=|client=)\S.*$/.test(tokens.rest))
       return 'a rule is "allow|deny publish|subscribe|all [user=NAME] [client=ID] <topic filter>", with names that have a blank in quotes';
     const written = { permission, action, user, client, filter: tokens.rest };
-    const slip = slipIn(written);
+    const slip = findTypo(written);
     const ambiguity = signInName('user', user) ?? signInName('client', client) ?? slip;
     if (ambiguity !== undefined) tokens.suspect(ambiguity);
     const fields = fieldsOf(written, tokens.template());
@@ -122,7 +122,7 @@ function unquoted(text: string): string {
 }
 
 /** Patterns that are mistakenly used instead of a single name, each with advice. */
-const MORE_THAN_A_NAME: readonly (readonly [RegExp, string])[] = [
+const NOT_A_PLAIN_NAME: readonly (readonly [RegExp, string])[] = [
   [/[*?]/, 'names have no wildcards: write a rule for each name'],
   [/,/, 'a rule is for one name: write a rule for each name'],
   [/\$\{|^%[cu]$/, 'placeholders stand in topics: leave the name out'],
@@ -137,18 +137,18 @@ function signInName(key: 'user' | 'client', name: string | undefined): string | 
   const sign = oddCharacterIn(name) ?? (STRAY_SIGN.test(name) ? 'a stray sign at its start or end' : undefined);
   const exactly = `${key}="${name}" for exactly this name`;
   if (sign !== undefined) return `the name ${name} contains ${sign}. Correct it, or write ${exactly}`;
-  const more = MORE_THAN_A_NAME.find(([pattern]) => pattern.test(name));
+  const more = NOT_A_PLAIN_NAME.find(([pattern]) => pattern.test(name));
   return more && `${more[1]}, or ${exactly}`;
 }
 
 /** Finds the mistakes that are rejected even in configured rules. */
-function slipIn({ permission, user, client, filter }: WrittenRule): string | undefined {
+function findTypo({ permission, user, client, filter }: WrittenRule): string | undefined {
   const name = client ?? user;
   const key = client === undefined ? 'user' : 'client';
   const [first = ''] = filter.split('/', 1);
   if (name !== undefined && !QUOTED.test(name)) {
     if (/%20|\\$/.test(name)) return `a name with a blank stands in quotes, such as ${key}="living room"`;
-    if (MORE_THAN_A_NAME.some(([pattern]) => pattern.test(name))) return signInName(key, name);
+    if (NOT_A_PLAIN_NAME.some(([pattern]) => pattern.test(name))) return signInName(key, name);
     if (/\s/.test(first) && !QUOTED.test(filter)) {
       const [more = ''] = first.split(/\s/, 1);
       return (

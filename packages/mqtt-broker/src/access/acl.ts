@@ -14,16 +14,16 @@ import { assert } from '@robustmq/stdx/assert';
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import { covers, overlaps } from '../protocol/topic-filter.js';
 import { type AclRule, type PlainNames, plainNamesOf } from './acl-rule.js';
-import { OrderedRules } from './acl-rule-index.js';
+import { RuleIndex } from './acl-rule-index.js';
 import type { AclOptions } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
 import { whyNoLevel } from './client-placeholder.js';
 import { isOwnState, isReserved } from './reserved-topics.js';
 
 /** Maximum cached verdicts per client. Most publishers use few topics; the others cause cache misses. */
-const ANSWERS_MAX = 64;
+const CACHED_VERDICTS_MAX = 64;
 /** Verdicts for longer topic names are not cached, to limit the memory used per client. */
-const KEPT_NAME_CHARACTERS_MAX = 1024;
+const CACHED_NAME_CHARACTERS_MAX = 1024;
 
 /** A rule resolved for one client: its verdict and its topic filter. */
 type ClientRule = readonly [Verdict, topicFilter: string];
@@ -31,13 +31,13 @@ type ClientRule = readonly [Verdict, topicFilter: string];
 type Action = 'publish' | 'subscribe';
 
 /** The verdict cache of one client. */
-interface KeptAnswers {
+interface VerdictCache {
   /** The rule generation for which the cache is valid. */
   generation: number;
   readonly username: string | undefined;
   readonly names: PlainNames;
   /** Publish verdicts by topic name. */
-  readonly answers: Map<string, Verdict>;
+  readonly verdicts: Map<string, Verdict>;
   /** Whether the client has a subscription that is only partly readable. */
   readsPart: boolean;
 }
@@ -47,10 +47,10 @@ export class Acl implements Authorizer {
   readonly #grants: 'part' | 'whole';
   #first: readonly AclRule[];
   #others: readonly AclRule[] = [];
-  #rules: Readonly<Record<Action, OrderedRules>>;
+  #rules: Readonly<Record<Action, RuleIndex>>;
   #count: number;
   #generation = 0;
-  readonly #byClient = new WeakMap<ClientIdentity, KeptAnswers>();
+  readonly #byClient = new WeakMap<ClientIdentity, VerdictCache>();
 
   /** `first` holds the configured rules, which are evaluated before the rules passed to set(). */
   constructor(
@@ -96,15 +96,15 @@ export class Acl implements Authorizer {
   }
 
   mayPublish(client: ClientIdentity, topicName: string): Verdict {
-    const { answers } = this.#keptOf(client);
-    const known = answers.get(topicName);
+    const { verdicts } = this.#cacheOf(client);
+    const known = verdicts.get(topicName);
     if (known !== undefined) return known;
     const decided = this.#decidingRule(client, 'publish', topicName, concernsName);
     const verdict = decided?.[0] ?? (isOwnState(client.clientId, topicName) ? 'allow' : this.#byDefault);
-    if (topicName.length > KEPT_NAME_CHARACTERS_MAX) return verdict;
-    if (answers.size >= ANSWERS_MAX) answers.clear();
-    answers.set(topicName, verdict);
-    assert(answers.size <= ANSWERS_MAX, 'so many answers are kept of a client');
+    if (topicName.length > CACHED_NAME_CHARACTERS_MAX) return verdict;
+    if (verdicts.size >= CACHED_VERDICTS_MAX) verdicts.clear();
+    verdicts.set(topicName, verdict);
+    assert(verdicts.size <= CACHED_VERDICTS_MAX, 'so many verdicts are kept of a client');
     return verdict;
   }
 
@@ -117,13 +117,13 @@ export class Acl implements Authorizer {
     const verdict = this.#mayReadAll(client, topicFilter);
     if (verdict === 'allow' || request === undefined || request.topicFilter.startsWith('$share/')) return verdict;
     if (this.#grants === 'whole' || !hasWildcard(topicFilter) || !this.#mayReadPart(client, topicFilter)) return 'deny';
-    this.#keptOf(client).readsPart = true;
+    this.#cacheOf(client).readsPart = true;
     return 'allow';
   }
 
   /** Returns up to 64 topics to which the client has tried to publish since the last rule change. */
   publishedBy(client: ClientIdentity): Iterable<string> {
-    return this.#byClient.get(client)?.answers.keys() ?? [];
+    return this.#byClient.get(client)?.verdicts.keys() ?? [];
   }
 
   /** Returns whether the client has a partly readable subscription, so that each message must be checked. */
@@ -158,7 +158,7 @@ export class Acl implements Authorizer {
 
   /** Explains a denial that is caused by a client id or user name that cannot fill a placeholder. */
   #unusableName(client: ClientIdentity, action: Action, topic: string, decided?: ClientRule): string | undefined {
-    const { names } = this.#keptOf(client);
+    const { names } = this.#cacheOf(client);
     const literal = { clientid: client.clientId, username: client.username };
     for (const placeholder of ['username', 'clientid'] as const) {
       const name = literal[placeholder];
@@ -181,7 +181,7 @@ export class Acl implements Authorizer {
 
   /** Returns the first rule that applies to the request. */
   #decidingRule(client: ClientIdentity, action: Action, topic: string, concerns: Concerns): ClientRule | undefined {
-    const { names } = this.#keptOf(client);
+    const { names } = this.#cacheOf(client);
     return this.#rules[action].firstOf(topic, client, ({ permission, username, filter }) => {
       if (username !== undefined && username !== client.username) return undefined;
       const own = typeof filter === 'string' ? filter : filter.for(names);
@@ -194,27 +194,27 @@ export class Acl implements Authorizer {
     return this.#count > 0 ? 'deny' : 'allow';
   }
 
-  #keptOf(client: ClientIdentity): KeptAnswers {
+  #cacheOf(client: ClientIdentity): VerdictCache {
     const { username } = client;
     const generation = this.#generation;
-    const kept = this.#byClient.get(client);
-    if (kept === undefined || kept.username !== username) {
-      const made = { generation, username, names: plainNamesOf(client), answers: new Map(), readsPart: false };
-      this.#byClient.set(client, made);
-      return made;
+    const cache = this.#byClient.get(client);
+    if (cache === undefined || cache.username !== username) {
+      const created = { generation, username, names: plainNamesOf(client), verdicts: new Map(), readsPart: false };
+      this.#byClient.set(client, created);
+      return created;
     }
-    if (kept.generation !== generation) {
-      kept.generation = generation;
-      kept.readsPart = false; // all of its subscriptions are rechecked
-      if (kept.answers.size > 0) kept.answers.clear();
+    if (cache.generation !== generation) {
+      cache.generation = generation;
+      cache.readsPart = false; // all of its subscriptions are rechecked
+      if (cache.verdicts.size > 0) cache.verdicts.clear();
     }
-    return kept;
+    return cache;
   }
 }
 
 const byAction = (rules: readonly AclRule[]) => ({
-  publish: new OrderedRules(rules.filter(({ action }) => action !== 'subscribe')),
-  subscribe: new OrderedRules(rules.filter(({ action }) => action !== 'publish')),
+  publish: new RuleIndex(rules.filter(({ action }) => action !== 'subscribe')),
+  subscribe: new RuleIndex(rules.filter(({ action }) => action !== 'publish')),
 });
 
 /** Tests whether a rule with this filter and verdict applies to a topic name or topic filter. */

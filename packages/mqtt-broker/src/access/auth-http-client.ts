@@ -11,7 +11,7 @@ import { maskUrl, withBasicAuth } from '@robustmq/stdx/url-secrets';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 
-const ANSWER_BYTES_MAX = 64 * 1024;
+const RESPONSE_BYTES_MAX = 64 * 1024;
 export const TIMEOUT_MS_MAX = 60_000;
 
 /** Status 401 or 403, which many services use to signal a denial. */
@@ -22,7 +22,7 @@ export class DeniedByStatus extends MqttError {
   }
 }
 
-export class HttpQuestions {
+export class AuthHttpClient {
   readonly #service: ReturnType<typeof withBasicAuth>;
   readonly #timeoutMs: number;
   readonly #clock: Clock;
@@ -45,21 +45,21 @@ export class HttpQuestions {
   /**
    * Sends a request and resolves with the parsed, unvalidated response. Errors: NOT_AUTHORIZED if the request fails.
    */
-  async ask(question: string): Promise<unknown> {
+  async request(query: string): Promise<unknown> {
     const abort = new AbortController();
     const timer = this.#clock.setTimer(this.#timeoutMs, () => abort.abort());
     try {
       const response = await fetch(this.#service.url, {
         method: 'POST',
         headers: { 'content-type': 'application/json', accept: 'application/json', ...this.#service.headers },
-        body: question,
+        body: query,
         redirect: 'manual',
         signal: abort.signal,
       });
       return parse(await textOf(response));
     } catch (error) {
       if (error instanceof MqttError) throw error;
-      throw noAnswer(abort.signal.aborted ? `nothing within ${this.#timeoutMs} ms` : errorMessage(error), error);
+      throw unavailable(abort.signal.aborted ? `nothing within ${this.#timeoutMs} ms` : errorMessage(error), error);
     } finally {
       timer.cancel();
     }
@@ -72,11 +72,11 @@ export function fieldOf(answer: unknown, name: string): unknown {
 }
 
 /** Returns whether the error means that the service is unavailable, so that a retry may succeed. */
-export function isNoAnswer(error: unknown): boolean {
+export function isUnavailable(error: unknown): boolean {
   return error instanceof MqttError && error.reasonCode === ReasonCode.serverUnavailable;
 }
 
-function noAnswer(why: string, cause?: unknown): MqttError {
+function unavailable(why: string, cause?: unknown): MqttError {
   return new MqttError('NOT_AUTHORIZED', why, { reasonCode: ReasonCode.serverUnavailable, cause });
 }
 
@@ -89,20 +89,22 @@ function parse(text: string): unknown {
 }
 
 /** Retryable statuses: Request Timeout, Too Many Requests and 5xx (RFC 9110, 15.5.9 and 15.6; RFC 6585, 4). */
-const saysLater = (status: number): boolean => status === 408 || status === 429 || status >= 500;
+const isRetryableStatus = (status: number): boolean => status === 408 || status === 429 || status >= 500;
 
 async function textOf(response: Response): Promise<string> {
   const { status } = response;
   if (status !== 200) {
     await response.body?.cancel(); // an unread body holds its socket until garbage collection
     if (status === 401 || status === 403) throw new DeniedByStatus(status);
-    throw saysLater(status) ? noAnswer(`status ${status}`) : new MqttError('NOT_AUTHORIZED', `status ${status}`);
+    throw isRetryableStatus(status)
+      ? unavailable(`status ${status}`)
+      : new MqttError('NOT_AUTHORIZED', `status ${status}`);
   }
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of response.body ?? []) {
     bytes += chunk.length;
-    if (bytes > ANSWER_BYTES_MAX) throw new MqttError('NOT_AUTHORIZED', `more than ${ANSWER_BYTES_MAX} bytes`);
+    if (bytes > RESPONSE_BYTES_MAX) throw new MqttError('NOT_AUTHORIZED', `more than ${RESPONSE_BYTES_MAX} bytes`);
     chunks.push(chunk);
   }
   return new TextDecoder().decode(Buffer.concat(chunks)); // strips a byte-order mark

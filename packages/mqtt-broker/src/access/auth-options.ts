@@ -10,7 +10,7 @@ import type { JwtOptions } from './jwt-authenticator.js';
 export const AUTH_METHODS = ['certificate', 'jwt', 'password', 'http'] as const;
 export type AuthMethod = (typeof AUTH_METHODS)[number];
 
-export const ADVICE_FOR_PROGRAMS: AccessAdvice = {
+export const LIBRARY_ADVICE: AccessAdvice = {
   addUser: 'new AccessStore(meta).setUser(name, password)',
   allowAnonymous: "the option auth: { anonymous: 'everywhere' }",
 };

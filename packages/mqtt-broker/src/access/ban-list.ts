@@ -8,7 +8,7 @@ import { TrustedAddresses } from '../transport/trusted-addresses.js';
 import { type Ban, type BanKind, type BanRecord, banKey, decodeBan } from './ban.js';
 
 /** A client that is checked against the bans. */
-export interface Suspect {
+export interface BanSubject {
   readonly clientId: string;
   readonly username: string | undefined;
   readonly address: string;
@@ -43,10 +43,10 @@ export class BanList {
   /** Applies metadata changes. Keys are relative to the prefix. */
   change(changes: Changes, from: ChangesFrom): void {
     for (const [key, value] of changes) {
-      const wasKept = this.#exact.delete(key);
+      const wasStored = this.#exact.delete(key);
       this.#networks.delete(key);
       if (value === undefined) {
-        if (wasKept) this.#own.delete(key); // lifted by an operator
+        if (wasStored) this.#own.delete(key); // lifted by an operator
         continue;
       }
       const record = decodeBan(key, value);
@@ -79,28 +79,28 @@ export class BanList {
   }
 
   /** Returns whether the metadata holds this ban with the same or a later expiry time. */
-  isKept(ban: Ban): boolean {
-    const kept = this.#exact.get(banKey(ban));
-    return kept !== undefined && endOf(kept) >= endOf(ban);
+  isStored(ban: Ban): boolean {
+    const stored = this.#exact.get(banKey(ban));
+    return stored !== undefined && endOf(stored) >= endOf(ban);
   }
 
   /** Returns the active ban that matches the client, if any. */
-  find({ clientId, username, address }: Suspect): Ban | undefined {
+  find({ clientId, username, address }: BanSubject): Ban | undefined {
     if (this.size === 0) return undefined;
     const byName =
-      this.#inForce('client', clientId) ?? (username === undefined ? undefined : this.#inForce('user', username));
+      this.#active('client', clientId) ?? (username === undefined ? undefined : this.#active('user', username));
     if (byName !== undefined) return byName;
     for (const { ban, addresses } of this.#networks.values())
-      if (this.#holds(ban) && addresses.has(address)) return ban;
+      if (this.#isActive(ban) && addresses.has(address)) return ban;
     return undefined;
   }
 
-  #inForce(kind: BanKind, value: string): Ban | undefined {
+  #active(kind: BanKind, value: string): Ban | undefined {
     const key = banKey({ kind, value });
-    return [this.#exact.get(key), this.#own.get(key)].find((ban) => ban !== undefined && this.#holds(ban));
+    return [this.#exact.get(key), this.#own.get(key)].find((ban) => ban !== undefined && this.#isActive(ban));
   }
 
-  #holds({ untilMs }: Ban): boolean {
+  #isActive({ untilMs }: Ban): boolean {
     return untilMs === undefined || untilMs > this.#clock.wallTime();
   }
 }

@@ -5,7 +5,7 @@ import { MqttError } from '../protocol/errors.js';
 import { type Ban, banKey, bansPrefix, checkBan, decodeBan, encodeBan } from './ban.js';
 
 /** How long an expired ban stays in the metadata, to allow for clock skew. */
-const KEPT_AFTER_MS = 60_000;
+const RETAIN_EXPIRED_MS = 60_000;
 
 /**
  * Adds, removes and lists bans from any process that can reach the metadata service. Changes apply to all nodes
@@ -32,7 +32,7 @@ export class BanStore {
     }
     const forMs = ban.untilMs - this.#clock.wallTime();
     if (!(forMs > 0)) throw new MqttError('INVALID_OPTION', 'the ban would be over before it begins');
-    const { id } = await this.#meta.grantLease(forMs + KEPT_AFTER_MS);
+    const { id } = await this.#meta.grantLease(forMs + RETAIN_EXPIRED_MS);
     await this.#meta.put(key, encodeBan({ ...ban, forMs }), { lease: id });
   }
 

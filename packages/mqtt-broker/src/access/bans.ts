@@ -13,7 +13,7 @@ import { FlapDetector, type ResolvedFlappingOptions } from '../limits/flap-detec
 import { type Changes, type ChangesFrom, WatchedPrefix } from '../metadata/watched-prefix.js';
 import { MqttError } from '../protocol/errors.js';
 import { BAN_KINDS, type Ban, bansPrefix } from './ban.js';
-import { BanList, OWN_MAX, type Suspect } from './ban-list.js';
+import { BanList, type BanSubject, OWN_MAX } from './ban-list.js';
 import { BanStore } from './ban-store.js';
 
 export interface BansDeps {
@@ -25,9 +25,9 @@ export interface BansDeps {
 }
 
 /** Maximum concurrent metadata writes for flapping bans. Further bans are queued. */
-const WRITES_AT_ONCE = 8;
+const WRITE_CONCURRENCY = 8;
 /** Retry delay after a failed metadata write. */
-const AGAIN_MS = 5_000;
+const RETRY_MS = 5_000;
 
 export class Bans {
   readonly #deps: BansDeps;
@@ -39,7 +39,7 @@ export class Bans {
   #listener: () => void = () => {};
   readonly #unwritten = new BoundedQueue<Ban>(OWN_MAX);
   readonly #closing = new AbortController();
-  readonly #troubles: LimitedLog;
+  readonly #failures: LimitedLog;
   #writes = 0;
   #flapped = 0;
 
@@ -48,7 +48,7 @@ export class Bans {
     this.#flapping = flapping;
     this.#detector = new FlapDetector(flapping);
     this.#list = new BanList(deps.clock, deps.logger);
-    this.#troubles = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
     this.#store = new BanStore(deps.meta, deps.clock, deps.tenant);
   }
 
@@ -69,8 +69,8 @@ export class Bans {
     this.#listener = listener;
   }
 
-  find(suspect: Suspect): Ban | undefined {
-    return this.#list.find(suspect);
+  find(subject: BanSubject): Ban | undefined {
+    return this.#list.find(subject);
   }
 
   /** Counts a client that was refused or disconnected because of the ban. */
@@ -88,7 +88,7 @@ export class Bans {
     this.#flapped++;
     this.#list.addOwn(ban);
     logger.warn({ clientId, banMs, disconnectsMax, windowMs }, 'a client connects and disconnects too often: banned');
-    this.#keep(ban);
+    this.#persist(ban);
     this.#listener();
   }
 
@@ -98,15 +98,15 @@ export class Bans {
   }
 
   /** Persists the ban, so that other nodes enforce it and operators can list and lift it. */
-  #keep(ban: Ban): void {
+  #persist(ban: Ban): void {
     if (this.#unwritten.isFull) this.#unwritten.shift(); // the local list has evicted this ban too
     this.#unwritten.push(ban);
-    if (this.#writes < WRITES_AT_ONCE) void this.#writeAll();
+    if (this.#writes < WRITE_CONCURRENCY) void this.#writeAll();
   }
 
   async #writeAll(): Promise<void> {
     this.#writes++;
-    assert(this.#writes <= WRITES_AT_ONCE, 'more bans wait');
+    assert(this.#writes <= WRITE_CONCURRENCY, 'more bans wait');
     for (let ban = this.#unwritten.shift(); ban && !this.#closing.signal.aborted; ban = this.#unwritten.shift())
       await this.#write(ban);
     this.#writes--;
@@ -120,13 +120,13 @@ export class Bans {
     if (leftMs <= 0) return;
     const isRetryable = (error: unknown) => {
       const fields = { clientId: ban.value, error: errorMessage(error) };
-      this.#troubles.say(fields, 'a ban holds on this node only: the metadata did not take it');
+      this.#failures.say(fields, 'a ban holds on this node only: the metadata did not take it');
       return !(error instanceof MqttError); // invalid ban: do not retry
     };
-    const delays = { nextDelayMs: () => AGAIN_MS };
+    const delays = { nextDelayMs: () => RETRY_MS };
     const deadlineMs = clock.now() + leftMs;
     // An operator may have added a longer ban in the meantime.
-    const add = () => (this.#list.isKept(ban) ? Promise.resolve() : this.#store.add(ban));
+    const add = () => (this.#list.isStored(ban) ? Promise.resolve() : this.#store.add(ban));
     await retry(add, { clock, delays, isRetryable, deadlineMs, signal }).catch(() => {}); // already logged
   }
 

@@ -6,7 +6,7 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { Authorizer, ClientIdentity, Decision } from './authorizer.js';
-import { isThenable, settledInTime } from './safe-callbacks.js';
+import { isThenable, settleWithTimeout } from './safe-callbacks.js';
 
 export interface PermissionDeps {
   readonly authorizer: Authorizer;
@@ -16,7 +16,7 @@ export interface PermissionDeps {
   readonly timeoutMs: number;
 }
 
-const UNANSWERED =
+const TIMED_OUT =
   'the authorizer did not answer: clients keep what they publish at QoS 1 and 2, are disconnected and send it again; ' +
   'QoS 0 is dropped, and subscriptions are refused. See that it runs and can be reached';
 
@@ -42,7 +42,7 @@ export class Permission {
       const answer = this.#deps.authorizer.mayPublish(client, packet.topicName, packet);
       return answer === 'allow' || answer === 'deny' ? answer : this.#settle(answer, client);
     } catch (error) {
-      return this.#unanswered(error, client);
+      return this.#timedOut(error, client);
     }
   }
 
@@ -51,7 +51,7 @@ export class Permission {
       const answer = this.#deps.authorizer.maySubscribe(client, withoutPrefix(request.topicFilter), request);
       return answer === 'allow' || answer === 'deny' ? answer : this.#settle(answer, client);
     } catch (error) {
-      return this.#unanswered(error, client);
+      return this.#timedOut(error, client);
     }
   }
 
@@ -60,12 +60,12 @@ export class Permission {
       verdict === 'allow' || verdict === 'deny'
         ? verdict
         : this.#failed(`it answered neither 'allow' nor 'deny'`, client);
-    const failed = (error: unknown) => this.#unanswered(error, client);
-    return isThenable(answer) ? settledInTime<Decision>(answer, this.#deps, { read, failed }) : read(answer);
+    const failed = (error: unknown) => this.#timedOut(error, client);
+    return isThenable(answer) ? settleWithTimeout<Decision>(answer, this.#deps, { read, failed }) : read(answer);
   }
 
-  #unanswered(error: unknown, { clientId }: ClientIdentity): 'undecided' {
-    this.#failures.say({ clientId, error: errorMessage(error) }, UNANSWERED);
+  #timedOut(error: unknown, { clientId }: ClientIdentity): 'undecided' {
+    this.#failures.say({ clientId, error: errorMessage(error) }, TIMED_OUT);
     return 'undecided';
   }
 

@@ -8,12 +8,12 @@ import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MqttError } from '../protocol/errors.js';
 
 /** Half of the default Node.js thread pool. */
-export const HASHES_AT_ONCE = 2;
+export const HASH_CONCURRENCY = 2;
 
 type Jobs = BoundedQueue<() => Promise<void>>;
 
 /** The non-empty queues in round-robin order. This is module state because a process has one thread pool. */
-const turns = new Set<Jobs>();
+const rotation = new Set<Jobs>();
 let running = 0;
 
 export class HashQueue {
@@ -35,7 +35,7 @@ export class HashQueue {
     return new Promise((resolve, reject) => {
       if (!this.#jobs.push(() => Promise.resolve().then(work).then(resolve, reject)))
         throw new MqttError('QUOTA_EXCEEDED', `${this.#jobs.capacity} passwords are queued for hashing: try again`);
-      turns.add(this.#jobs);
+      rotation.add(this.#jobs);
       startNext();
     });
   }
@@ -45,12 +45,12 @@ export class HashQueue {
 export const newPasswords = new HashQueue(1_000_000);
 
 function startNext(): void {
-  const [jobs] = turns;
-  if (jobs === undefined || running === HASHES_AT_ONCE) return;
+  const [jobs] = rotation;
+  if (jobs === undefined || running === HASH_CONCURRENCY) return;
   const job = jobs.shift();
   assert(job !== undefined, 'a queue has a turn only while it has a job');
-  turns.delete(jobs);
-  if (jobs.length > 0) turns.add(jobs);
+  rotation.delete(jobs);
+  if (jobs.length > 0) rotation.add(jobs);
   running++;
   void job().then(() => {
     running--;

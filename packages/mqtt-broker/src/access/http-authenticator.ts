@@ -18,7 +18,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import { DeniedByStatus, fieldOf, HttpQuestions } from './auth-http-client.js';
+import { AuthHttpClient, DeniedByStatus, fieldOf } from './auth-http-client.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
 
 export interface HttpAuthOptions {
@@ -32,20 +32,20 @@ export interface HttpAuthOptions {
 const TIMEOUT_MS = 5000;
 assert(TIMEOUT_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard, 'a client hears that the service is away');
 /** Maximum concurrent requests. Further clients are refused with "server busy". */
-const AT_ONCE_MAX = 256;
-const REMEMBERED_MAX = 10_000;
+const CONCURRENCY_MAX = 256;
+const CACHE_ENTRIES_MAX = 10_000;
 
 export class HttpAuthenticator implements Authenticator {
-  readonly #questions: HttpQuestions;
+  readonly #http: AuthHttpClient;
   readonly #cacheMs: number;
   readonly #clock: Clock;
   readonly #hashKey = randomBytes(32);
-  readonly #remembered = new Map<string, { readonly result: Authentication; readonly untilMs: number }>();
-  #underWay = 0;
+  readonly #cache = new Map<string, { readonly result: Authentication; readonly untilMs: number }>();
+  #inFlight = 0;
 
   /** Errors: INVALID_OPTION. */
   constructor({ url, timeoutMs = TIMEOUT_MS, cacheMs = 0 }: HttpAuthOptions, clock: Clock) {
-    this.#questions = new HttpQuestions({ setting: 'http', url, timeoutMs }, clock);
+    this.#http = new AuthHttpClient({ setting: 'http', url, timeoutMs }, clock);
     if (!(cacheMs >= 0 && cacheMs <= 3_600_000)) {
       throw new MqttError('INVALID_OPTION', 'http: up to an hour is legal for the cache');
     }
@@ -54,17 +54,17 @@ export class HttpAuthenticator implements Authenticator {
   }
 
   async authenticate(credentials: Credentials): Promise<Authentication> {
-    const question = JSON.stringify(questionOf(credentials));
-    const key = createHmac('sha256', this.#hashKey).update(question).digest('base64');
-    const known = this.#remembered.get(key);
+    const query = JSON.stringify(queryOf(credentials));
+    const key = createHmac('sha256', this.#hashKey).update(query).digest('base64');
+    const known = this.#cache.get(key);
     if (known !== undefined && known.untilMs > this.#clock.now()) return known.result;
-    if (this.#underWay >= AT_ONCE_MAX) {
-      return unanswered(ReasonCode.serverBusy, 'too many questions to the HTTP authenticator');
+    if (this.#inFlight >= CONCURRENCY_MAX) {
+      return unavailable(ReasonCode.serverBusy, 'too many questions to the HTTP authenticator');
     }
-    this.#underWay++;
+    this.#inFlight++;
     try {
-      const result = read(await this.#questions.ask(question), credentials);
-      if (result.kind === 'accepted') this.#remember(key, result);
+      const result = read(await this.#http.request(query), credentials);
+      if (result.kind === 'accepted') this.#cacheResult(key, result);
       return result;
     } catch (error) {
       if (error instanceof DeniedByStatus) {
@@ -72,27 +72,27 @@ export class HttpAuthenticator implements Authenticator {
         return { kind: 'refused', reasonCode: error.reasonCode, why, decision: 'fallback' };
       }
       const why = `the HTTP authenticator did not answer: ${errorMessage(error)}`;
-      return unanswered(ReasonCode.serverUnavailable, why);
+      return unavailable(ReasonCode.serverUnavailable, why);
     } finally {
-      this.#underWay--;
-      assert(this.#underWay >= 0, 'a question ends once');
+      this.#inFlight--;
+      assert(this.#inFlight >= 0, 'a question ends once');
     }
   }
 
-  #remember(key: string, result: Authentication): void {
+  #cacheResult(key: string, result: Authentication): void {
     if (this.#cacheMs === 0) return;
-    const { done, value: oldest } = this.#remembered.keys().next();
-    if (this.#remembered.size >= REMEMBERED_MAX && done !== true) this.#remembered.delete(oldest);
-    this.#remembered.set(key, { result, untilMs: this.#clock.now() + this.#cacheMs });
-    assert(this.#remembered.size <= REMEMBERED_MAX, 'so many answers are remembered');
+    const { done, value: oldest } = this.#cache.keys().next();
+    if (this.#cache.size >= CACHE_ENTRIES_MAX && done !== true) this.#cache.delete(oldest);
+    this.#cache.set(key, { result, untilMs: this.#clock.now() + this.#cacheMs });
+    assert(this.#cache.size <= CACHE_ENTRIES_MAX, 'so many answers are remembered');
   }
 }
 
-function unanswered(reasonCode: ReasonCode, why: string): Authentication {
+function unavailable(reasonCode: ReasonCode, why: string): Authentication {
   return { kind: 'refused', reasonCode, why, decision: 'open' };
 }
 
-function questionOf({ clientId, username, password, peer, version }: Credentials) {
+function queryOf({ clientId, username, password, peer, version }: Credentials) {
   return {
     clientId,
     username: username ?? null,

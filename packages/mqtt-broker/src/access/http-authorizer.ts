@@ -22,7 +22,7 @@ import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { pause } from '@robustmq/stdx/pause';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
-import { fieldOf, HttpQuestions, isNoAnswer } from './auth-http-client.js';
+import { AuthHttpClient, fieldOf, isUnavailable } from './auth-http-client.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
 
 export interface HttpAuthorizerOptions {
@@ -52,7 +52,7 @@ export interface HttpAuthorizerDeps {
 
 type Action = 'publish' | 'subscribe';
 
-interface Answer {
+interface CachedVerdict {
   readonly verdict: Verdict | Promise<Verdict>;
   readonly untilMs: number;
 }
@@ -64,32 +64,32 @@ assert(2 * TIMEOUT_MS < CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'the la
 /** Maximum queued requests. Further requests are undecided. */
 const WAITING_MAX = 4096;
 /** Maximum cached verdicts per connection and action. Most publishers use few topics. */
-const ANSWERS_MAX = 64;
+const CACHED_VERDICTS_MAX = 64;
 
 export class HttpAuthorizer implements Authorizer {
-  readonly #questions: HttpQuestions;
+  readonly #http: AuthHttpClient;
   readonly #timeoutMs: number;
   readonly #cacheMs: number;
-  readonly #atOnceMax: number;
+  readonly #concurrencyMax: number;
   readonly #deps: HttpAuthorizerDeps;
-  readonly #answers = {
-    publish: new WeakMap<ClientIdentity, Map<string, Answer>>(),
-    subscribe: new WeakMap<ClientIdentity, Map<string, Answer>>(),
+  readonly #verdicts = {
+    publish: new WeakMap<ClientIdentity, Map<string, CachedVerdict>>(),
+    subscribe: new WeakMap<ClientIdentity, Map<string, CachedVerdict>>(),
   };
   readonly #waiting = new BoundedQueue<() => void>(WAITING_MAX);
   readonly #outcomes = { allow: 0, deny: 0, failed: 0, busy: 0 };
-  #underWay = 0;
+  #inFlight = 0;
 
   /** Errors: INVALID_OPTION. */
   constructor(options: HttpAuthorizerOptions, deps: HttpAuthorizerDeps) {
     const { url, timeoutMs = TIMEOUT_MS, cacheMs = 10_000, atOnceMax = 64 } = options;
-    this.#questions = new HttpQuestions({ setting: 'acl.http', url, timeoutMs }, deps.clock);
+    this.#http = new AuthHttpClient({ setting: 'acl.http', url, timeoutMs }, deps.clock);
     if (!(cacheMs >= 0 && cacheMs <= 3_600_000) || !(atOnceMax >= 1 && atOnceMax <= 4096)) {
       throw new MqttError('INVALID_OPTION', 'acl.http: up to an hour is legal for the cache, 1 to 4,096 at once');
     }
     this.#timeoutMs = timeoutMs;
     this.#cacheMs = cacheMs;
-    this.#atOnceMax = atOnceMax;
+    this.#concurrencyMax = atOnceMax;
     this.#deps = deps;
     deps.metrics.counter(
       { name: 'mqtt_http_authorizer_answers_total', help: 'Questions to the HTTP authorizer, by what came of them.' },
@@ -106,45 +106,45 @@ export class HttpAuthorizer implements Authorizer {
   }
 
   #may(client: ClientIdentity, action: Action, topic: string): Verdict | Promise<Verdict> {
-    const answers = this.#answersOf(client, action);
-    const known = answers.get(topic);
+    const verdicts = this.#verdictsOf(client, action);
+    const known = verdicts.get(topic);
     const nowMs = this.#deps.clock.now();
     // Reuse a cached verdict or an in-flight request.
     if (known !== undefined && (typeof known.verdict !== 'string' || known.untilMs > nowMs)) return known.verdict;
-    const verdict = this.#decide(client, { action, topic, answers });
-    if (answers.size >= ANSWERS_MAX) answers.clear();
-    answers.set(topic, { verdict, untilMs: Number.POSITIVE_INFINITY });
-    assert(answers.size <= ANSWERS_MAX, 'so many answers are kept of a client');
+    const verdict = this.#decide(client, { action, topic, verdicts });
+    if (verdicts.size >= CACHED_VERDICTS_MAX) verdicts.clear();
+    verdicts.set(topic, { verdict, untilMs: Number.POSITIVE_INFINITY });
+    assert(verdicts.size <= CACHED_VERDICTS_MAX, 'so many verdicts are kept of a client');
     return verdict;
   }
 
-  #answersOf(client: ClientIdentity, action: Action): Map<string, Answer> {
-    const known = this.#answers[action].get(client);
+  #verdictsOf(client: ClientIdentity, action: Action): Map<string, CachedVerdict> {
+    const known = this.#verdicts[action].get(client);
     if (known !== undefined) return known;
-    const made = new Map<string, Answer>();
-    this.#answers[action].set(client, made);
+    const made = new Map<string, CachedVerdict>();
+    this.#verdicts[action].set(client, made);
     return made;
   }
 
   async #decide(
     client: ClientIdentity,
-    asked: { readonly action: Action; readonly topic: string; readonly answers: Map<string, Answer> },
+    asked: { readonly action: Action; readonly topic: string; readonly verdicts: Map<string, CachedVerdict> },
   ): Promise<Verdict> {
-    const { action, topic, answers } = asked;
+    const { action, topic, verdicts } = asked;
     const { clientId, username, peer } = client;
     try {
-      const question = { action, topic, clientId, username: username ?? null, address: peer.address };
-      const verdict = await this.#ask(JSON.stringify(question));
+      const query = { action, topic, clientId, username: username ?? null, address: peer.address };
+      const verdict = await this.#request(JSON.stringify(query));
       this.#outcomes[verdict]++;
       const untilMs = this.#deps.clock.now() + this.#cacheMs;
-      if (answers.size < ANSWERS_MAX || answers.has(topic)) answers.set(topic, { verdict, untilMs });
+      if (verdicts.size < CACHED_VERDICTS_MAX || verdicts.has(topic)) verdicts.set(topic, { verdict, untilMs });
       return verdict;
     } catch (error) {
-      answers.delete(topic); // failures are not cached
+      verdicts.delete(topic); // failures are not cached
       const busy = error instanceof MqttError && error.code === 'QUOTA_EXCEEDED';
       this.#outcomes[busy ? 'busy' : 'failed']++;
       const why = errorMessage(error);
-      if (busy || isNoAnswer(error)) throw new MqttError('NOT_AUTHORIZED', `acl.http: ${why}`, { cause: error });
+      if (busy || isUnavailable(error)) throw new MqttError('NOT_AUTHORIZED', `acl.http: ${why}`, { cause: error });
       this.#deps.refusals.say(
         { clientId, action, topic, error: why },
         'the HTTP authorizer answered in another form: denied',
@@ -153,28 +153,28 @@ export class HttpAuthorizer implements Authorizer {
     }
   }
 
-  async #ask(question: string): Promise<Verdict> {
+  async #request(query: string): Promise<Verdict> {
     const untilMs = this.#deps.clock.now() + this.#timeoutMs;
     for (const pauseMs of RETRY_PAUSES_MS) {
       try {
-        return await this.#inTurn(question);
+        return await this.#limited(query);
       } catch (error) {
-        if (!isNoAnswer(error) || this.#deps.clock.now() + pauseMs >= untilMs) throw error;
+        if (!isUnavailable(error) || this.#deps.clock.now() + pauseMs >= untilMs) throw error;
       }
       await pause(this.#deps.clock, pauseMs);
     }
-    return await this.#inTurn(question);
+    return await this.#limited(query);
   }
 
-  async #inTurn(question: string): Promise<Verdict> {
-    if (this.#underWay < this.#atOnceMax) this.#underWay++;
+  async #limited(query: string): Promise<Verdict> {
+    if (this.#inFlight < this.#concurrencyMax) this.#inFlight++;
     else await this.#wait(); // a finished request hands over its slot
-    assert(this.#underWay > 0 && this.#underWay <= this.#atOnceMax, 'who asks has a place, and there are so many');
+    assert(this.#inFlight > 0 && this.#inFlight <= this.#concurrencyMax, 'who asks has a place, and there are so many');
     try {
-      return read(await this.#questions.ask(question));
+      return read(await this.#http.request(query));
     } finally {
       const next = this.#waiting.shift();
-      if (next === undefined) this.#underWay--;
+      if (next === undefined) this.#inFlight--;
       else next();
     }
   }

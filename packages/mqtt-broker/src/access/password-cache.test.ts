@@ -1,28 +1,28 @@
 import { expect, it } from '@jest/globals';
-import { ProvenPasswords } from './password-cache.js';
-import { NOBODY } from './password-hash.js';
+import { PasswordCache } from './password-cache.js';
+import { DUMMY_HASH } from './password-hash.js';
 
 const password = Buffer.from('secret');
 
 it('ProvenPasswords keeps so many, and lets the oldest go', () => {
-  const proven = new ProvenPasswords(2);
-  const known = () => ['ann', 'bob', 'eve'].filter((username) => proven.has(username, password, NOBODY));
-  proven.add('ann', password, NOBODY);
-  proven.add('bob', password, NOBODY);
-  proven.add('ann', password, NOBODY);
+  const proven = new PasswordCache(2);
+  const known = () => ['ann', 'bob', 'eve'].filter((username) => proven.has(username, password, DUMMY_HASH));
+  proven.add('ann', password, DUMMY_HASH);
+  proven.add('bob', password, DUMMY_HASH);
+  proven.add('ann', password, DUMMY_HASH);
   expect(known()).toEqual(['ann', 'bob']);
-  proven.add('eve', password, NOBODY);
+  proven.add('eve', password, DUMMY_HASH);
   expect(known()).toEqual(['ann', 'eve']);
 });
 
 it('ProvenPasswords knows one password with one stored hash', () => {
-  const proven = new ProvenPasswords();
-  proven.add('ann', password, NOBODY);
-  expect(proven.has('ann', Buffer.from('secres'), NOBODY)).toBe(false);
-  expect(proven.has('ann', Buffer.alloc(0), NOBODY)).toBe(false);
-  expect(proven.has('bob', password, NOBODY)).toBe(false);
-  expect(proven.has('ann', password, { ...NOBODY, salt: Buffer.alloc(16, 1) })).toBe(false);
-  expect(proven.has('ann', password, { kind: 'pbkdf2', iterations: 1, salt: NOBODY.salt, key: NOBODY.key })).toBe(
-    false,
-  );
+  const proven = new PasswordCache();
+  proven.add('ann', password, DUMMY_HASH);
+  expect(proven.has('ann', Buffer.from('secres'), DUMMY_HASH)).toBe(false);
+  expect(proven.has('ann', Buffer.alloc(0), DUMMY_HASH)).toBe(false);
+  expect(proven.has('bob', password, DUMMY_HASH)).toBe(false);
+  expect(proven.has('ann', password, { ...DUMMY_HASH, salt: Buffer.alloc(16, 1) })).toBe(false);
+  expect(
+    proven.has('ann', password, { kind: 'pbkdf2', iterations: 1, salt: DUMMY_HASH.salt, key: DUMMY_HASH.key }),
+  ).toBe(false);
 });

@@ -14,38 +14,38 @@ import { assert } from '@robustmq/stdx/assert';
 import { formatPasswordHash, type PasswordHash } from './password-hash.js';
 
 /** Equals the default connection limit. Uses about 20 MB. */
-const MARKS_MAX = 100_000;
-const MARK_BYTES = 32;
-const NO_MARK = '\0'.repeat(MARK_BYTES);
+const DIGESTS_MAX = 100_000;
+const DIGEST_BYTES = 32;
+const NO_DIGEST = '\0'.repeat(DIGEST_BYTES);
 
-export class ProvenPasswords {
+export class PasswordCache {
   readonly #key = randomBytes(32);
-  readonly #marksMax: number;
+  readonly #digestsMax: number;
   /** Marks by user name, oldest first. A latin1 string uses half the memory of a Buffer. */
-  readonly #marks = new Map<string, string>();
+  readonly #digests = new Map<string, string>();
 
-  constructor(marksMax = MARKS_MAX) {
-    this.#marksMax = marksMax;
+  constructor(digestsMax = DIGESTS_MAX) {
+    this.#digestsMax = digestsMax;
   }
 
   has(username: string, password: Buffer, hash: PasswordHash): boolean {
-    const mark = Buffer.from(this.#marks.get(username) ?? NO_MARK, 'latin1');
-    return timingSafeEqual(mark, this.#markOf(password, hash));
+    const digest = Buffer.from(this.#digests.get(username) ?? NO_DIGEST, 'latin1');
+    return timingSafeEqual(digest, this.#digestOf(password, hash));
   }
 
   add(username: string, password: Buffer, hash: PasswordHash): void {
-    this.#marks.delete(username);
-    this.#marks.set(username, this.#markOf(password, hash).toString('latin1'));
-    const [oldest = username] = this.#marks.keys();
-    if (this.#marks.size > this.#marksMax) this.#marks.delete(oldest);
-    assert(this.#marks.size <= this.#marksMax, 'so many proofs are kept');
+    this.#digests.delete(username);
+    this.#digests.set(username, this.#digestOf(password, hash).toString('latin1'));
+    const [oldest = username] = this.#digests.keys();
+    if (this.#digests.size > this.#digestsMax) this.#digests.delete(oldest);
+    assert(this.#digests.size <= this.#digestsMax, 'so many proofs are kept');
   }
 
   forget(username: string): void {
-    this.#marks.delete(username);
+    this.#digests.delete(username);
   }
 
-  #markOf(password: Buffer, hash: PasswordHash): Buffer {
+  #digestOf(password: Buffer, hash: PasswordHash): Buffer {
     // Including the hash invalidates the mark when the password changes.
     return createHmac('sha256', this.#key).update(formatPasswordHash(hash)).update('\n').update(password).digest();
   }

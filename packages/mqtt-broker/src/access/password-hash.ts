@@ -62,7 +62,12 @@ const KEY_BYTES_MAX = 1024;
 assert(COST.cost <= COST_MAX && COST.cost * COST.blockSize <= BLOCKS_MAX, 'what is made here can be read back');
 
 /** A dummy hash that no password matches. It makes the check of an unknown user take the usual time. */
-export const NOBODY: PasswordHash = { kind: 'scrypt', ...COST, salt: Buffer.alloc(16), key: Buffer.alloc(KEY_BYTES) };
+export const DUMMY_HASH: PasswordHash = {
+  kind: 'scrypt',
+  ...COST,
+  salt: Buffer.alloc(16),
+  key: Buffer.alloc(KEY_BYTES),
+};
 
 /** Returns the hash string for a password, for use in the configuration. `salt` must be 16 random bytes. */
 export async function hashPassword(password: string, salt: Buffer): Promise<string> {

@@ -3,17 +3,17 @@ import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
-import { HASHES_AT_ONCE, HashQueue } from './hash-queue.js';
-import { ProvenPasswords } from './password-cache.js';
-import { fitsQuickHash, NOBODY, type PasswordHash, parsePasswordHash, verifyPassword } from './password-hash.js';
-import { fitsScramVerifier, NOBODYS_VERIFIER, type ScramVerifier } from './scram-verifier.js';
+import { HASH_CONCURRENCY, HashQueue } from './hash-queue.js';
+import { PasswordCache } from './password-cache.js';
+import { DUMMY_HASH, fitsQuickHash, type PasswordHash, parsePasswordHash, verifyPassword } from './password-hash.js';
+import { DUMMY_VERIFIER, matchesScramVerifier, type ScramVerifier } from './scram-verifier.js';
 
 /** Maximum password checks that one broker queues for hashing. */
 const WAITING_MAX = 128;
 /** The expected time to check a wrong password. */
 const CHECK_MS = 200;
 assert(
-  (WAITING_MAX / HASHES_AT_ONCE) * CHECK_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard,
+  (WAITING_MAX / HASH_CONCURRENCY) * CHECK_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard,
   'the last login that waits is served in time',
 );
 
@@ -44,7 +44,7 @@ export interface UserSource {
  */
 export class PasswordUsers implements Authenticator {
   readonly #sources: readonly UserSource[];
-  readonly #proven = new ProvenPasswords();
+  readonly #passwordCache = new PasswordCache();
   /**
    * Users whose cheap hash is no longer checked synchronously, because a wrong guess avoided the cost of a full hash.
    */
@@ -76,19 +76,19 @@ export class PasswordUsers implements Authenticator {
       await source?.onVerified?.(username, given);
       return { kind: 'accepted', username };
     }
-    const isProven = this.#proven.has(username, given, known ?? NOBODY);
-    if (isProven && mayPass) return { kind: 'accepted', username };
+    const isCached = this.#passwordCache.has(username, given, known ?? DUMMY_HASH);
+    if (isCached && mayPass) return { kind: 'accepted', username };
     if (this.#queue.isFull) {
-      this.#proven.forget(username);
+      this.#passwordCache.forget(username);
       if (known !== undefined) this.#guessed.add(username);
       return { kind: 'refused', reasonCode: ReasonCode.serverBusy, why: 'too many logins at once' };
     }
     const scram = source?.scramOf?.(username);
-    const isRight = await this.#queue.run(() => fitsEither(given, known, scram));
+    const isRight = await this.#queue.run(() => matchesEither(given, known, scram));
     if (known === undefined) return { kind: 'unknown' };
     if (!isRight)
       return { kind: 'refused', reasonCode: ReasonCode.badUserNameOrPassword, why: 'wrong user name or password' };
-    this.#proven.add(username, given, known);
+    this.#passwordCache.add(username, given, known);
     this.#guessed.delete(username);
     await source?.onVerified?.(username, given);
     return { kind: 'accepted', username };
@@ -96,15 +96,15 @@ export class PasswordUsers implements Authenticator {
 }
 
 /** Checks the SCRAM verifier and the hash. A wrong password takes the same time regardless of what is stored. */
-async function fitsEither(
+async function matchesEither(
   given: Buffer,
   known: PasswordHash | undefined,
   scram: ScramVerifier | undefined,
 ): Promise<boolean> {
-  if (scram !== undefined && (await fitsScramVerifier(given, scram))) return true; // cheaper check first
-  if ((await verifyPassword(given, known ?? NOBODY)) === 'equal') return true;
-  if (scram === undefined) await fitsScramVerifier(given, NOBODYS_VERIFIER);
-  if (known?.kind === 'sha512' || known?.kind === 'pbkdf2') await verifyPassword(given, NOBODY);
+  if (scram !== undefined && (await matchesScramVerifier(given, scram))) return true; // cheaper check first
+  if ((await verifyPassword(given, known ?? DUMMY_HASH)) === 'equal') return true;
+  if (scram === undefined) await matchesScramVerifier(given, DUMMY_VERIFIER);
+  if (known?.kind === 'sha512' || known?.kind === 'pbkdf2') await verifyPassword(given, DUMMY_HASH);
   return false;
 }
 

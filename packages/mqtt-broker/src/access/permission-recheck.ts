@@ -23,10 +23,10 @@ import { isBridge } from './bridge-client-id.js';
 import { isThenable } from './safe-callbacks.js';
 
 /** Placeholder address and protocol version for a publisher that may be offline when its message becomes due. */
-const ABSENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
+const OFFLINE_CLIENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
 
 /** Rechecks permissions that may have been revoked since they were granted. */
-export interface CurrentRights {
+export interface CurrentPermissions {
   /** The number of permission changes. A verdict from before the latest change may be stale. */
   readonly changes: number;
   /** Decides whether a will or delayed message that is now due may be published. */
@@ -39,17 +39,17 @@ export interface CurrentRights {
   readsPart(client: ClientIdentity): boolean;
 }
 
-export class PolicyRights implements CurrentRights {
+export class PolicyPermissions implements CurrentPermissions {
   readonly #acl: Acl;
-  readonly #program: Authorizer | undefined;
+  readonly #application: Authorizer | undefined;
   #authorizer: Authorizer;
   #changes = 0;
 
-  constructor(acl: Acl, program: Authorizer | undefined) {
+  constructor(acl: Acl, application: Authorizer | undefined) {
     const ruled = both(reservedTopicsAuthorizer, acl);
     this.#acl = acl;
-    this.#program = program;
-    this.#authorizer = program === undefined ? ruled : both(ruled, program);
+    this.#application = application;
+    this.#authorizer = application === undefined ? ruled : both(ruled, application);
   }
 
   /** Appends an authorizer to the chain. */
@@ -58,8 +58,8 @@ export class PolicyRights implements CurrentRights {
   }
 
   /** Returns the permissions that clients would have under another ACL. */
-  under(acl: Acl): PolicyRights {
-    return new PolicyRights(acl, this.#program);
+  under(acl: Acl): PolicyPermissions {
+    return new PolicyPermissions(acl, this.#application);
   }
 
   /** Returns the reason if the access rules deny the request. */
@@ -82,12 +82,12 @@ export class PolicyRights implements CurrentRights {
 
   mayPublish(who: Pick<ClientIdentity, 'clientId' | 'username' | 'due'>, message: Will): Verdict {
     const packet = { ...message, dup: false, packetId: 0 };
-    const ask = () => this.#authorizerFor(who).mayPublish({ ...ABSENT, ...who }, message.topicName, packet);
-    return atOnce(ask) === 'deny' ? 'deny' : 'allow';
+    const ask = () => this.#authorizerFor(who).mayPublish({ ...OFFLINE_CLIENT, ...who }, message.topicName, packet);
+    return synchronously(ask) === 'deny' ? 'deny' : 'allow';
   }
 
   maySubscribe(client: ClientIdentity, topicFilter: string, request: SubscriptionRequest): Decision {
-    return atOnce(() => this.#authorizerFor(client).maySubscribe(client, topicFilter, request));
+    return synchronously(() => this.#authorizerFor(client).maySubscribe(client, topicFilter, request));
   }
 
   /** Bridges bypass the operator's access rules, which are meant for clients and could block a bridge. */
@@ -104,7 +104,7 @@ export class PolicyRights implements CurrentRights {
   }
 }
 
-function atOnce(question: () => unknown): Decision {
+function synchronously(question: () => unknown): Decision {
   try {
     const answer = question();
     if (!isThenable(answer)) return answer === 'allow' ? answer : 'deny';

@@ -3,7 +3,7 @@
 import { shadowedEntry } from '../protocol/config-entry-parser.js';
 import { covers } from '../protocol/topic-filter.js';
 import type { AclRule, PlainNames } from './acl-rule.js';
-import { OrderedRules } from './acl-rule-index.js';
+import { RuleIndex } from './acl-rule-index.js';
 import { isPlainLevel } from './client-placeholder.js';
 
 const WARNINGS_MAX = 100;
@@ -16,7 +16,7 @@ const ANY_NAMES = { clientid: '\0client', username: '\0user' } as const;
  * `only`, returns just the warnings that involve one of those rules.
  */
 export function ruleWarnings(rules: readonly AclRule[], only: readonly AclRule[] = rules): readonly string[] {
-  const ordered = new OrderedRules(rules);
+  const ordered = new RuleIndex(rules);
   const wanted = new Set(only);
   const earlier = new Set<AclRule>();
   const warnings: string[] = [];
@@ -33,7 +33,7 @@ export function ruleWarnings(rules: readonly AclRule[], only: readonly AclRule[]
 }
 
 /** Returns the earlier rules that completely shadow `rule`, one per action, or an empty list if `rule` can apply. */
-function shadowsOf(rule: AclRule, ordered: OrderedRules, earlier: ReadonlySet<AclRule>): readonly AclRule[] {
+function shadowsOf(rule: AclRule, ordered: RuleIndex, earlier: ReadonlySet<AclRule>): readonly AclRule[] {
   const names = { clientid: nameOf(rule.clientId, 'clientid'), username: nameOf(rule.username, 'username') };
   const own = filterFor(rule, names);
   if (own === undefined) return [];

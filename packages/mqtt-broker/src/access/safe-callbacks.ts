@@ -18,7 +18,7 @@ export interface Judgement<Outcome> {
 }
 
 /** Waits at most `timeoutMs` for a callback's result. Never rejects. */
-export function settledInTime<Outcome>(
+export function settleWithTimeout<Outcome>(
   answer: PromiseLike<unknown>,
   { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },
   { read, failed }: Judgement<Outcome>,
@@ -36,7 +36,7 @@ export function settledInTime<Outcome>(
 }
 
 /** Invokes a callback whose result is not needed. Exceptions and rejections are passed to `failed`. */
-export function tell(call: () => unknown, failed: (error: unknown) => void): void {
+export function notify(call: () => unknown, failed: (error: unknown) => void): void {
   try {
     const answer = call();
     if (isThenable(answer)) answer.then(undefined, failed);

@@ -50,8 +50,8 @@ export class ScramAuthenticator implements EnhancedAuthenticator {
     const verifier = this.#source.scramOf(username);
     if (verifier !== undefined) return { verifier, ifRefused: 'wrong user name or password' };
     const salt = hmac(this.#secret, username).subarray(0, 16);
-    const nobody = { iterations: SCRAM_ITERATIONS, salt, storedKey: randomBytes(32), serverKey: randomBytes(32) };
-    return { verifier: nobody, ifRefused: NOT_KEPT };
+    const dummy = { iterations: SCRAM_ITERATIONS, salt, storedKey: randomBytes(32), serverKey: randomBytes(32) };
+    return { verifier: dummy, ifRefused: NO_VERIFIER };
   }
 }
 
@@ -61,10 +61,10 @@ interface ScramUser {
   readonly ifRefused: string;
 }
 
-const NOT_KEPT =
+const NO_VERIFIER =
   'nothing is kept for a user of this name; one whose password is older than SCRAM must log in with it once, or be given one anew (users add)';
 
-interface Begun extends ScramUser {
+interface FirstStep extends ScramUser {
   readonly username: string;
   readonly header: string;
   readonly clientFirstBare: string;
@@ -75,7 +75,7 @@ interface Begun extends ScramUser {
 class ScramExchange implements EnhancedExchange {
   readonly #userOf: (username: string) => ScramUser;
   readonly #newNonce: () => string;
-  #begun: Begun | undefined;
+  #firstStep: FirstStep | undefined;
 
   constructor(userOf: (username: string) => ScramUser, newNonce: () => string) {
     this.#userOf = userOf;
@@ -85,7 +85,7 @@ class ScramExchange implements EnhancedExchange {
   next(data: Buffer | undefined): EnhancedStep {
     if (data === undefined || data.length > MESSAGE_BYTES_MAX) return refused('a message is missing, or too long');
     const text = data.toString('utf8');
-    return this.#begun === undefined ? this.#first(text) : this.#final(text, this.#begun);
+    return this.#firstStep === undefined ? this.#first(text) : this.#final(text, this.#firstStep);
   }
 
   #first(text: string): EnhancedStep {
@@ -98,11 +98,11 @@ class ScramExchange implements EnhancedExchange {
     const { verifier } = user;
     const nonce = clientNonce + this.#newNonce();
     const serverFirst = `r=${nonce},s=${verifier.salt.toString('base64')},i=${verifier.iterations}`;
-    this.#begun = { username, ...user, header, clientFirstBare: bare, serverFirst, nonce };
+    this.#firstStep = { username, ...user, header, clientFirstBare: bare, serverFirst, nonce };
     return { kind: 'continue', data: Buffer.from(serverFirst) };
   }
 
-  #final(text: string, begun: Begun): EnhancedStep {
+  #final(text: string, begun: FirstStep): EnhancedStep {
     const { username, verifier, ifRefused, header, clientFirstBare, serverFirst, nonce } = begun;
     const [, withoutProof = '', binding = '', answeredNonce, proofText = ''] =
       /^(c=([\w+/=]+),r=([^,]+)(?:,[a-zA-Z]=[^,]*)*),p=([\w+/=]+)$/su.exec(text) ?? [];

@@ -32,7 +32,7 @@ const KEY_BYTES = 32;
 const PASSWORD_BYTES_MAX = 1024;
 
 /** A dummy verifier that no password matches. It makes every failed check take the same time. */
-export const NOBODYS_VERIFIER: ScramVerifier = {
+export const DUMMY_VERIFIER: ScramVerifier = {
   iterations: SCRAM_ITERATIONS,
   salt: Buffer.alloc(16),
   storedKey: Buffer.alloc(KEY_BYTES),
@@ -59,7 +59,7 @@ export async function scramVerifierOf(
 }
 
 /** Returns whether the verifier was derived from this password. */
-export async function fitsScramVerifier(
+export async function matchesScramVerifier(
   password: Buffer,
   { salt, iterations, storedKey }: ScramVerifier,
 ): Promise<boolean> {

@@ -20,7 +20,7 @@ interface Replacement {
 /**
  * The users stored in the metadata, cached for authentication. A user with an unparsable record matches no password.
  */
-export class KeptUsers implements UserSource, ScramSource {
+export class StoredUsers implements UserSource, ScramSource {
   readonly #deps: WatchDeps;
   /**
    * Encoded records by user name. They are decoded on demand, which takes microseconds, because few users authenticate
@@ -38,8 +38,8 @@ export class KeptUsers implements UserSource, ScramSource {
   }
 
   /** Errors: MetaError. */
-  static async open(deps: WatchDeps): Promise<KeptUsers> {
-    const users = new KeptUsers(deps);
+  static async open(deps: WatchDeps): Promise<StoredUsers> {
+    const users = new StoredUsers(deps);
     const onChange = (changes: Changes): void => users.#change(changes);
     users.#watched = await WatchedPrefix.open(usersPrefix(deps.tenant), { ...deps, onChange });
     return users;

@@ -3,7 +3,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
-import { orderOf, warnOfUnaskedUsers } from './access.js';
+import { orderOf, warnOfUncheckedUsers } from './access.js';
 import { type AclRule, parseConfiguredRule } from './acl-rule.js';
 import type { AuthOptions } from './auth-options.js';
 import { HttpAuthenticator } from './http-authenticator.js';
@@ -38,7 +38,7 @@ export async function checkAuth(
       new HttpAuthorizer(acl.http, { clock, metrics: nullMetrics, refusals: new LimitedLog(clock, nullLogger) }),
     () => orderOf(options.order, options),
   ];
-  warnOfUnaskedUsers(options, logger);
+  warnOfUncheckedUsers(options, logger);
   const problems: string[] = [];
   for (const check of checks) {
     try {

@@ -10,12 +10,12 @@ import { inPortions } from '@robustmq/stdx/portioned-loop';
 import { type AclRule, plainNamesOf } from '../access/acl-rule.js';
 import type { ClientIdentity, Verdict } from '../access/authorizer.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
-import type { PolicyRights } from '../access/permission-recheck.js';
+import type { PolicyPermissions } from '../access/permission-recheck.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { covers } from '../protocol/topic-filter.js';
 import type { Session } from '../session/session.js';
 
-export interface RightChange {
+export interface PermissionChange {
   readonly clientId: string;
   readonly username: string | undefined;
   readonly action: 'publish' | 'subscribe';
@@ -31,16 +31,16 @@ export interface RightChange {
 /** `part`: the client receives only some of the topics that its subscription matches. */
 type Answer = Verdict | 'part';
 
-export interface RightChanges {
-  readonly lost: readonly RightChange[];
-  readonly gained: readonly RightChange[];
+export interface PermissionChanges {
+  readonly lost: readonly PermissionChange[];
+  readonly gained: readonly PermissionChange[];
   /** The number of changes omitted because of the limit. */
   readonly more: number;
 }
 
-export interface ComparedRights {
-  readonly before: PolicyRights;
-  readonly after: PolicyRights;
+export interface PermissionComparison {
+  readonly before: PolicyPermissions;
+  readonly after: PolicyPermissions;
   /** Rules that are added or removed. */
   readonly changed: readonly AclRule[];
   /** The maximum number of listed changes, applied separately to losses and gains. */
@@ -63,9 +63,12 @@ const MESSAGE = { payload: Buffer.alloc(0), qos: 0, retain: false, properties: u
 const OPTIONS = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
 
 /** Checks all clients in batches, so that the event loop is not blocked. */
-export async function compareRights(deps: Compared, { limit, ...compared }: ComparedRights): Promise<RightChanges> {
-  const lost = new Map<string, RightChange>();
-  const gained = new Map<string, RightChange>();
+export async function comparePermissions(
+  deps: Compared,
+  { limit, ...compared }: PermissionComparison,
+): Promise<PermissionChanges> {
+  const lost = new Map<string, PermissionChange>();
+  const gained = new Map<string, PermissionChange>();
   let more = 0;
   await inPortions(deps.clock, usesOf(deps, compared.before), (use) => {
     for (const change of changesOf(use, compared)) {
@@ -87,7 +90,7 @@ interface Use {
   readonly topic: string;
 }
 
-function* usesOf({ clock, events, sessions }: Compared, rights: PolicyRights): Generator<Use> {
+function* usesOf({ clock, events, sessions }: Compared, rights: PolicyPermissions): Generator<Use> {
   for (const { clientId, username, link, subscriptions } of sessions()) {
     const client = link?.port ?? { ...ABSENT, clientId, username };
     for (const topic of subscriptions.keys()) yield { client, action: 'subscribe', topic };
@@ -99,11 +102,14 @@ function* usesOf({ clock, events, sessions }: Compared, rights: PolicyRights): G
       yield { client: { ...ABSENT, clientId, username }, action, topic };
 }
 
-function changesOf(use: Use, { before, after, changed }: Omit<ComparedRights, 'limit'>): Omit<RightChange, 'why'>[] {
+function changesOf(
+  use: Use,
+  { before, after, changed }: Omit<PermissionComparison, 'limit'>,
+): Omit<PermissionChange, 'why'>[] {
   const { client, action } = use;
   const { clientId, username } = client;
   const topic = action === 'publish' ? use.topic : withoutPrefix(use.topic);
-  const [was, becomes] = [answerTo(use, before), answerTo(use, after)];
+  const [was, becomes] = [verdictFor(use, before), verdictFor(use, after)];
   const whole = was === becomes ? [] : [{ clientId, username, action, topic, was, becomes }];
   if (action === 'publish' || was === 'deny' || becomes === 'deny') return whole;
   const rules = changed.filter((rule) => rule.action !== 'publish').slice(0, RULES_MAX);
@@ -120,7 +126,7 @@ function changesOf(use: Use, { before, after, changed }: Omit<ComparedRights, 'l
   return areAll ? named : [...named, ...whole];
 }
 
-function answerTo({ client, action, topic }: Use, rights: PolicyRights): Answer {
+function verdictFor({ client, action, topic }: Use, rights: PolicyPermissions): Answer {
   const { clientId, username } = client;
   if (action === 'publish') return rights.mayPublish({ clientId, username }, { ...MESSAGE, topicName: topic });
   const filter = withoutPrefix(topic);

@@ -11,10 +11,10 @@ import type { StreamShards } from '../log/stream-shards.js';
 import type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-sessions.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { RetainedStore } from '../retained/retained-store.js';
-import type { HeldSubscription, Session } from '../session/session.js';
+import type { ActiveSubscription, Session } from '../session/session.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 
-export interface BridgeInsightDeps {
+export interface BridgeSessionQueriesDeps {
   readonly sessions: { get(clientId: string): Session | undefined; values(): Iterable<Session> };
   readonly replays: ReplaySubscriptions;
   readonly clock: Clock;
@@ -26,19 +26,19 @@ export interface BridgeInsightDeps {
 const PAGE = { valuesMax: 256, visitsMax: 2048 } as const;
 const REMOVED = { payload: Buffer.alloc(0), properties: undefined, publisherId: '' } as const;
 
-export class BridgeInsight implements BridgeSessions {
-  readonly #deps: BridgeInsightDeps;
-  readonly #portions: SharedPortions;
+export class BridgeSessionQueries implements BridgeSessions {
+  readonly #deps: BridgeSessionQueriesDeps;
+  readonly #timeSlices: SharedPortions;
 
-  constructor(deps: BridgeInsightDeps, portions: SharedPortions) {
+  constructor(deps: BridgeSessionQueriesDeps, timeSlices: SharedPortions) {
     this.#deps = deps;
-    this.#portions = portions;
+    this.#timeSlices = timeSlices;
   }
 
   /** Returns the client ids of all bridge sessions on this broker, including bridges that are no longer configured. */
   async clientIds(): Promise<string[]> {
     const found: string[] = [];
-    await this.#portions.visit(this.#deps.sessions.values(), ({ clientId }) => {
+    await this.#timeSlices.visit(this.#deps.sessions.values(), ({ clientId }) => {
       if (isBridge(clientId)) found.push(clientId);
     });
     return found;
@@ -91,7 +91,7 @@ export class BridgeInsight implements BridgeSessions {
     return replayed + (hasPlain ? (waiting?.messages ?? 0) + inflight : 0);
   }
 
-  async #of(session: Session, { record, target: { filter } }: HeldSubscription): Promise<BridgeSubscription> {
+  async #of(session: Session, { record, target: { filter } }: ActiveSubscription): Promise<BridgeSubscription> {
     const { topicFilter, qos } = record;
     const replay = this.#deps.replays.of(session, topicFilter);
     if (replay === undefined) {

@@ -21,7 +21,7 @@ export async function endClient(
     return 'connected';
   }
   if (what === 'session')
-    await registry.inTurn(clientId, async () => {
+    await registry.withLock(clientId, async () => {
       if (session.link !== undefined || session.state !== 'open') return; // reconnected or ended
       session.expirySeconds = 0;
       await registry.resumeTimers(session);

@@ -24,14 +24,19 @@ import { StoredMessage } from '../log/stored-message.js';
 import type { Message } from '../protocol/message.js';
 import type { QoS } from '../protocol/packets.js';
 import type { Dispatcher } from '../publish/dispatcher.js';
-import { type AskedMessage, type Fate, type ReceiversReport, reportReceivers } from '../publish/receiver-report.js';
+import {
+  type MessageQuery,
+  type ReceiverOutcome,
+  type ReceiversReport,
+  reportReceivers,
+} from '../publish/receiver-report.js';
 import type { RetainedStore } from '../retained/retained-store.js';
-import { type ComparedRights, compareRights, type RightChanges } from './acl-impact.js';
-import { BridgeInsight, type BridgeInsightDeps } from './bridge-session-queries.js';
+import { comparePermissions, type PermissionChanges, type PermissionComparison } from './acl-impact.js';
+import { BridgeSessionQueries, type BridgeSessionQueriesDeps } from './bridge-session-queries.js';
 import { type ClientDetails, ClientReports, type ClientsQuery } from './client-reports.js';
 import { RetainedReports } from './retained-reports.js';
 
-export interface EngineInsightDeps extends BridgeInsightDeps {
+export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly clock: Clock;
   readonly live: LiveTopics;
   readonly retained: RetainedStore;
@@ -94,7 +99,7 @@ export interface FlowReceiver {
   readonly group: string;
   readonly clientId: string;
   readonly rate: number;
-  readonly fate: Fate;
+  readonly fate: ReceiverOutcome;
   readonly waiting: number;
 }
 
@@ -111,20 +116,20 @@ const RETAINED_MAX = 20_000;
 const PAGE = { valuesMax: 256, visitsMax: 2048 } as const;
 
 /** Serves admin queries about one broker. */
-export class EngineInsight {
-  readonly #deps: EngineInsightDeps;
+export class EngineQueries {
+  readonly #deps: EngineQueriesDeps;
   readonly #clients: ClientReports;
   /** The time budget that queries share, so that they do not delay clients. */
   readonly portions: SharedPortions;
   readonly retained: RetainedReports;
-  readonly bridges: BridgeInsight;
+  readonly bridges: BridgeSessionQueries;
 
-  constructor(deps: EngineInsightDeps) {
+  constructor(deps: EngineQueriesDeps) {
     const { clock, reached, replays, retained, sessions } = deps;
     this.#deps = deps;
     this.portions = new SharedPortions(clock);
     this.retained = new RetainedReports({ clock, retained, portions: this.portions });
-    this.bridges = new BridgeInsight(deps, this.portions);
+    this.bridges = new BridgeSessionQueries(deps, this.portions);
     const { events } = reached;
     this.#clients = new ClientReports({ clock, events, replays, sessions: () => sessions.values() });
   }
@@ -153,9 +158,9 @@ export class EngineInsight {
   }
 
   /** Reports which clients of this broker would gain or lose a permission. */
-  compareRights(compared: ComparedRights): Promise<RightChanges> {
+  compareRights(compared: PermissionComparison): Promise<PermissionChanges> {
     const { clock, reached, sessions } = this.#deps;
-    return compareRights({ clock, events: reached.events, sessions: () => sessions.values() }, compared);
+    return comparePermissions({ clock, events: reached.events, sessions: () => sessions.values() }, compared);
   }
 
   /** Returns client and message events, newest first. */
@@ -181,7 +186,7 @@ export class EngineInsight {
 
   /** Scans the topics in batches, so that the event loop is not blocked. */
   async topics(query: RowsQuery): Promise<TopicsReport> {
-    const counting = this.#look();
+    const counting = this.#viewTopics();
     const { clock, retained } = this.#deps;
     const { root, round, sinceMs } = counting; // changes during the scan belong to a later round
     const rows: TopicReportRow[] = [];
@@ -227,7 +232,7 @@ export class EngineInsight {
   }
 
   topic(topicName: string): TopicReport {
-    const { root, sinceMs } = this.#look();
+    const { root, sinceMs } = this.#viewTopics();
     const { clock, live, retained } = this.#deps;
     live.open(topicName);
     const own = nodeAt(root, topicName)?.own;
@@ -241,8 +246,8 @@ export class EngineInsight {
 
   /** Returns the topic's messages after sequence number `number`, or from now on if it is undefined. */
   messages(topicName: string, number: number | undefined): NewMessages {
-    this.#look();
-    return this.#deps.live.open(topicName)?.behind(number) ?? { messages: [], number: number ?? 0, more: 0 };
+    this.#viewTopics();
+    return this.#deps.live.open(topicName)?.after(number) ?? { messages: [], number: number ?? 0, more: 0 };
   }
 
   /**
@@ -255,7 +260,7 @@ export class EngineInsight {
 
   /** Scans the topics in batches, so that the event loop is not blocked. */
   async publishers(query: FlowQuery): Promise<PublishersReport> {
-    const counting = this.#look();
+    const counting = this.#viewTopics();
     const { clock } = this.#deps;
     const publishers = new Publishers(counting, query);
     await this.portions.visit(topicsBelow(counting.root), (topic) => publishers.offer(topic, clock.now()));
@@ -266,8 +271,8 @@ export class EngineInsight {
    * Reports which clients would receive the message. Also starts the live topic tree, because the user typically
    * publishes next and expects to see the message there.
    */
-  receivers(message: AskedMessage): ReceiversReport {
-    this.#look();
+  receivers(message: MessageQuery): ReceiversReport {
+    this.#viewTopics();
     const { dispatcher } = this.#deps;
     const match = dispatcher.match(message.topicName);
     return reportReceivers(message, match, dispatcher.groupsOf(match));
@@ -278,7 +283,7 @@ export class EngineInsight {
    * listed.
    */
   async flowTo(topics: readonly FlowTopic[]): Promise<FlowReport> {
-    this.#look();
+    this.#viewTopics();
     const { dispatcher } = this.#deps;
     const found = new Map<string, { -readonly [Field in keyof FlowReceiver]: FlowReceiver[Field] }>();
     let most = 0;
@@ -302,8 +307,8 @@ export class EngineInsight {
     return { receivers: [...found.values()], more: most };
   }
 
-  #look(): Counting {
-    const { counting, state } = this.#deps.live.look();
+  #viewTopics(): Counting {
+    const { counting, state } = this.#deps.live.view();
     if (state === 'begun') void this.#addRetained();
     return counting;
   }

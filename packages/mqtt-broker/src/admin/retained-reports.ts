@@ -21,8 +21,8 @@ export interface RetainedReport {
 }
 
 /** Batch sizes: messages deleted, and nodes visited, per event-loop iteration. */
-const REMOVED_TOGETHER = 1_000;
-const VISITED_TOGETHER = 2_048;
+const REMOVE_BATCH_SIZE = 1_000;
+const VISIT_BATCH_SIZE = 2_048;
 
 export interface RetainedReportsDeps {
   readonly clock: Clock;
@@ -38,10 +38,10 @@ export class RetainedReports {
   }
 
   async list({ filter, after, limit }: RetainedQuery): Promise<RetainedReport> {
-    const { clock, retained, portions } = this.#deps;
+    const { clock, retained, portions: timeSlices } = this.#deps;
     const nowMs = clock.wallTime();
     const isWanted = (bytes: Buffer) => retained.expiryOf(new StoredMessage(bytes)) > nowMs;
-    const messages = await retained.first({ filter, after, limit, isWanted }, portions);
+    const messages = await retained.first({ filter, after, limit, isWanted }, timeSlices);
     return { total: await retained.count(filter), messages: messages.map((bytes) => new StoredMessage(bytes)) };
   }
 
@@ -53,7 +53,7 @@ export class RetainedReports {
     const { clock, retained } = this.#deps;
     const match = retained.match(filter);
     for (let removed = 0; ; ) {
-      const { values, state } = match.next({ valuesMax: REMOVED_TOGETHER, visitsMax: VISITED_TOGETHER });
+      const { values, state } = match.next({ valuesMax: REMOVE_BATCH_SIZE, visitsMax: VISIT_BATCH_SIZE });
       const topics = values.slice(0, max - removed).map((bytes) => new StoredMessage(bytes).topicName);
       await Promise.all(
         topics.map((topicName) => {

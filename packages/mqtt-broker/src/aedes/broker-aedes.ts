@@ -11,8 +11,8 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type AedesOptions, type AedesPublishPacket, Aedes as LibraryAedes } from 'aedes';
 import type { Authorizer, ClientIdentity } from '../access/authorizer.js';
-import { settledInTime, tell } from '../access/safe-callbacks.js';
-import type { ClientHooksDeps } from '../connection/client-hooks.js';
+import { notify, settleWithTimeout } from '../access/safe-callbacks.js';
+import type { HookRunnerDeps } from '../connection/client-hooks.js';
 import type { Extension } from '../connection/extension.js';
 import type { DeliveredMessage, ListenedTo, LocalMessage, MessageListener } from '../delivery/local-message.js';
 import { MqttError } from '../protocol/errors.js';
@@ -24,7 +24,7 @@ import type { AedesEvents } from './events.js';
 import { type ExtensionDeps, extensionFor } from './extension.js';
 import { asError, callHandler, DEFAULT_HANDLERS, type Handlers, handlersOfHooks } from './handlers.js';
 import { authorizerFor } from './packet-handlers.js';
-import { asMessage, ofGiven, type PublishInput } from './packets.js';
+import { asMessage, fromAedesPublish, type PublishInput } from './packets.js';
 import { peerOfRequest } from './peer.js';
 import { PendingWills } from './pending-wills.js';
 
@@ -69,7 +69,7 @@ const Library = LibraryAedes as unknown as new (options: AedesOptions) => Librar
 const HEARTBEAT_MS = 60_000;
 
 /** Creates `broker.aedes`. The host enforces its own limit for client ids. */
-export function hostedAedes<Host extends AedesHost>({ hooks, clock, logger }: ClientHooksDeps): BrokerAedes<Host> {
+export function hostedAedes<Host extends AedesHost>({ hooks, clock, logger }: HookRunnerDeps): BrokerAedes<Host> {
   const options = { ...handlersOfHooks(hooks.aedes ?? {}), maxClientsIdLength: Number.POSITIVE_INFINITY };
   return new BrokerAedes(options, { clock, logger, role: hooks.aedes?.authenticate ? 'hooks' : 'plug-in' });
 }
@@ -176,7 +176,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   }
 
   async #publish(packet: PublishInput, client: Client | null): Promise<void> {
-    const message = ofGiven(packet);
+    const message = fromAedesPublish(packet);
     await this.broker.publish(message);
     await this.#onPublished({ ...message, properties: message.properties, publisherId: client?.id }, client);
   }
@@ -256,7 +256,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   #bounded(published: Promise<void>): Promise<void> {
     const failed = (error: unknown) =>
       this.#failures.say({ error: errorMessage(error) }, 'the published handler failed');
-    return settledInTime(published, { ...this.#deps, timeoutMs: this.#timeoutMs / 2 }, { read: () => {}, failed });
+    return settleWithTimeout(published, { ...this.#deps, timeoutMs: this.#timeoutMs / 2 }, { read: () => {}, failed });
   }
 
   // ClientOwner
@@ -294,7 +294,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
 
   emitOn(emitter: EventEmitter, event: string, values: readonly unknown[]): void {
     for (const listener of emitter.rawListeners(event))
-      tell(
+      notify(
         () => Reflect.apply(listener, emitter, values),
         (err) => this.#failures.say({ event, err }, 'an aedes event listener failed'),
       );
@@ -302,7 +302,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
 
   guarded(callback: Done | undefined): Done {
     const failed = (err: unknown) => this.#failures.say({ err }, 'an aedes callback failed');
-    return (...error) => tell(() => callback?.(...error), failed);
+    return (...error) => notify(() => callback?.(...error), failed);
   }
 
   /** A host broker has its own `$SYS` topics. Never rejects: the id or a limit may make the topic invalid. */

@@ -3,7 +3,7 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Authentication, type Authenticator, credentialsOf } from '../access/authenticator.js';
 import type { ConnectionDeps } from '../connection/connection-deps.js';
-import type { ExtendedConnection, ProvedIdentity, TrackedClient } from '../connection/extension.js';
+import type { AuthenticatedIdentity, ExtendedConnection, TrackedClient } from '../connection/extension.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
 import type { ConnectPacket } from '../protocol/packets.js';
 import { connectReturnCode, ReasonCode, reasonOfReturnCode } from '../protocol/reason-codes.js';
@@ -29,14 +29,14 @@ export class ClientLifecycle implements TrackedClient {
     client.onClosing = () => connection.closeByExtension();
   }
 
-  async authenticate(asked: ConnectPacket, proved: ProvedIdentity | undefined) {
+  async authenticate(asked: ConnectPacket, proved: AuthenticatedIdentity | undefined) {
     const client = this.#client;
     const owner = client.broker;
     if (!owner.isStandalone) client.begin(asked); // `hooks.aedes.preConnect` reads client.id
     const packet = asConnect(asked);
     const answer =
       isExempt(owner, asked.clientId) ||
-      (await answerOf((done) => owner.preConnect(client, packet, done)).catch(asError));
+      (await resultOf((done) => owner.preConnect(client, packet, done)).catch(asError));
     const why = 'refused by the preConnect handler';
     // aedes emits no error for a plain `false`
     if (answer !== true) return { result: answer === undefined ? refusal(why) : this.#refuse(answer, why) };
@@ -54,7 +54,7 @@ export class ClientLifecycle implements TrackedClient {
   }
 
   /** Both the handler and the broker's own authentication must accept the client. */
-  async #handlerFirst(connect: ConnectPacket, proved: ProvedIdentity | undefined): Promise<Authentication> {
+  async #handlerFirst(connect: ConnectPacket, proved: AuthenticatedIdentity | undefined): Promise<Authentication> {
     const answer = await this.#callAuthenticate(connect).catch(asError);
     if (answer !== true) return this.#refuse(answer, 'not authorized');
     const result: Authentication = proved
@@ -65,7 +65,7 @@ export class ClientLifecycle implements TrackedClient {
   }
 
   /** The handler decides about clients that no authenticator knows. If it throws, the server is unavailable. */
-  async #handlerLast(connect: ConnectPacket, proved: ProvedIdentity | undefined): Promise<Authentication> {
+  async #handlerLast(connect: ConnectPacket, proved: AuthenticatedIdentity | undefined): Promise<Authentication> {
     if (proved !== undefined) return { kind: 'accepted', ...proved };
     const client = this.#client;
     const handler: Authenticator = {
@@ -81,7 +81,7 @@ export class ClientLifecycle implements TrackedClient {
   }
 
   #callAuthenticate({ username, password }: ConnectPacket): Promise<true | Error | undefined> {
-    return answerOf((done) => this.#client.broker.authenticate(this.#client, username, password, done));
+    return resultOf((done) => this.#client.broker.authenticate(this.#client, username, password, done));
   }
 
   #refuse(error: unknown, otherwise: string, reasonCode: ReasonCode = codeOf(error)): Refusal {
@@ -144,7 +144,7 @@ const refusal = (why: string, reasonCode: ReasonCode = ReasonCode.notAuthorized)
 });
 
 /** Resolves with true, with the error that the handler has passed, or with undefined for a plain refusal. */
-async function answerOf(
+async function resultOf(
   call: (done: (error?: Error | null, success?: boolean | null) => void) => unknown,
 ): Promise<true | Error | undefined> {
   return await callHandler(call, (error, success) => (error ? error : success === true || undefined));

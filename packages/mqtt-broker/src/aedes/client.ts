@@ -15,7 +15,7 @@ import { type LinkToSession, NO_PACKET } from '../engine-api/engine-contract.js'
 import type { ConnectPacket, PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import { asError, callHandler, type Handlers } from './handlers.js';
-import { asSubscription, ofGiven, ofSubscription, type PublishInput } from './packets.js';
+import { asSubscription, fromAedesPublish, fromAedesSubscription, type PublishInput } from './packets.js';
 
 export type Done = (error?: Error) => void;
 
@@ -52,7 +52,7 @@ const WAITING_MAX = 1000;
 /** The MQTT 3 return code of a refused subscription. */
 const REFUSED = 128;
 
-interface WillTerms {
+interface WillSettings {
   readonly topicName: string;
   readonly delaySeconds: number;
 }
@@ -101,7 +101,7 @@ export class Client extends EventEmitter implements ClientObserver {
   /** Why the connection ends, if the socket has failed or a handler has passed an error. */
   failure: Error | undefined;
   /** Topic and delay of its will; not its payload, which is a view of the socket's buffer. */
-  willTerms: WillTerms | undefined;
+  willSettings: WillSettings | undefined;
   /** Ends the connection. */
   onClosing: () => void;
   /** Routes deliveries through authorizeForward. Idempotent. */
@@ -131,7 +131,7 @@ export class Client extends EventEmitter implements ClientObserver {
 
   /** Sends a message to this client alone. Calls back when it is queued. */
   publish(packet: PublishInput, done?: Done): void {
-    this.#whenConnected({ act: (link) => link.send(ofGiven(packet)), done: this.broker.guarded(done) });
+    this.#whenConnected({ act: (link) => link.send(fromAedesPublish(packet)), done: this.broker.guarded(done) });
   }
 
   subscribe(given: SubscribeInput, callback?: Done): void {
@@ -162,7 +162,7 @@ export class Client extends EventEmitter implements ClientObserver {
           ),
         ),
       );
-      const subscriptions = answers.map((one, i) => ofSubscription(one ?? at(asked, i)));
+      const subscriptions = answers.map((one, i) => fromAedesSubscription(one ?? at(asked, i)));
       const decisions = await Promise.all(subscriptions.map((one, i) => answers[i] && this.maySubscribe(one)));
       if (this.closed) return done(new Error('connection closed'));
       const refusals = decisions.map((one) => (one === 'allow' ? undefined : ReasonCode.notAuthorized));
@@ -223,7 +223,7 @@ export class Client extends EventEmitter implements ClientObserver {
   // Called by the broker.
 
   begin({ clientId, cleanStart, protocolVersion, will }: ConnectPacket): void {
-    this.willTerms = will && { topicName: will.topicName, delaySeconds: will.properties?.willDelayInterval ?? 0 };
+    this.willSettings = will && { topicName: will.topicName, delaySeconds: will.properties?.willDelayInterval ?? 0 };
     this.id = clientId;
     this.clean = cleanStart;
     this.version = protocolVersion;

@@ -1,7 +1,7 @@
 // Connects an aedes instance to the connections of a broker.
 
 import type { ClientIdentity } from '../access/authorizer.js';
-import { ClientHooks, type ClientHooksDeps } from '../connection/client-hooks.js';
+import { HookRunner, type HookRunnerDeps } from '../connection/client-hooks.js';
 import type { ConnectionDeps } from '../connection/connection-deps.js';
 import type { Authorize, Checked, Extension } from '../connection/extension.js';
 import type { PeerAddress } from '../transport/transport.js';
@@ -11,7 +11,7 @@ import { andThen, betweenRules, hooksFor, isExempt } from './packet-handlers.js'
 import { placeholderSocket } from './peer.js';
 
 export interface ExtensionDeps
-  extends Omit<ClientHooksDeps, 'hooks'>,
+  extends Omit<HookRunnerDeps, 'hooks'>,
     Pick<ConnectionDeps, 'authenticate' | 'permission'> {
   /** The clients that handle() has created, by the address object of their transport. */
   readonly handled: WeakMap<PeerAddress, Client>;
@@ -22,7 +22,7 @@ export function extensionFor(
   owner: ClientOwner,
   { handled, clients, authenticate, permission, ...deps }: ExtensionDeps,
 ): Extension {
-  const hooks = new ClientHooks({ ...deps, hooks: hooksFor(owner, (identity) => clients.get(identity)) });
+  const hooks = new HookRunner({ ...deps, hooks: hooksFor(owner, (identity) => clients.get(identity)) });
   const newClient = (peer: PeerAddress): Client => {
     const { address: ipAddress, port } = peer;
     const client: Client = new Client(

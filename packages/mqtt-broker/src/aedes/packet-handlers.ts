@@ -5,7 +5,7 @@ import type { Subscription } from 'aedes';
 import type { Authorizer, ClientIdentity, Verdict } from '../access/authorizer.js';
 import { isBridge } from '../access/bridge-client-id.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
-import { isThenable, tell } from '../access/safe-callbacks.js';
+import { isThenable, notify } from '../access/safe-callbacks.js';
 import type { BrokerHooks, DeliveryAnswer, PublishAnswer, SubscribeAnswer } from '../connection/broker-hooks.js';
 import type { Authorize, Checked } from '../connection/extension.js';
 import { changedDelivery, changedPacket } from '../connection/hook-results.js';
@@ -13,7 +13,7 @@ import type { DeliveredMessage } from '../delivery/local-message.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { Client, ClientOwner } from './client.js';
 import { asError, callHandler, DEFAULT_HANDLERS, resumed } from './handlers.js';
-import { asPublish, asSubscription, changeOf, ofSubscription } from './packets.js';
+import { asPublish, asSubscription, changeOf, fromAedesSubscription } from './packets.js';
 import type { PendingWills } from './pending-wills.js';
 
 type FindClient = (identity: ClientIdentity) => Client | undefined;
@@ -85,7 +85,7 @@ function checkSubscribe(client: Client, request: SubscriptionRequest): Subscribe
   return callSubscribe<SubscribeAnswer>(client, asked, (error, granted) => {
     if (error) return refuse(client, error);
     if (!isSubscription(granted)) return 'deny';
-    const { topicFilter, qos } = ofSubscription(granted);
+    const { topicFilter, qos } = fromAedesSubscription(granted);
     if (topicFilter === filter && qos === request.qos) return 'allow';
     return { topicFilter: typeof topicFilter === 'string' ? prefix + topicFilter : topicFilter, qos };
   });
@@ -116,7 +116,7 @@ function checkForward(
   if (!result) return 'drop';
   // These throw, so that a persistent session keeps the message.
   if (typeof result !== 'object' || isThenable(result)) {
-    tell(() => result, Boolean); // ignores a rejection
+    notify(() => result, Boolean); // ignores a rejection
     throw new TypeError('authorizeForward must return a packet or null, and cannot be async');
   }
   const change = changeOf({ topicName, payload, retain }, result);

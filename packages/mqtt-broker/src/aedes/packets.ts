@@ -9,7 +9,7 @@ import type {
 } from 'aedes';
 import type { DeliveredMessage, DeliveryChange, LocalMessage } from '../delivery/local-message.js';
 import type { ConnectPacket, PublishPacket, QoS, SubscriptionRequest } from '../protocol/packets.js';
-import { asGivenProperties, byName, ofGivenProperties } from './properties.js';
+import { byName, fromAedesProperties, toAedesProperties } from './properties.js';
 
 /** The argument of `publish()`: a topic, and other fields of a PUBLISH packet as needed. */
 export type PublishInput = Partial<Omit<GivenPublish, 'topic'>> & Pick<GivenPublish, 'topic'>;
@@ -61,7 +61,7 @@ export function asPublish(packet: PublishPacket): GivenPublish {
   const { topicName: topic, payload, qos, retain, dup, packetId, properties } = packet;
   const given: GivenPublish = { cmd: 'publish', topic, payload, qos, retain, dup };
   if (qos > 0) given.messageId = packetId;
-  const more = asGivenProperties(properties);
+  const more = toAedesProperties(properties);
   if (more !== undefined) given.properties = more;
   return given;
 }
@@ -71,17 +71,17 @@ export function asMessage(message: DeliveredMessage, number: MessageNumber): Aed
   const { topicName: topic, payload, qos, retain, properties, publisherId } = message;
   const given: AedesPublishPacket = { cmd: 'publish', ...number, topic, payload, qos, retain, dup: false };
   if (publisherId !== undefined && publisherId !== '') Object.assign(given, { clientId: publisherId });
-  const more = asGivenProperties(properties);
+  const more = toAedesProperties(properties);
   if (more !== undefined) given.properties = more;
   return given;
 }
 
 /** Converts a packet that the program publishes. */
-export function ofGiven({ topic, payload, qos = 0, retain = false, properties }: PublishInput): LocalMessage {
+export function fromAedesPublish({ topic, payload, qos = 0, retain = false, properties }: PublishInput): LocalMessage {
   const message = { topicName: topic, payload: bytesOf(payload), qos, retain };
   if (properties === undefined) return message;
   const { messageExpiryInterval } = properties;
-  return { ...message, properties: ofGivenProperties(properties), messageExpiryInterval };
+  return { ...message, properties: fromAedesProperties(properties), messageExpiryInterval };
 }
 
 /** The changes of a handler to the topic, payload and retain of a packet. */
@@ -98,7 +98,7 @@ export function asSubscription(request: SubscriptionRequest, version: number): S
   return version === 5 ? { topic, qos, nl, rap, rh } : { topic, qos };
 }
 
-export function ofSubscription({ topic, qos, nl, rap, rh }: Subscription): SubscriptionRequest {
+export function fromAedesSubscription({ topic, qos, nl, rap, rh }: Subscription): SubscriptionRequest {
   return {
     topicFilter: topic,
     qos: qos as QoS, // 128 occurs only in SUBACK

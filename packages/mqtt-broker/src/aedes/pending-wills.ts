@@ -17,8 +17,8 @@ export class PendingWills {
   readonly #byClientId = new Map<string, PendingWill>();
 
   add(client: Client, nowMs: number): void {
-    if (client.willTerms === undefined) return;
-    const { topicName, delaySeconds } = client.willTerms;
+    if (client.willSettings === undefined) return;
+    const { topicName, delaySeconds } = client.willSettings;
     const untilMs = nowMs + delaySeconds * 1000 + GRACE_MS;
     this.#byClientId.delete(client.id);
     this.#byClientId.set(client.id, { client, topicName, untilMs });

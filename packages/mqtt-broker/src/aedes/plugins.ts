@@ -2,7 +2,7 @@
 // plug-in would silently disable the checks of the first. Here the handlers of all plug-ins run, in order.
 
 import type { AedesPublishPacket, Subscription } from 'aedes';
-import { tell } from '../access/safe-callbacks.js';
+import { notify } from '../access/safe-callbacks.js';
 import { asError, DEFAULT_HANDLERS, type Handlers, unverified } from './handlers.js';
 
 type Callback<Result> = (error: Error | null, result: Result) => void;
@@ -42,7 +42,7 @@ function inSeries<Handler, Result>(
         if (!error && proceeds(result) && rest.length > 0) step(rest);
         else resolve(done(error, result));
       };
-      tell(
+      notify(
         () => handler && call(handler, next),
         (error) => hasAnswered || reject(asError(error)),
       );

@@ -3,14 +3,14 @@
 import type { AedesPublishPacket } from 'aedes';
 import type { MessageProperties, Properties, UserProperties } from '../protocol/packets.js';
 
-type GivenProperties = NonNullable<AedesPublishPacket['properties']>;
+type AedesProperties = NonNullable<AedesPublishPacket['properties']>;
 
 /** The properties as aedes has them; undefined where there are none. */
-export function asGivenProperties(properties: Properties | undefined): GivenProperties | undefined {
+export function toAedesProperties(properties: Properties | undefined): AedesProperties | undefined {
   if (properties === undefined) return undefined;
   const { payloadFormatIndicator, messageExpiryInterval, contentType, responseTopic } = properties;
   const { correlationData, userProperties } = properties;
-  const given: GivenProperties = {
+  const given: AedesProperties = {
     ...(payloadFormatIndicator !== undefined && { payloadFormatIndicator: payloadFormatIndicator === 1 }),
     ...(messageExpiryInterval !== undefined && { messageExpiryInterval }),
     ...(contentType !== undefined && { contentType }),
@@ -22,7 +22,7 @@ export function asGivenProperties(properties: Properties | undefined): GivenProp
 }
 
 /** The properties that travel with a message; its expiry is passed separately. */
-export function ofGivenProperties(given: GivenProperties | undefined): MessageProperties | undefined {
+export function fromAedesProperties(given: AedesProperties | undefined): MessageProperties | undefined {
   if (given === undefined) return undefined;
   const { payloadFormatIndicator, contentType, responseTopic, correlationData, userProperties } = given;
   return {
@@ -34,10 +34,10 @@ export function ofGivenProperties(given: GivenProperties | undefined): MessagePr
   };
 }
 
-type GivenNames = NonNullable<GivenProperties['userProperties']>;
+type AedesPropertyNames = NonNullable<AedesProperties['userProperties']>;
 
 /** A repeated name gets an array. */
-export function byName(properties: UserProperties): GivenNames {
+export function byName(properties: UserProperties): AedesPropertyNames {
   const names: Record<string, string | string[]> = Object.create(null);
   for (const [name, value] of properties) {
     const before = names[name];
@@ -46,6 +46,6 @@ export function byName(properties: UserProperties): GivenNames {
   return { ...names };
 }
 
-function inOrder(names: GivenNames): UserProperties {
+function inOrder(names: AedesPropertyNames): UserProperties {
   return Object.entries(names).flatMap(([name, values]) => [values].flat().map((value) => [name, value] as const));
 }

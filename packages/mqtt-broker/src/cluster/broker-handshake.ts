@@ -39,13 +39,13 @@ export interface HandshakeDeps {
 }
 
 /** The broker at the other end of a connection. */
-export interface GreetedPeer {
+export interface HandshakePeer {
   readonly node: number;
   readonly epoch: number;
 }
 
 export interface HandshakeResult {
-  readonly peer: GreetedPeer;
+  readonly peer: HandshakePeer;
   readonly frames: FramedTransport;
   /** Number of this broker's numbered frames that the peer has applied. */
   readonly inForce: number;
@@ -55,7 +55,7 @@ export interface HandshakeResult {
   readonly early: readonly BrokerFrame[];
 }
 
-interface Greeting {
+interface HandshakeMessage {
   readonly cluster?: unknown;
   readonly node?: unknown;
   readonly epoch?: unknown;
@@ -75,29 +75,29 @@ interface Greeting {
 /** Performs the handshake as the initiator. Errors: CONNECTION_CLOSED, NOT_AUTHORIZED. */
 export async function initiateHandshake(
   transport: ClientTransport,
-  peer: GreetedPeer & { readonly inForce: number },
+  peer: HandshakePeer & { readonly inForce: number },
   deps: HandshakeDeps,
 ): Promise<HandshakeResult> {
-  const conversation = new Handshake(transport, deps);
-  return await conversation.hold(async () => {
-    const { found, nonces, epochs } = await meet(conversation, peer, deps);
-    conversation.trust();
+  const handshake = new Handshake(transport, deps);
+  return await handshake.hold(async () => {
+    const { found, nonces, epochs } = await handshakeWith(handshake, peer, deps);
+    handshake.trust();
     const proof = proofOf('dial', { nonces, epochs, secret: deps.secret });
-    conversation.say({ proof, inForce: peer.inForce, payloads: 'ahead' });
-    return { peer: found, ...agreed(await conversation.hear()) };
+    handshake.send({ proof, inForce: peer.inForce, payloads: 'ahead' });
+    return { peer: found, ...agreed(await handshake.receive()) };
   });
 }
 
 /** Returns whether the given broker instance responds on the connection. Does not complete the handshake. */
 export async function probeInstance(
   transport: ClientTransport,
-  peer: GreetedPeer,
+  peer: HandshakePeer,
   deps: HandshakeDeps,
 ): Promise<boolean> {
-  const conversation = new Handshake(transport, deps);
+  const handshake = new Handshake(transport, deps);
   try {
-    const { frames } = await conversation.hold(async () => {
-      const { found } = await meet(conversation, peer, deps);
+    const { frames } = await handshake.hold(async () => {
+      const { found } = await handshakeWith(handshake, peer, deps);
       return { peer: found, ...agreed({ inForce: 0 }) };
     });
     frames.close('it was only to be known whether that broker runs');
@@ -108,10 +108,10 @@ export async function probeInstance(
 }
 
 /** Sends the initiator's first message and verifies the acceptor's proof. */
-async function meet(conversation: Handshake, peer: GreetedPeer, { self, secret }: HandshakeDeps) {
+async function handshakeWith(handshake: Handshake, peer: HandshakePeer, { self, secret }: HandshakeDeps) {
   const nonce = newNonce();
-  conversation.say({ ...self, to: peer.epoch, toNode: peer.node, protocol: PROTOCOL, nonce });
-  const answer = await conversation.hear();
+  handshake.send({ ...self, to: peer.epoch, toNode: peer.node, protocol: PROTOCOL, nonce });
+  const answer = await handshake.receive();
   const found = checkPeer(answer, self);
   if (found.epoch !== peer.epoch || found.node !== peer.node)
     throw new MqttError('CONNECTION_CLOSED', `node ${found.node} of epoch ${found.epoch} answers there`);
@@ -127,28 +127,28 @@ async function meet(conversation: Handshake, peer: GreetedPeer, { self, secret }
  */
 export async function acceptHandshake(
   transport: ClientTransport,
-  inForceOf: (peer: GreetedPeer) => number | undefined,
+  inForceOf: (peer: HandshakePeer) => number | undefined,
   deps: HandshakeDeps,
 ): Promise<HandshakeResult> {
-  const conversation = new Handshake(transport, deps);
-  return await conversation.hold(async () => {
-    const hello = await conversation.hear();
+  const handshake = new Handshake(transport, deps);
+  return await handshake.hold(async () => {
+    const hello = await handshake.receive();
     const peer = checkPeer(hello, deps.self);
     const nonce = newNonce();
     const nonces = [textOf(hello.nonce), nonce] as const;
     const epochs = [peer.epoch, deps.self.epoch] as const;
     const proof = proofOf('answer', { nonces, epochs, secret: deps.secret });
-    conversation.say({ ...deps.self, to: peer.epoch, protocol: PROTOCOL, nonce, proof });
-    const last = await conversation.hear();
+    handshake.send({ ...deps.self, to: peer.epoch, protocol: PROTOCOL, nonce, proof });
+    const last = await handshake.receive();
     checkProof(last, proofOf('dial', { nonces, epochs, secret: deps.secret }));
-    conversation.trust();
+    handshake.trust();
     const inForce = inForceOf(peer);
     if (inForce === undefined)
       throw new MqttError(
         'CONNECTION_CLOSED',
         `node ${peer.node} of epoch ${peer.epoch} is not on the list of brokers here`,
       );
-    conversation.say({ inForce, payloads: 'ahead' });
+    handshake.send({ inForce, payloads: 'ahead' });
     return { peer, ...agreed(last) };
   });
 }
@@ -157,7 +157,7 @@ export async function acceptHandshake(
 class Handshake {
   readonly #deps: HandshakeDeps;
   readonly #frames: FramedTransport;
-  readonly #heard: Greeting[] = [];
+  readonly #received: HandshakeMessage[] = [];
   #early: BrokerFrame[] | undefined;
   #ended: MqttError | undefined;
   #next: (() => void) | undefined;
@@ -170,15 +170,15 @@ class Handshake {
     });
   }
 
-  async hold(talk: () => Promise<Omit<HandshakeResult, 'frames' | 'early'>>): Promise<HandshakeResult> {
+  async hold(handshake: () => Promise<Omit<HandshakeResult, 'frames' | 'early'>>): Promise<HandshakeResult> {
     const timer = this.#deps.clock.setTimer(HANDSHAKE_MS_MAX, () =>
       this.#end(new MqttError('CONNECTION_CLOSED', 'the other broker took too long to say who it is')),
     );
     try {
-      return { ...(await talk()), frames: this.#frames, early: this.#early ?? [] };
+      return { ...(await handshake()), frames: this.#frames, early: this.#early ?? [] };
     } catch (error) {
       if (this.#ended === undefined && error instanceof MqttError)
-        this.say({ refusal: error.message, again: error.next === 'later' });
+        this.send({ refusal: error.message, again: error.next === 'later' });
       this.#frames.close('the greeting failed');
       throw error;
     } finally {
@@ -193,18 +193,18 @@ class Handshake {
     this.#early = [];
   }
 
-  say(greeting: Greeting): void {
+  send(greeting: HandshakeMessage): void {
     this.#frames.send(FrameType.hello, Buffer.from(JSON.stringify(greeting)));
   }
 
-  async hear(): Promise<Greeting> {
-    while (this.#heard.length === 0) {
+  async receive(): Promise<HandshakeMessage> {
+    while (this.#received.length === 0) {
       if (this.#ended) throw this.#ended;
       await new Promise<void>((resolve) => {
         this.#next = resolve;
       });
     }
-    const heard = this.#heard.shift();
+    const heard = this.#received.shift();
     assert(heard !== undefined, 'the wait ends when something was heard');
     if (heard.refusal === undefined) return heard;
     const code = heard.again === true ? 'CONNECTION_CLOSED' : 'NOT_AUTHORIZED';
@@ -221,7 +221,7 @@ class Handshake {
     const written: unknown = JSON.parse(content.toString('utf8'));
     if (typeof written !== 'object' || written === null)
       throw new MqttError('PROTOCOL_ERROR', 'a greeting is no object');
-    this.#heard.push(written); // every field is validated before use
+    this.#received.push(written); // every field is validated before use
     this.#next?.();
   }
 
@@ -232,11 +232,14 @@ class Handshake {
 }
 
 /** Parses the peer's last handshake message. */
-function agreed({ inForce, payloads }: Greeting): Pick<HandshakeResult, 'inForce' | 'payloads'> {
+function agreed({ inForce, payloads }: HandshakeMessage): Pick<HandshakeResult, 'inForce' | 'payloads'> {
   return { inForce: countOf(inForce), payloads: payloads === 'ahead' ? 'ahead' : 'with their messages' };
 }
 
-function checkPeer({ cluster, node, epoch, to, toNode, protocol }: Greeting, self: BrokerIdentity): GreetedPeer {
+function checkPeer(
+  { cluster, node, epoch, to, toNode, protocol }: HandshakeMessage,
+  self: BrokerIdentity,
+): HandshakePeer {
   if (cluster !== self.cluster)
     throw new MqttError(
       'NOT_AUTHORIZED',
@@ -272,7 +275,7 @@ function proofOf(
   return createHmac('sha256', given.secret).update(text).digest('base64');
 }
 
-function checkProof({ proof }: Greeting, expected: string): void {
+function checkProof({ proof }: HandshakeMessage, expected: string): void {
   const given = Buffer.from(textOf(proof));
   const wanted = Buffer.from(expected);
   if (given.length !== wanted.length || !timingSafeEqual(given, wanted))

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
-import { brokersToEvict, decodeBroker, encodeBroker, type ListedBroker, type Unheard } from './broker-list.js';
+import { brokersToEvict, decodeBroker, encodeBroker, type ListedBroker, type Unreachability } from './broker-list.js';
 
-const broker = (epoch: number, unheard: Readonly<Record<number, Unheard>> = {}): ListedBroker => ({
+const broker = (epoch: number, unheard: Readonly<Record<number, Unreachability>> = {}): ListedBroker => ({
   node: epoch,
   epoch,
   address: `host${epoch}:1229`,

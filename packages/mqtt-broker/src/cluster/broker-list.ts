@@ -24,7 +24,7 @@ export const BROKER_KEYS = {
  * `refused`: the peer's port accepted a connection earlier and is now closed. `silent`: no response for SILENCE_MS.
  * `gone`: both.
  */
-export type Unheard = 'refused' | 'silent' | 'gone';
+export type Unreachability = 'refused' | 'silent' | 'gone';
 
 /** `drained`: the broker moves its clients to its peers and accepts no new clients. */
 export type BrokerState = 'joining' | 'serving' | 'drained';
@@ -36,7 +36,7 @@ export interface ListedBroker {
   readonly address: string;
   readonly state: BrokerState;
   /** The peers that this broker cannot reach, by epoch. */
-  readonly unheard: ReadonlyMap<number, Unheard>;
+  readonly unheard: ReadonlyMap<number, Unreachability>;
 }
 
 export interface BrokerInstance {
@@ -85,13 +85,13 @@ export function isRefused({ unheard }: ListedBroker, { epoch }: Pick<ListedBroke
 function leastReachable(all: readonly ListedBroker[]): ListedBroker | undefined {
   let found: { readonly broker: ListedBroker; readonly silent: number } | undefined;
   for (const broker of all) {
-    const silent = all.filter((other) => isSilent(broker, other) || isSilent(other, broker)).length;
+    const silent = all.filter((other) => isUnreachable(broker, other) || isUnreachable(other, broker)).length;
     if (silent > (found?.silent ?? 0)) found = { broker, silent };
   }
   return found?.broker;
 }
 
-function isSilent({ unheard }: ListedBroker, { epoch }: ListedBroker): boolean {
+function isUnreachable({ unheard }: ListedBroker, { epoch }: ListedBroker): boolean {
   const found = unheard.get(epoch);
   return found === 'silent' || found === 'gone';
 }
@@ -105,7 +105,7 @@ export function decodeBroker(node: number, bytes: Buffer): ListedBroker | undefi
   try {
     const fields = object(JSON.parse(bytes.toString('utf8')), 'broker');
     const unheard = Object.entries(object(fields['unheard'], 'unheard')).map(
-      ([epoch, how]) => [wholeNumber(Number(epoch), 'an epoch'), unheardOf(how)] as const,
+      ([epoch, how]) => [wholeNumber(Number(epoch), 'an epoch'), unreachableOf(how)] as const,
     );
     return {
       node,
@@ -120,11 +120,11 @@ export function decodeBroker(node: number, bytes: Buffer): ListedBroker | undefi
 }
 
 const STATES: readonly BrokerState[] = ['joining', 'serving', 'drained'];
-const UNHEARD: readonly unknown[] = ['refused', 'silent', 'gone'] satisfies Unheard[];
+const UNREACHABILITIES: readonly unknown[] = ['refused', 'silent', 'gone'] satisfies Unreachability[];
 
-function unheardOf(written: unknown): Unheard {
-  if (!UNHEARD.includes(written)) throw new TypeError('unheard is refused, silent or gone');
-  return written as Unheard; // checked above
+function unreachableOf(written: unknown): Unreachability {
+  if (!UNREACHABILITIES.includes(written)) throw new TypeError('unheard is refused, silent or gone');
+  return written as Unreachability; // checked above
 }
 
 export function encodeInstance({ node, lostAtMs, state }: BrokerInstance): Buffer {

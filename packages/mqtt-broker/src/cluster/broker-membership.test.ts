@@ -122,7 +122,7 @@ describe('a broker that has ended', () => {
     expect(await meta.get(BROKER_KEYS.epochs + ended.epoch)).toBeUndefined();
     open();
     await settled();
-    expect(first.lives).toEqual([first.epoch, other.epoch]);
+    expect(first.instances).toEqual([first.epoch, other.epoch]);
     await other.leave();
   });
 });

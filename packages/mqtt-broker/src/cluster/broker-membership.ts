@@ -37,7 +37,7 @@ import {
   encodeInstance,
   isRefused,
   type ListedBroker,
-  type Unheard,
+  type Unreachability,
 } from './broker-list.js';
 
 /** Lease TTL. The broker of a failed machine is removed from the list after this time. */
@@ -48,7 +48,7 @@ const RETRY_MS = 500;
  * How long a partitioned broker may keep serving its clients after its eviction. It stops after 15 s without contact
  * with any peer.
  */
-export const SERVES_ON_MS = 15_000;
+export const SERVE_GRACE_MS = 15_000;
 /**
  * Delay before an eviction. Brokers report an unreachable peer at slightly different times, and the decision must be
  * based on all reports.
@@ -82,7 +82,7 @@ export interface OwnAddress {
 
 export class BrokerMembership {
   readonly #deps: MembershipDeps;
-  readonly #place: OwnAddress;
+  readonly #address: OwnAddress;
   readonly epoch: number;
   readonly #fence: Fence;
   readonly #brokers = new Map<number, ListedBroker>();
@@ -93,11 +93,11 @@ export class BrokerMembership {
   /** Epochs of the brokers that this broker is evicting. */
   readonly #ending = new Set<number>();
   /** The time at which each unreachable broker was selected for eviction, by epoch. */
-  readonly #silentSinceMs = new Map<number, number>();
+  readonly #evictableSinceMs = new Map<number, number>();
   readonly #lease: LeaseId;
   readonly #renewer: LeaseRenewer;
   #state: BrokerState = 'joining';
-  #unheard: ReadonlyMap<number, Unheard> = new Map();
+  #unreachable: ReadonlyMap<number, Unreachability> = new Map();
   /** The last list entry written. */
   #written = '';
   #writing: Promise<void> = Promise.resolve();
@@ -107,7 +107,7 @@ export class BrokerMembership {
   readonly #leaving = new AbortController();
 
   private constructor(place: OwnAddress, deps: MembershipDeps, drawn: AllocatedEpoch) {
-    this.#place = place;
+    this.#address = place;
     this.#deps = deps;
     this.epoch = drawn.epoch;
     this.#newest = drawn.epoch;
@@ -124,7 +124,7 @@ export class BrokerMembership {
       { ttlMs: LEASE_MS, renewEveryMs: RENEW_MS },
       { meta: deps.meta, clock: deps.clock, onRenewed, onFailed, onExpired: onFailed },
     );
-    this.#renewer.adopt(drawn.lease, drawn.heldUntil);
+    this.#renewer.adopt(drawn.lease, drawn.leaseValidUntil);
   }
 
   /**
@@ -149,7 +149,7 @@ export class BrokerMembership {
   }
 
   /** The time until which no peer can have seen this broker's lease expire. */
-  get heldUntil(): Moment {
+  get leaseValidUntil(): Moment {
     return this.#renewer.heldUntil;
   }
 
@@ -172,12 +172,12 @@ export class BrokerMembership {
 
   /** Returns whether the instance has ended. This may be known before its list entry is deleted. */
   #isOver(epoch: number): boolean {
-    const life = this.#instances.get(epoch);
-    return life === undefined ? epoch < this.#newest : life.state === 'fenced';
+    const instance = this.#instances.get(epoch);
+    return instance === undefined ? epoch < this.#newest : instance.state === 'fenced';
   }
 
   /** Epochs of all instances whose state may still be needed. */
-  get lives(): readonly number[] {
+  get instances(): readonly number[] {
     return [...this.#instances.keys()];
   }
 
@@ -192,7 +192,7 @@ export class BrokerMembership {
   }
 
   /** Returns a client whose writes are rejected once this broker is evicted. */
-  behindFence(meta: MetaClient): MetaClient {
+  fencedMeta(meta: MetaClient): MetaClient {
     return new FencedMetaClient(meta, this.#fence);
   }
 
@@ -200,13 +200,13 @@ export class BrokerMembership {
    * Whether a lease renewal has been unanswered for RENEW_MS. Renewals do not queue behind writes, so they normally
    * complete within milliseconds under any load. Always false if sessions are in a separate store.
    */
-  get isMetaSilent(): boolean {
+  get isMetaUnresponsive(): boolean {
     const { meta, sessions, clock } = this.#deps;
     return sessions === meta && clock.now() - this.#renewer.unansweredSinceMs >= RENEW_MS;
   }
 
   /** Sends a lease renewal now, unless one is in flight. */
-  askMeta(): void {
+  probeMeta(): void {
     this.#renewer.renewNow();
   }
 
@@ -218,9 +218,9 @@ export class BrokerMembership {
   }
 
   /** Sets whether this broker accepts clients. Peers see the change as soon as the metadata is writable. */
-  takeClients(answer: 'yes' | 'no'): void {
+  acceptClients(answer: 'yes' | 'no'): void {
     this.#state = answer === 'yes' ? 'serving' : 'drained';
-    const { node } = this.#place;
+    const { node } = this.#address;
     const own = this.#brokers.get(node);
     if (own !== undefined) this.#brokers.set(node, { ...own, state: this.#state });
     void this.#write().catch(() => {}); // retried at the next renewal
@@ -238,16 +238,16 @@ export class BrokerMembership {
    * Abandons the membership because the metadata and all peers are unreachable. The peers have continued without this
    * broker.
    */
-  giveUp(): void {
+  abandon(): void {
     this.#lost(new MetaError('UNAVAILABLE', 'neither the metadata nor another broker was heard for 15 s'));
   }
 
   /** Publishes the unreachable peers, by epoch, in this broker's list entry. */
-  report(unheard: ReadonlyMap<number, Unheard>): void {
+  report(unheard: ReadonlyMap<number, Unreachability>): void {
     assert(!unheard.has(this.epoch), 'a broker hears itself: else it would be a reason for it to leave');
-    this.#unheard = unheard;
+    this.#unreachable = unheard;
     if (this.#text() !== this.#written) void this.#write().catch(() => {}); // retried at the next check
-    if (isOver(this.heldUntil, this.#deps.clock)) this.askMeta(); // the timer may be late after a suspend
+    if (isOver(this.leaseValidUntil, this.#deps.clock)) this.probeMeta(); // the timer may be late after a suspend
     this.#checkEvictions();
   }
 
@@ -270,14 +270,16 @@ export class BrokerMembership {
   }
 
   get #fenced(): MetaClient {
-    return this.behindFence(this.#deps.meta);
+    return this.fencedMeta(this.#deps.meta);
   }
 
   async #begin(): Promise<void> {
     const { sessions, storages } = this.#deps;
     await raiseFence(sessions, this.#fence);
     for (const storage of storages)
-      await storage.claim({ writer: writerOf(this.#place.node), epoch: this.epoch }, (refusal) => this.#lost(refusal));
+      await storage.claim({ writer: writerOf(this.#address.node), epoch: this.epoch }, (refusal) =>
+        this.#lost(refusal),
+      );
     await Promise.all([
       this.#watch(BROKER_KEYS.brokers, (key, value) => {
         const broker = value && decodeBroker(key, value);
@@ -323,9 +325,10 @@ export class BrokerMembership {
   #checkEvictions(): void {
     if (this.#watches.length < 2) return; // the watches are not loaded yet
     const leaving = this.#dueEvictions();
-    for (const life of this.#instances.values()) {
-      const mayHaveEnded = life.epoch !== this.epoch && life.state === 'running';
-      if (mayHaveEnded && (leaving.includes(life.epoch) || !this.isListed(life.epoch))) void this.#end(life);
+    for (const instance of this.#instances.values()) {
+      const mayHaveEnded = instance.epoch !== this.epoch && instance.state === 'running';
+      if (mayHaveEnded && (leaving.includes(instance.epoch) || !this.isListed(instance.epoch)))
+        void this.#end(instance);
     }
   }
 
@@ -333,33 +336,34 @@ export class BrokerMembership {
     const { all } = this;
     const nowMs = this.#deps.clock.now();
     const leaving = brokersToEvict(all).map(({ epoch }) => epoch);
-    for (const epoch of this.#silentSinceMs.keys()) if (!leaving.includes(epoch)) this.#silentSinceMs.delete(epoch);
+    for (const epoch of this.#evictableSinceMs.keys())
+      if (!leaving.includes(epoch)) this.#evictableSinceMs.delete(epoch);
     return leaving.filter((epoch) => {
       if (all.some((one) => isRefused(one, { epoch }))) return true; // its process has exited
-      const sinceMs = this.#silentSinceMs.get(epoch) ?? nowMs;
-      this.#silentSinceMs.set(epoch, sinceMs);
+      const sinceMs = this.#evictableSinceMs.get(epoch) ?? nowMs;
+      this.#evictableSinceMs.set(epoch, sinceMs);
       return nowMs - sinceMs >= EVICTION_DELAY_MS;
     });
   }
 
-  async #end(life: BrokerInstance): Promise<void> {
-    if (this.#ending.has(life.epoch)) return;
-    this.#ending.add(life.epoch);
+  async #end(instance: BrokerInstance): Promise<void> {
+    if (this.#ending.has(instance.epoch)) return;
+    this.#ending.add(instance.epoch);
     const { clock, logger } = this.#deps;
     try {
-      await this.#evict(life);
+      await this.#evict(instance);
     } catch (error) {
       logger.warn(
-        { node: life.node, error: errorMessage(error) },
+        { node: instance.node, error: errorMessage(error) },
         'a broker that has ended could not be taken off the list: trying again',
       );
       clock.setTimer(RETRY_MS, () => {
-        this.#ending.delete(life.epoch);
+        this.#ending.delete(instance.epoch);
         if (this.#closed === 'no') this.#checkEvictions();
       });
       return;
     }
-    this.#ending.delete(life.epoch);
+    this.#ending.delete(instance.epoch);
   }
 
   async #evict({ epoch, node }: BrokerInstance): Promise<void> {
@@ -367,17 +371,21 @@ export class BrokerMembership {
     const { meta, sessions, storages, clock, logger } = this.#deps;
     const next = { key: fenceOf(node), epoch: epoch + 1 };
     const keys = { listed: BROKER_KEYS.brokers + node, life: BROKER_KEYS.epochs + epoch };
-    const [listed, fence, life] = await Promise.all([meta.get(keys.listed), meta.get(next.key), meta.get(keys.life)]);
-    if (life === undefined) return; // a peer has completed the eviction
-    const { state, lostAtMs } = decodeInstance(epoch, life.value); // a peer may have raised the fence
+    const [listed, fence, instance] = await Promise.all([
+      meta.get(keys.listed),
+      meta.get(next.key),
+      meta.get(keys.life),
+    ]);
+    if (instance === undefined) return; // a peer has completed the eviction
+    const { state, lostAtMs } = decodeInstance(epoch, instance.value); // a peer may have raised the fence
     if (state === 'fenced') return;
     const stands = listed && decodeBroker(node, listed.value)?.epoch === epoch;
     if (stands && !brokersToEvict(this.all).some((one) => one.epoch === epoch)) return; // it just joined
     const hasRestarted = Number(fence?.value.toString() ?? 0) > epoch;
     const mayServeOn = !hasRestarted && !this.all.some((one) => isRefused(one, { epoch }));
-    const known = { node, epoch, lostAtMs: lostAtMs ?? clock.wallTime() + (mayServeOn ? SERVES_ON_MS : 0) };
+    const known = { node, epoch, lostAtMs: lostAtMs ?? clock.wallTime() + (mayServeOn ? SERVE_GRACE_MS : 0) };
     const { succeeded } = await this.#fenced.transact({
-      when: [unchanged(keys.listed, listed), unchanged(next.key, fence), unchanged(keys.life, life)],
+      when: [unchanged(keys.listed, listed), unchanged(next.key, fence), unchanged(keys.life, instance)],
       then: [
         ...(hasRestarted ? [] : [{ put: { key: next.key, value: Buffer.from(String(next.epoch)) } }]),
         ...(stands ? [{ delete: { key: keys.listed } }] : []),
@@ -397,8 +405,14 @@ export class BrokerMembership {
   }
 
   #text(): string {
-    const { node, address } = this.#place;
-    return encodeBroker({ node, address, epoch: this.epoch, state: this.#state, unheard: this.#unheard }).toString();
+    const { node, address } = this.#address;
+    return encodeBroker({
+      node,
+      address,
+      epoch: this.epoch,
+      state: this.#state,
+      unheard: this.#unreachable,
+    }).toString();
   }
 
   /**
@@ -411,7 +425,10 @@ export class BrokerMembership {
       this.#nextWrite = undefined;
       const text = this.#text();
       const { signal } = this.#leaving;
-      await this.#fenced.put(BROKER_KEYS.brokers + this.#place.node, Buffer.from(text), { lease: this.#lease, signal });
+      await this.#fenced.put(BROKER_KEYS.brokers + this.#address.node, Buffer.from(text), {
+        lease: this.#lease,
+        signal,
+      });
       this.#written = text;
     });
     this.#nextWrite = write;
@@ -440,7 +457,7 @@ export class BrokerMembership {
 interface AllocatedEpoch {
   readonly epoch: number;
   readonly lease: LeaseId;
-  readonly heldUntil: Moment;
+  readonly leaseValidUntil: Moment;
 }
 
 async function allocateEpoch(
@@ -470,7 +487,7 @@ async function allocateEpoch(
         { put: { key: BROKER_KEYS.brokers + node, value: encodeBroker(own), lease } },
       ],
     });
-    if (succeeded) return { epoch, lease, heldUntil: later(sent, ttlMs) };
+    if (succeeded) return { epoch, lease, leaseValidUntil: later(sent, ttlMs) };
     if (
       expected.length > 0 &&
       !(await meta.transact({ when: expected, then: [{ get: { key: keys[0] } }] })).succeeded

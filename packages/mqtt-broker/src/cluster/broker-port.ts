@@ -26,7 +26,7 @@ const DIAL_MS_MAX = 3_000;
  * Grace period after the port closes. Connections that are still open are then destroyed, because the remote machine
  * may be down or the client may not be a broker.
  */
-const HANG_UP_MS_MAX = 500;
+const CLOSE_MS_MAX = 500;
 assert(3 * DIAL_MS_MAX < SILENCE_MS, 'a broker is dialled several times before others part with it');
 
 export class BrokerPort implements BrokerNetwork, AsyncDisposable {
@@ -102,7 +102,7 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     const isClosed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
-    const timer = this.#clock.setTimer(HANG_UP_MS_MAX, () => {
+    const timer = this.#clock.setTimer(CLOSE_MS_MAX, () => {
       for (const socket of this.#accepted) socket.destroy();
     });
     await isClosed;

@@ -13,23 +13,23 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import type { StoredAt } from '../log/message-position.js';
 import { topicMatches } from '../protocol/topic-filter.js';
-import type { HeldSubscription, Session } from '../session/session.js';
+import type { ActiveSubscription, Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
 import type { FilterAnnouncer } from './filter-announcer.js';
 import type { FilterKind } from './filter-table.js';
 import { SILENCE_MS } from './peer-connections.js';
 
 /** The delivery path: from the log, or directly from the publisher's broker. */
-export type Way = 'log' | 'direct';
+export type DeliveryPath = 'log' | 'direct';
 
-type Places = SubscriptionRecord['since'];
+type Offsets = SubscriptionRecord['since'];
 
 /** A subscription before it changed. */
 interface Former {
   readonly filter: string;
-  readonly way: Way;
+  readonly way: DeliveryPath;
   /** The offset range of its messages, by shard. */
-  readonly since: Places;
+  readonly since: Offsets;
   readonly until: readonly number[];
   readonly changedMs: number;
 }
@@ -44,8 +44,8 @@ const SENT_MS_MAX = 5_000;
 
 export interface ChangedSubscriptionsDeps {
   readonly clock: Clock;
-  readonly told: Pick<FilterAnnouncer, 'hold' | 'release'>;
-  readonly handedOut: Pick<DispatchedOffsets, 'ends' | 'knownEnds'>;
+  readonly announcer: Pick<FilterAnnouncer, 'hold' | 'release'>;
+  readonly dispatched: Pick<DispatchedOffsets, 'ends' | 'knownEnds'>;
 }
 
 /** Tracks recently changed subscriptions on a clustered broker. */
@@ -54,7 +54,7 @@ export class ChangedSubscriptions {
   /** Former subscriptions by session, oldest change first. */
   readonly #former = new WeakMap<Session, Former[]>();
   /** Start offsets of subscriptions that were lowered to QoS 0 and still read from the log, by session and filter. */
-  readonly #lowered = new Map<Session, Map<string, Places>>();
+  readonly #lowered = new Map<Session, Map<string, Offsets>>();
 
   constructor(deps: ChangedSubscriptionsDeps) {
     this.#deps = deps;
@@ -66,11 +66,11 @@ export class ChangedSubscriptions {
   }
 
   /** Returns the start offsets, by message shard, of a subscription that is raised from QoS 0. */
-  sinceRaised(session: Session, { topicFilter, since }: SubscriptionRecord, filter = topicFilter): Places {
-    const { handedOut } = this.#deps;
-    if (!this.isLowered(session, filter)) return new Map(handedOut.knownEnds().entries());
+  sinceRaised(session: Session, { topicFilter, since }: SubscriptionRecord, filter = topicFilter): Offsets {
+    const { dispatched } = this.#deps;
+    if (!this.isLowered(session, filter)) return new Map(dispatched.knownEnds().entries());
     // The session has been reading from the log.
-    const ends = new Map(handedOut.ends().entries());
+    const ends = new Map(dispatched.ends().entries());
     for (const [shard, end] of since) ends.set(shard, Math.max(end, ends.get(shard) ?? 0));
     return ends;
   }
@@ -78,7 +78,7 @@ export class ChangedSubscriptions {
   /** Records that a subscription replaces `before`, which had the given filter kind. */
   replaced(
     session: Session,
-    before: HeldSubscription,
+    before: ActiveSubscription,
     { kind, qos }: { readonly kind: FilterKind; readonly qos: number },
   ) {
     const { filter } = before.target;
@@ -88,13 +88,13 @@ export class ChangedSubscriptions {
     } else if (qos > 0) {
       if (this.isLowered(session, filter)) this.ended(session, before);
     } else if (!this.isLowered(session, filter)) {
-      const filters = this.#lowered.get(session) ?? new Map<string, Places>();
+      const filters = this.#lowered.get(session) ?? new Map<string, Offsets>();
       this.#lowered.set(session, filters.set(filter, before.record.since));
     }
   }
 
   /** Records the end of a subscription that read from the log. */
-  ended(session: Session, held: HeldSubscription): void {
+  ended(session: Session, held: ActiveSubscription): void {
     this.#remember(session, held, 'log');
     this.#forgetLowered(session, held.target.filter);
   }
@@ -104,12 +104,12 @@ export class ChangedSubscriptions {
    * not read them from the log.
    */
   releaseLive(filter: string): void {
-    const { clock, told } = this.#deps;
-    clock.setTimer(SENT_MS_MAX, () => told.release(filter, 'live'));
+    const { clock, announcer } = this.#deps;
+    clock.setTimer(SENT_MS_MAX, () => announcer.release(filter, 'live'));
   }
 
   /** Returns the delivery path of a stored message for former subscriptions, or undefined if none matches. */
-  wayOf(session: Session, topicName: string, { shard, offset }: StoredAt): Way | undefined {
+  pathOf(session: Session, topicName: string, { shard, offset }: StoredAt): DeliveryPath | undefined {
     for (const [filter, since] of this.#lowered.get(session) ?? [])
       if (offset >= (since.get(shard) ?? 0) && topicMatches(filter, topicName)) return 'log';
     const all = this.#former.get(session);
@@ -126,21 +126,21 @@ export class ChangedSubscriptions {
    * reading the log once all peers are notified. Former subscriptions are deleted later, because the client may
    * reconnect before their messages arrive.
    */
-  async onLeft(session: Session): Promise<void> {
-    const { clock, told } = this.#deps;
+  async onDisconnected(session: Session): Promise<void> {
+    const { clock, announcer } = this.#deps;
     if (this.#former.has(session))
       clock.setTimer(SILENCE_MS, () => {
         if (session.link === undefined) this.#former.delete(session);
       });
     for (const filter of [...(this.#lowered.get(session)?.keys() ?? [])]) {
-      await told.hold(filter, 'live');
+      await announcer.hold(filter, 'live');
       const isOver = session.link === undefined && this.isLowered(session, filter);
       if (isOver) this.#forgetLowered(session, filter);
-      told.release(filter, isOver ? 'kept' : 'live');
+      announcer.release(filter, isOver ? 'kept' : 'live');
     }
   }
 
-  #remember(session: Session, { target: { filter }, record: { since } }: HeldSubscription, way: Way): void {
+  #remember(session: Session, { target: { filter }, record: { since } }: ActiveSubscription, way: DeliveryPath): void {
     if (session.link === undefined) return; // an offline client receives no QoS 0 messages
     const changedMs = this.#deps.clock.now();
     const all = this.#former.get(session) ?? [];
@@ -148,7 +148,7 @@ export class ChangedSubscriptions {
     // Drop entries whose messages can no longer arrive. Some clients subscribe and unsubscribe for every request.
     while (all[0] !== undefined && (all.length === FORMER_MAX || changedMs - all[0].changedMs >= SILENCE_MS))
       all.shift();
-    all.push({ filter, way, since, until: this.#deps.handedOut.knownEnds(), changedMs });
+    all.push({ filter, way, since, until: this.#deps.dispatched.knownEnds(), changedMs });
   }
 
   #forgetLowered(session: Session, filter: string): void {

@@ -12,7 +12,7 @@ import { BEFORE } from '../session/session-record.js';
 import type { ListedBroker } from './broker-list.js';
 import { type ClusterPlace, ClusterView, type ClusterViewDeps, type Membership } from './cluster-view.js';
 
-export interface ClusterOfOneDeps extends Pick<ClusterViewDeps, 'clock' | 'logger' | 'reached'> {
+export interface SingleNodeClusterDeps extends Pick<ClusterViewDeps, 'clock' | 'logger' | 'reached'> {
   /** See StartBrokerDeps. */
   readonly soleUntilMs?: () => number;
   readonly soleUntilWallMs?: () => number;
@@ -24,24 +24,32 @@ const nothing = () => {};
 const done = () => Promise.resolve();
 const never = () => Number.POSITIVE_INFINITY;
 
-const PLACE: ClusterPlace = {
+const IDENTITY: ClusterPlace = {
   ...{ clusterName: '', node: SELF.node, address: SELF.address, secret: '', unconfirmedBytesMax: 0 },
   network: { onTransport: nothing, dial: async () => 'refused' },
   onLost: nothing,
 };
 
-export function clusterOfOne(deps: ClusterOfOneDeps): ClusterView {
+export function singleNodeCluster(deps: SingleNodeClusterDeps): ClusterView {
   const { clock, logger, reached, soleUntilMs = never, soleUntilWallMs = never } = deps;
   const meta = createMemoryMeta({ clock });
   const fixedList: Membership = {
-    ...{ epoch: BEFORE, all: [SELF], others: [], lives: [BEFORE], ended: [], isSettling: false, isMetaSilent: false },
-    ...{ askMeta: nothing, report: nothing, takeClients: nothing, removed: nothing, giveUp: nothing },
+    ...{
+      epoch: BEFORE,
+      all: [SELF],
+      others: [],
+      instances: [BEFORE],
+      ended: [],
+      isSettling: false,
+      isMetaUnresponsive: false,
+    },
+    ...{ probeMeta: nothing, report: nothing, acceptClients: nothing, removed: nothing, abandon: nothing },
     ...{ serve: done, forget: done, leave: done },
-    get heldUntil() {
+    get leaseValidUntil() {
       return { nowMs: soleUntilMs(), wallMs: soleUntilWallMs() };
     },
     isListed: (epoch) => epoch === BEFORE,
-    behindFence: (client) => client,
+    fencedMeta: (client) => client,
   };
-  return new ClusterView(PLACE, { meta, sessions: meta, storages: [], clock, logger, reached, fixedList });
+  return new ClusterView(IDENTITY, { meta, sessions: meta, storages: [], clock, logger, reached, fixedList });
 }

@@ -8,22 +8,22 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { isOver, later } from '@robustmq/stdx/moment';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { isReading } from '../access/reserved-topics.js';
-import { type BacklogKinds, backlogKinds, type HeldPublisher } from '../limits/backlog.js';
+import { type BacklogKinds, backlogKinds, type PausablePublisher } from '../limits/backlog.js';
 import type { LimitReport } from '../limits/limit-report.js';
 import { OwnershipCheck } from '../metadata/ownership-check.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { type BrokerFrame, FrameType, isNumbered } from './broker-frames.js';
 import { probeInstance } from './broker-handshake.js';
 import type { BrokerInstance, ListedBroker } from './broker-list.js';
-import { BrokerMembership, LEASE_MS, SERVES_ON_MS } from './broker-membership.js';
-import { decodeNews, FilterAnnouncer } from './filter-announcer.js';
-import { type BrokersWanting, type FilterKind, FilterTable } from './filter-table.js';
-import { decodeMessageFrame, isMessageFrame, type SentElsewhere } from './message-frames.js';
+import { BrokerMembership, LEASE_MS, SERVE_GRACE_MS } from './broker-membership.js';
+import { decodeFilterChange, FilterAnnouncer } from './filter-announcer.js';
+import { type FilterKind, FilterTable, type SubscribedPeers } from './filter-table.js';
+import { decodeMessageFrame, isMessageFrame, type PeerMessage } from './message-frames.js';
 import { type BrokerDialer, type PeerConnection, REACHABLE_MS } from './peer-connection.js';
 import { PeerConnections } from './peer-connections.js';
 import { PeerSysStats } from './peer-sys-stats.js';
 import { RetainedWriteBarrier } from './retained-write-barrier.js';
-import { type GiveSession, SessionTakeover, type SessionTakeoverDeps } from './session-takeover.js';
+import { type HandOverSession, SessionTakeover, type SessionTakeoverDeps } from './session-takeover.js';
 
 /** The identity and cluster settings of this broker. */
 export interface ClusterPlace {
@@ -63,7 +63,7 @@ export interface ClusterViewDeps {
 export type Membership = Pick<BrokerMembership, keyof BrokerMembership>;
 
 /** Describes how a message arrived from a peer. */
-export interface PeerMessageOrigin extends SentElsewhere {
+export interface PeerMessageOrigin extends PeerMessage {
   readonly sender: PeerConnection;
   /** `late`: a session that has since migrated here may already have received the message. */
   readonly came: 'in time' | 'late';
@@ -75,7 +75,7 @@ export interface PeerHandlers {
   onMessage(message: Buffer, from: PeerMessageOrigin): void;
   /** Called when the remote subscribers of a filter change, which invalidates the cached matches of its topics. */
   onFilterChanged(filter: string): void;
-  readonly give: GiveSession;
+  readonly give: HandOverSession;
   readonly ticketOf: SessionTakeoverDeps['ticketOf'];
   readonly ends: SessionTakeoverDeps['ends'];
   /** Returns the number of local persistent sessions. */
@@ -83,16 +83,16 @@ export interface PeerHandlers {
   /** Resolves when the pending writes of retained messages are stored. Returns undefined if none is pending. */
   retaining(): Promise<void> | undefined;
   /** Returns the connection of a client. */
-  publisher(clientId: string): HeldPublisher | undefined;
+  publisher(clientId: string): PausablePublisher | undefined;
   /** Called with a share group frame from a peer. Errors: PROTOCOL_ERROR, TypeError, SyntaxError, RangeError. */
   onGroupFrame(frame: BrokerFrame, from: PeerConnection): void;
   /** Called when the membership changes. */
   onChange(): void;
   /** Called several times per second, because an unreachable peer may have become reachable. */
-  onLook(): void;
+  onCheck(): void;
 }
 
-const NOBODY: readonly PeerConnection[] = [];
+const NO_PEERS: readonly PeerConnection[] = [];
 
 const GROUP_FRAMES: readonly number[] = [
   FrameType.member,
@@ -106,17 +106,20 @@ const GROUP_FRAMES: readonly number[] = [
  * A partitioned broker abandons its membership this long after its lease expires. By then the peers have evicted it, if
  * they were able to.
  */
-const ALONE_MS = 5_000;
+const ISOLATED_MS = 5_000;
 /**
- * The minimum part of ALONE_MS during which this process must have been running. After a process stall, the peers'
+ * The minimum part of ISOLATED_MS during which this process must have been running. After a process stall, the peers'
  * state is stale and their frames are still unread. If all brokers stalled together, some resume slightly later.
  */
 const LISTENS_MS = 4_000;
-assert(LEASE_MS + ALONE_MS <= SERVES_ON_MS, 'who is cut off has ended when others publish the wills of its clients');
-assert(LISTENS_MS < ALONE_MS, 'who is cut off has listened for long enough when its time is over');
+assert(
+  LEASE_MS + ISOLATED_MS <= SERVE_GRACE_MS,
+  'who is cut off has ended when others publish the wills of its clients',
+);
+assert(LISTENS_MS < ISOLATED_MS, 'who is cut off has listened for long enough when its time is over');
 
 export class ClusterView {
-  readonly #place: ClusterPlace;
+  readonly #identity: ClusterPlace;
   readonly #deps: ClusterViewDeps;
   readonly #table = new FilterTable();
   /** Peers whose initial filter snapshot is complete. */
@@ -124,7 +127,7 @@ export class ClusterView {
   /** Epochs of the broker instances whose filters were received. */
   readonly #announcedEpochs = new Set<number>();
   /** `some`: the filters of a running or stopped broker have not been received. */
-  #unheardFilters: 'none' | 'some' = 'some';
+  #missingFilters: 'none' | 'some' = 'some';
   /**
    * Brokers that have left the list, each with the time at which its sessions were adopted. Their filters for
    * persistent sessions apply until the adopting brokers have announced them.
@@ -133,9 +136,9 @@ export class ClusterView {
   /** The highest known ticket or session epoch in the cluster. */
   readonly tickets = { highest: 0 };
   readonly backlogs: BacklogKinds;
-  readonly told = new FilterAnnouncer(() => this.#peers?.values() ?? []);
+  readonly announcer = new FilterAnnouncer(() => this.#peers?.values() ?? []);
   readonly readings: PeerSysStats;
-  readonly #retainedQuestions = new RetainedWriteBarrier();
+  readonly #retainedBarrier = new RetainedWriteBarrier();
   /** Rejects when this broker loses its membership. */
   readonly lost: Promise<never>;
   #lose: (error: unknown) => void = () => {};
@@ -143,13 +146,13 @@ export class ClusterView {
   messagesReceived = 0;
   #membership: Membership | undefined;
   #peers: PeerConnections | undefined;
-  #questions: SessionTakeover | undefined;
+  #takeover: SessionTakeover | undefined;
   #engine: PeerHandlers | undefined;
   /** The time since which every check has found the lease expired and no peer reachable. */
-  #aloneSinceMs = Number.POSITIVE_INFINITY;
+  #isolatedSinceMs = Number.POSITIVE_INFINITY;
 
   constructor(place: ClusterPlace, deps: ClusterViewDeps) {
-    this.#place = place;
+    this.#identity = place;
     this.#deps = deps;
     this.backlogs = backlogKinds(deps.clock);
     this.readings = new PeerSysStats(place.node, () => this.#peers?.values() ?? []);
@@ -168,18 +171,18 @@ export class ClusterView {
     assert(this.#membership === undefined, 'a broker joins the others once');
     const onLost = (error: unknown) => {
       this.#lose(error);
-      this.#place.onLost(error);
+      this.#identity.onLost(error);
     };
     const deps = { ...this.#deps, onChange: () => this.#onChange(), onLost };
-    const membership = deps.fixedList ?? (await BrokerMembership.join(this.#place, deps, expected));
+    const membership = deps.fixedList ?? (await BrokerMembership.join(this.#identity, deps, expected));
     if (membership === undefined) return undefined;
     this.#membership = membership;
     return membership.epoch;
   }
 
   /** Returns whether the given broker instance is running and reachable. May be called before join(). */
-  async answers(other: ListedBroker): Promise<boolean> {
-    const { clusterName: cluster, node, secret, network } = this.#place;
+  async isReachable(other: ListedBroker): Promise<boolean> {
+    const { clusterName: cluster, node, secret, network } = this.#identity;
     const transport = await network.dial(other.address).catch(() => 'refused' as const);
     if (transport === 'refused') return false;
     return await probeInstance(transport, other, {
@@ -193,11 +196,11 @@ export class ClusterView {
   start(engine: PeerHandlers): void {
     assert(this.#peers === undefined, 'a broker begins to hear the others once');
     const { clock, logger, reached } = this.#deps;
-    const { clusterName, node, secret, network, unconfirmedBytesMax, isImpaired = () => false } = this.#place;
+    const { clusterName, node, secret, network, unconfirmedBytesMax, isImpaired = () => false } = this.#identity;
     const { epoch } = this.#joined;
     const { tickets } = this;
     this.#engine = engine;
-    this.#questions = new SessionTakeover({
+    this.#takeover = new SessionTakeover({
       clock,
       epoch,
       tickets,
@@ -214,24 +217,24 @@ export class ClusterView {
       unconfirmedBytesMax,
       backlogs: this.backlogs,
       tickets,
-      sessionsHere: () => engine.sessions(),
+      localSessions: () => engine.sessions(),
       isImpaired,
       self: { cluster: clusterName, node, epoch },
       onDropped: (to) => reached.reached('brokers', { node: to }),
       onFrame: (frame, from) => this.#onFrame(frame, from),
-      onCome: (peer) => this.#onCome(peer),
-      onGone: (peer) => this.#onGone(peer),
-      onLook: (unheard) => {
-        if (this.#isCutOff(clock.now())) this.#joined.giveUp();
+      onPeerJoined: (peer) => this.#onPeerJoined(peer),
+      onPeerLeft: (peer) => this.#onPeerLeft(peer),
+      onCheck: (unheard) => {
+        if (this.#isPartitioned(clock.now())) this.#joined.abandon();
         else this.#joined.report(unheard);
         if (unheard.size > 0) {
-          this.#questions?.endWaits();
-          this.#retainedQuestions.endWaits();
+          this.#takeover?.endWaits();
+          this.#retainedBarrier.endWaits();
         }
-        engine.onLook();
-        this.#dismissPast();
+        engine.onCheck();
+        this.#dismissDeparted();
         if (!this.isSettled) return; // a session may still have no owner
-        for (const filter of this.told.releaseLeft(clock.now())) engine.onFilterChanged(filter);
+        for (const filter of this.announcer.releaseMigrated(clock.now())) engine.onFilterChanged(filter);
       },
     });
     if (this.admitsPeers) this.#peers.monitor();
@@ -254,22 +257,24 @@ export class ClusterView {
 
   /** The node id of this broker. */
   get node(): number {
-    return this.#place.node;
+    return this.#identity.node;
   }
 
-  get questions(): SessionTakeover {
-    assert(this.#questions !== undefined, 'start() comes first');
-    return this.#questions;
+  get takeover(): SessionTakeover {
+    assert(this.#takeover !== undefined, 'start() comes first');
+    return this.#takeover;
   }
 
   /** Returns whether the broker instance is running, or its state may still be needed. */
   isRemembered(epoch: number): boolean {
-    return this.#joined.lives.includes(epoch);
+    return this.#joined.instances.includes(epoch);
   }
 
   /** Returns whether the broker instance is running, or is not yet fenced. */
   mayAct(epoch: number): boolean {
-    return this.isListed(epoch) || (this.isRemembered(epoch) && !this.ended.some((life) => life.epoch === epoch));
+    return (
+      this.isListed(epoch) || (this.isRemembered(epoch) && !this.ended.some((instance) => instance.epoch === epoch))
+    );
   }
 
   /** Whether the sessions of all stopped brokers have been adopted. */
@@ -303,12 +308,12 @@ export class ClusterView {
   }
 
   /** Node ids of the unreachable peers. */
-  get silent(): readonly number[] {
+  get unreachable(): readonly number[] {
     return [...(this.#peers?.values() ?? [])].flatMap(({ isHeard, node }) => (isHeard ? [] : [node]));
   }
 
   /** Number of persistent sessions on peers, as of their last heartbeats. */
-  get sessionsElsewhere(): number {
+  get remoteSessions(): number {
     return [...(this.#peers?.values() ?? [])].reduce((sum, { sessions }) => sum + sessions, 0);
   }
 
@@ -323,14 +328,14 @@ export class ClusterView {
    * received from peers is valid.
    */
   get certainUntilMs(): number {
-    if (this.#membership === undefined || this.#peers === undefined || this.#unheardFilters === 'some') return 0;
-    return Math.min(this.#membership.heldUntil.nowMs, this.#peers.certainUntil('nowMs'));
+    if (this.#membership === undefined || this.#peers === undefined || this.#missingFilters === 'some') return 0;
+    return Math.min(this.#membership.leaseValidUntil.nowMs, this.#peers.certainUntil('nowMs'));
   }
 
   /** Like `certainUntilMs`, but on the wall clock, which advances during a system suspend. */
   get certainUntilWallMs(): number {
     if (this.#membership === undefined || this.#peers === undefined) return 0;
-    return Math.min(this.#membership.heldUntil.wallMs, this.#peers.certainUntil('wallMs'));
+    return Math.min(this.#membership.leaseValidUntil.wallMs, this.#peers.certainUntil('wallMs'));
   }
 
   ownershipCheck(): OwnershipCheck {
@@ -347,38 +352,38 @@ export class ClusterView {
    */
   get mayBeOffTheList(): boolean {
     const { clock } = this.#deps;
-    if (!isOver(this.#joined.heldUntil, clock)) return false;
+    if (!isOver(this.#joined.leaseValidUntil, clock)) return false;
     const peers = [...(this.#peers?.values() ?? [])];
     return peers.length === 0 || peers.some(({ lastHeard }) => isOver(later(lastHeard, REACHABLE_MS), clock));
   }
 
   /** Whether the metadata has been unresponsive for several seconds. */
-  get isMetaSilent(): boolean {
-    return this.#joined.isMetaSilent;
+  get isMetaUnresponsive(): boolean {
+    return this.#joined.isMetaUnresponsive;
   }
 
   /** Probes the metadata now, so that `isMetaSilent` is updated sooner. */
-  askMeta(): void {
-    this.#joined.askMeta();
+  probeMeta(): void {
+    this.#joined.probeMeta();
   }
 
-  behindFence(meta: MetaClient): MetaClient {
-    return this.#joined.behindFence(meta);
+  fencedMeta(meta: MetaClient): MetaClient {
+    return this.#joined.fencedMeta(meta);
   }
 
   /**
    * Returns the peers that need messages of the topic, or undefined if there are none. `isShared` is true if a share
    * group with local members subscribes to the topic.
    */
-  wanting(topicName: string, isShared: boolean): BrokersWanting | undefined {
+  subscribedPeers(topicName: string, isShared: boolean): SubscribedPeers | undefined {
     if (isReading(topicName)) return undefined;
     const found = this.#table.match(topicName);
-    const handsOut = isShared || found?.isShared ? this.peerOf(this.firstListed) : undefined;
-    const { live, any } = found ?? { live: NOBODY, any: NOBODY };
-    if (handsOut !== undefined && !any.includes(handsOut))
-      return { live, any: [...any, handsOut], isKept: true, isShared: true };
-    if (found?.isKept || !this.told.isLeft(topicName)) return found;
-    return { live, any, isKept: true, isShared: false };
+    const isCoordinator = isShared || found?.isShared ? this.peerOf(this.firstListed) : undefined;
+    const { live, any } = found ?? { live: NO_PEERS, any: NO_PEERS };
+    if (isCoordinator !== undefined && !any.includes(isCoordinator))
+      return { live, any: [...any, isCoordinator], isStored: true, isShared: true };
+    if (found?.isStored || !this.announcer.matchesMigrated(topicName)) return found;
+    return { live, any, isStored: true, isShared: false };
   }
 
   /** The epoch of the oldest listed broker. That broker is the share group coordinator until it stops. */
@@ -401,27 +406,27 @@ export class ClusterView {
     await this.#joined.serve();
   }
 
-  takeClients(answer: 'yes' | 'no'): void {
-    this.#joined.takeClients(answer);
+  acceptClients(answer: 'yes' | 'no'): void {
+    this.#joined.acceptClients(answer);
   }
 
   /**
    * Resolves when all reachable peers have stored their pending retained messages. A peer may have dispatched such a
    * message before it received this broker's filter.
    */
-  async keepRetained(): Promise<void> {
-    await this.#retainedQuestions.ask([...(this.#peers?.values() ?? [])].filter(({ isHeard }) => isHeard));
+  async awaitRetainedWrites(): Promise<void> {
+    await this.#retainedBarrier.request([...(this.#peers?.values() ?? [])].filter(({ isHeard }) => isHeard));
   }
 
   /** Removes the filters of a stopped broker instance after all its sessions were adopted. */
   async forget(epoch: number): Promise<void> {
     await this.#joined.forget(epoch);
-    this.#dismissPast();
+    this.#dismissDeparted();
     this.#checkMissingFilters();
   }
 
   async close(): Promise<void> {
-    this.#questions?.close();
+    this.#takeover?.close();
     this.#peers?.close();
     await this.#membership?.leave();
   }
@@ -432,12 +437,12 @@ export class ClusterView {
   }
 
   /** Returns whether this broker is partitioned from all peers. Must be called at every periodic check. */
-  #isCutOff(nowMs: number): boolean {
-    const { nowMs: heldUntilMs } = this.#joined.heldUntil; // monotonic, so a clock jump has no effect
-    const isAlone = nowMs >= heldUntilMs && !this.peers.some(({ isHeard }) => isHeard);
-    this.#aloneSinceMs = isAlone ? Math.min(this.#aloneSinceMs, nowMs) : Number.POSITIVE_INFINITY;
-    if (nowMs <= heldUntilMs + ALONE_MS || nowMs - this.#aloneSinceMs < LISTENS_MS) return false;
-    return this.#peers?.hearsNobody === true;
+  #isPartitioned(nowMs: number): boolean {
+    const { nowMs: heldUntilMs } = this.#joined.leaseValidUntil; // monotonic, so a clock jump has no effect
+    const isIsolated = nowMs >= heldUntilMs && !this.peers.some(({ isHeard }) => isHeard);
+    this.#isolatedSinceMs = isIsolated ? Math.min(this.#isolatedSinceMs, nowMs) : Number.POSITIVE_INFINITY;
+    if (nowMs <= heldUntilMs + ISOLATED_MS || nowMs - this.#isolatedSinceMs < LISTENS_MS) return false;
+    return this.#peers?.isIsolated === true;
   }
 
   #accept(transport: ClientTransport): void {
@@ -452,44 +457,46 @@ export class ClusterView {
   #onChange(): void {
     if (this.#peers === undefined || this.#membership === undefined) return;
     this.#peers.follow(this.#membership.others);
-    this.#dismissPast();
+    this.#dismissDeparted();
     this.#checkMissingFilters();
     this.#engine?.onChange();
   }
 
   #checkMissingFilters(): void {
-    const { lives, epoch } = this.#joined;
-    for (const life of this.#announcedEpochs) if (!lives.includes(life)) this.#announcedEpochs.delete(life);
-    this.#unheardFilters = lives.every((life) => life === epoch || this.#announcedEpochs.has(life)) ? 'none' : 'some';
+    const { instances: lives, epoch } = this.#joined;
+    for (const instance of this.#announcedEpochs) if (!lives.includes(instance)) this.#announcedEpochs.delete(instance);
+    this.#missingFilters = lives.every((instance) => instance === epoch || this.#announcedEpochs.has(instance))
+      ? 'none'
+      : 'some';
   }
 
-  #onCome(peer: PeerConnection): void {
+  #onPeerJoined(peer: PeerConnection): void {
     this.#table.admit(peer);
-    this.told.tellAll(peer);
+    this.announcer.announceAll(peer);
   }
 
-  #onGone(peer: PeerConnection): void {
+  #onPeerLeft(peer: PeerConnection): void {
     assert(!this.#departed.has(peer), 'a broker goes off the list once');
     this.#known.delete(peer);
-    this.#retainedQuestions.onGone(peer);
+    this.#retainedBarrier.onPeerLeft(peer);
     this.#departed.set(peer, undefined);
     this.#table.endLive(peer);
     this.#engine?.onFilterChanged('#');
-    this.#questions?.endWaits();
+    this.#takeover?.endWaits();
   }
 
   /**
    * Removes the filters of stopped brokers whose sessions were adopted. Waits for a later heartbeat from every peer,
    * because a session may have migrated to an unreachable peer just before its broker stopped.
    */
-  #dismissPast(): void {
-    const left = new Set(this.#joined.lives);
+  #dismissDeparted(): void {
+    const left = new Set(this.#joined.instances);
     const nowMs = this.#deps.clock.now();
-    const allHeardMs = Math.min(...Array.from(this.#peers?.values() ?? [], ({ lastHeard }) => lastHeard.nowMs));
+    const allReachableMs = Math.min(...Array.from(this.#peers?.values() ?? [], ({ lastHeard }) => lastHeard.nowMs));
     for (const [peer, sinceMs = nowMs] of this.#departed) {
       if (left.has(peer.epoch)) continue;
       this.#departed.set(peer, sinceMs);
-      if (!this.isSettled || allHeardMs <= sinceMs) continue;
+      if (!this.isSettled || allReachableMs <= sinceMs) continue;
       this.#departed.delete(peer);
       void this.#table.dismiss(peer, this.#deps.clock).then(() => this.#engine?.onFilterChanged('#'));
     }
@@ -502,17 +509,17 @@ export class ClusterView {
       const { stored, at, producerId } = decodeMessageFrame(frame);
       this.#engine?.onMessage(stored, { sender: from, at, producerId, came: from.isHeldUp() ? 'late' : 'in time' });
     } else if (type === FrameType.filter) this.#onFilter(content, from);
-    else if (type === FrameType.isRetained) this.#retainedQuestions.answer(content, from, this.#engine?.retaining());
-    else if (type === FrameType.areRetained) this.#retainedQuestions.onAnswer(content, from);
+    else if (type === FrameType.isRetained) this.#retainedBarrier.respond(content, from, this.#engine?.retaining());
+    else if (type === FrameType.areRetained) this.#retainedBarrier.onResponse(content, from);
     else if (type === FrameType.readings) this.readings.onTold(content, from);
     else if (type === FrameType.removed) this.#joined.removed();
-    else if (type === FrameType.wait || type === FrameType.goOn) this.#onFarQueue(frame, from);
+    else if (type === FrameType.wait || type === FrameType.goOn) this.#onRemoteQueue(frame, from);
     else if (GROUP_FRAMES.includes(type)) this.#engine?.onGroupFrame(frame, from);
-    else if (isNumbered(type)) this.questions.onFrame(frame, from); // unknown unnumbered frames are ignored
+    else if (isNumbered(type)) this.takeover.onFrame(frame, from); // unknown unnumbered frames are ignored
   }
 
   /** Pauses or resumes a local publisher that has filled a subscriber queue on the peer. */
-  #onFarQueue({ type, content }: BrokerFrame, from: PeerConnection): void {
+  #onRemoteQueue({ type, content }: BrokerFrame, from: PeerConnection): void {
     const publisher = this.#engine?.publisher(content.toString());
     if (publisher === undefined) return;
     if (type === FrameType.goOn) from.queues.release(publisher);
@@ -520,16 +527,16 @@ export class ClusterView {
   }
 
   #onFilter(content: Buffer, from: PeerConnection): void {
-    const news = decodeNews(content);
-    if (news.change === 'known') {
+    const update = decodeFilterChange(content);
+    if (update.change === 'known') {
       this.#known.add(from);
       this.#announcedEpochs.add(from.epoch);
       this.#checkMissingFilters();
       this.#engine?.onChange();
       return;
     }
-    const change: { readonly filter: string; readonly kind: FilterKind } = news;
-    if (news.change === 'add') this.#table.add(from, change.kind, change.filter);
+    const change: { readonly filter: string; readonly kind: FilterKind } = update;
+    if (update.change === 'add') this.#table.add(from, change.kind, change.filter);
     else this.#table.remove(from, change.kind, change.filter);
     this.#engine?.onFilterChanged(change.filter);
   }

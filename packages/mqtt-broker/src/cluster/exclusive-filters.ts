@@ -36,18 +36,18 @@ export interface ExclusiveFiltersDeps {
   readonly tenant: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly others: Pick<ClusterView, 'behindFence' | 'epoch' | 'mayAct'>;
+  readonly others: Pick<ClusterView, 'fencedMeta' | 'epoch' | 'mayAct'>;
   /**
    * Returns whether the client has a persistent session that subscribes to `$exclusive/<filter>`. Errors: MetaError.
    */
-  readonly isKept: (clientId: string, filter: string) => Promise<boolean>;
+  readonly isStored: (clientId: string, filter: string) => Promise<boolean>;
 }
 
 interface Holder extends FilterOwner {
   readonly broker: number;
 }
 
-const GIVE_BACK_AGAIN_MS = 1_000;
+const RELEASE_RETRY_MS = 1_000;
 /** Longer filters are hashed, because metadata keys are limited to 4,096 bytes. */
 const FILTER_BYTES_MAX = 2_048;
 assert(2 * FILTER_BYTES_MAX <= DEFAULT_REQUEST_LIMITS.keyBytesMax, 'a key has room for a filter and its prefix');
@@ -56,7 +56,7 @@ export class ExclusiveFilters {
   readonly #deps: ExclusiveFiltersDeps;
   readonly #meta: MetaClient;
   /** Serializes the changes to each filter. */
-  readonly #turns = new ClientLock();
+  readonly #lock = new ClientLock();
   /** Filter and client id of each subscription that was requested on this broker and not yet released. */
   readonly #held = new Set<string>();
   /** Keys whose last write has an unknown outcome. */
@@ -65,31 +65,32 @@ export class ExclusiveFilters {
 
   constructor(deps: ExclusiveFiltersDeps) {
     this.#deps = deps;
-    this.#meta = deps.others.behindFence(deps.meta);
+    this.#meta = deps.others.fencedMeta(deps.meta);
   }
 
   /** Acquires the filter for `owner`. Errors: MetaError. */
-  async take(filter: string, owner: FilterOwner): Promise<'taken' | 'refused'> {
+  async acquire(filter: string, owner: FilterOwner): Promise<'taken' | 'refused'> {
     this.#held.add(heldBy(filter, owner)); // set first, so that a concurrent release clears it
     let outcome: 'taken' | 'refused' = 'refused';
     try {
-      outcome = await this.#take(filter, owner);
+      outcome = await this.#acquire(filter, owner);
     } finally {
       if (outcome === 'refused') this.#held.delete(heldBy(filter, owner));
     }
     return outcome;
   }
 
-  #take(filter: string, owner: FilterOwner): Promise<'taken' | 'refused'> {
-    return this.#turns.take(filter, async () => {
+  #acquire(filter: string, owner: FilterOwner): Promise<'taken' | 'refused'> {
+    return this.#lock.take(filter, async () => {
       const key = this.#keyOf(filter);
       for (;;) {
         const found = await this.#meta.get(key);
         const holder = found && decodeHolder(found.value);
         const broker = this.#deps.others.epoch;
         if (holder !== undefined && !(await this.#isFreeFor(owner, holder, filter))) return 'refused';
-        const isNoted = holder?.clientId === owner.clientId && holder.epoch === owner.epoch && holder.broker === broker;
-        if (!isNoted || this.#unsure.has(key)) {
+        const isRecorded =
+          holder?.clientId === owner.clientId && holder.epoch === owner.epoch && holder.broker === broker;
+        if (!isRecorded || this.#unsure.has(key)) {
           const value = encodeHolder({ ...owner, broker });
           const succeeded = await this.#change(key, found, { put: { key, value } });
           if (!succeeded) continue; // lost a race; retry
@@ -100,13 +101,13 @@ export class ExclusiveFilters {
   }
 
   /** Releases the filter. Resolves when the filter is free or a retry is scheduled. Never rejects. */
-  async giveBack(filter: string, owner: FilterOwner): Promise<void> {
+  async release(filter: string, owner: FilterOwner): Promise<void> {
     this.#held.delete(heldBy(filter, owner));
     await this.#freeUnlessHeld(filter, owner);
   }
 
   async #freeUnlessHeld(filter: string, owner: FilterOwner): Promise<void> {
-    await this.#turns.take(filter, async () => {
+    await this.#lock.take(filter, async () => {
       if (this.#held.has(heldBy(filter, owner)) || this.#state === 'closed') return; // acquired again, or closed
       try {
         await this.#remove(filter, owner);
@@ -116,7 +117,7 @@ export class ExclusiveFilters {
           { filter, error: errorMessage(error) },
           'an exclusive filter could not be given back: trying again',
         );
-        clock.setTimer(GIVE_BACK_AGAIN_MS, () => void this.#freeUnlessHeld(filter, owner));
+        clock.setTimer(RELEASE_RETRY_MS, () => void this.#freeUnlessHeld(filter, owner));
       }
     });
   }
@@ -128,7 +129,7 @@ export class ExclusiveFilters {
 
   /** Resolves when no operation is in flight. */
   settled(): Promise<void> {
-    return this.#turns.settled();
+    return this.#lock.settled();
   }
 
   /**
@@ -144,7 +145,7 @@ export class ExclusiveFilters {
     // The newest connection of a client id wins. A stored session may lack the last epochs that a stopped broker
     // allocated.
     if (holder.clientId === clientId) return holder.epoch <= epoch || !this.#deps.others.mayAct(holder.broker);
-    return !this.#deps.others.mayAct(holder.broker) && !(await this.#deps.isKept(holder.clientId, filter));
+    return !this.#deps.others.mayAct(holder.broker) && !(await this.#deps.isStored(holder.clientId, filter));
   }
 
   async #remove(filter: string, { clientId, epoch }: FilterOwner): Promise<void> {
@@ -155,8 +156,8 @@ export class ExclusiveFilters {
       const isOwn = holder?.clientId === clientId && holder.epoch <= epoch;
       if (!isOwn && !this.#unsure.has(key)) return;
       // An earlier write with an unknown outcome may still be applied unless the key is rewritten.
-      const isAnothers = found !== undefined && !isOwn;
-      if (await this.#change(key, found, isAnothers ? { put: { key, value: found.value } } : { delete: { key } }))
+      const isOwnedByAnother = found !== undefined && !isOwn;
+      if (await this.#change(key, found, isOwnedByAnother ? { put: { key, value: found.value } } : { delete: { key } }))
         return;
     }
   }

@@ -20,9 +20,9 @@ export type FilterChange =
   | { readonly change: 'known' };
 
 /** Whether all peers have received a session's filters from its new broker. */
-export type KnowledgeOfMove = 'know' | 'may not know';
+export type MigrationKnowledge = 'know' | 'may not know';
 
-interface LeftFilter {
+interface MigratedFilter {
   readonly filter: string;
   readonly kind: FilterKind;
   readonly sinceMs: number;
@@ -39,16 +39,16 @@ const byKind = <T>(): Readonly<Record<FilterKind, Map<string, T>>> => ({
 export class FilterAnnouncer {
   readonly #peers: () => Iterable<PeerConnection>;
   /** The number of subscriptions to each filter. */
-  readonly #held = byKind<number>();
+  readonly #counts = byKind<number>();
   /** Announcements in flight. Each promise resolves when all peers have the filter. */
-  readonly #telling = byKind<Promise<void>>();
+  readonly #announcing = byKind<Promise<void>>();
 
   /** Filters of sessions that migrated to peers, oldest first. */
-  #left: LeftFilter[] = [];
-  readonly #leftFilters = new TopicTrie<true>();
+  #migrated: MigratedFilter[] = [];
+  readonly #migratedFilters = new TopicTrie<true>();
 
   /** Number of announcements in flight. */
-  telling = 0;
+  announcing = 0;
 
   constructor(peers: () => Iterable<PeerConnection>) {
     this.#peers = peers;
@@ -58,9 +58,9 @@ export class FilterAnnouncer {
    * Adds a subscription. Resolves when all peers have its filter. For a live filter, unreachable peers are not awaited.
    */
   hold(filter: string, kind: FilterKind): Promise<void> {
-    const count = this.#held[kind].get(filter) ?? 0;
-    this.#held[kind].set(filter, count + 1);
-    const pending = this.#telling[kind];
+    const count = this.#counts[kind].get(filter) ?? 0;
+    this.#counts[kind].set(filter, count + 1);
+    const pending = this.#announcing[kind];
     if (count > 0) return pending.get(filter) ?? KNOWN_BY_ALL;
     const told = Array.from(
       this.#peers(),
@@ -68,33 +68,34 @@ export class FilterAnnouncer {
         new Promise<void>((resolve) =>
           peer.send(
             FrameType.filter,
-            encodeNews({ change: 'add', kind, filter }),
+            encodeFilterChange({ change: 'add', kind, filter }),
             kind === 'live' ? 'while-heard' : 'always',
             resolve,
           ),
         ),
     );
     if (told.length === 0) return KNOWN_BY_ALL;
-    this.telling++;
-    const telling = Promise.all(told).then(() => {
-      this.telling--;
-      assert(this.telling >= 0, 'a filter is told once');
-      if (pending.get(filter) === telling) pending.delete(filter);
+    this.announcing++;
+    const announcing = Promise.all(told).then(() => {
+      this.announcing--;
+      assert(this.announcing >= 0, 'a filter is told once');
+      if (pending.get(filter) === announcing) pending.delete(filter);
     });
-    pending.set(filter, telling);
-    return telling;
+    pending.set(filter, announcing);
+    return announcing;
   }
 
   /** Removes a subscription. */
   release(filter: string, kind: FilterKind): void {
-    const count = this.#held[kind].get(filter);
+    const count = this.#counts[kind].get(filter);
     assert(count !== undefined, 'a filter is taken back after it was told');
     if (count > 1) {
-      this.#held[kind].set(filter, count - 1);
+      this.#counts[kind].set(filter, count - 1);
       return;
     }
-    this.#held[kind].delete(filter);
-    for (const peer of this.#peers()) peer.send(FrameType.filter, encodeNews({ change: 'remove', kind, filter }));
+    this.#counts[kind].delete(filter);
+    for (const peer of this.#peers())
+      peer.send(FrameType.filter, encodeFilterChange({ change: 'remove', kind, filter }));
   }
 
   /**
@@ -103,19 +104,19 @@ export class FilterAnnouncer {
    */
   leave(filter: string, kind: FilterKind, nowMs: number): void {
     assert(kind !== 'live', 'what is live ends with its connection, and goes nowhere');
-    assert((this.#left.at(-1)?.sinceMs ?? nowMs) <= nowMs, 'the first that was left is the first to be taken back');
+    assert((this.#migrated.at(-1)?.sinceMs ?? nowMs) <= nowMs, 'the first that was left is the first to be taken back');
     void this.hold(filter, kind);
-    this.#left.push({ filter, kind, sinceMs: nowMs });
-    this.#leftFilters.set(filter, true);
+    this.#migrated.push({ filter, kind, sinceMs: nowMs });
+    this.#migratedFilters.set(filter, true);
   }
 
   /**
    * Returns whether the topic matches a filter of a migrated session, which its new broker may not have announced yet.
    */
-  isLeft(topicName: string): boolean {
-    if (this.#left.length === 0) return false;
+  matchesMigrated(topicName: string): boolean {
+    if (this.#migrated.length === 0) return false;
     const found: true[] = [];
-    this.#leftFilters.collect(topicName, found);
+    this.#migratedFilters.collect(topicName, found);
     return found.length > 0;
   }
 
@@ -123,25 +124,25 @@ export class FilterAnnouncer {
    * Withdraws and returns the filters of sessions that migrated at least SILENCE_MS ago. By then, each peer has the
    * filter from the new broker or stores all messages.
    */
-  releaseLeft(nowMs: number): readonly string[] {
-    const isDue = ({ sinceMs }: LeftFilter) => nowMs - sinceMs >= SILENCE_MS;
-    if (this.#left[0] === undefined || !isDue(this.#left[0])) return [];
-    const due = this.#left.filter(isDue);
-    this.#left = this.#left.filter((one) => !isDue(one));
+  releaseMigrated(nowMs: number): readonly string[] {
+    const isDue = ({ sinceMs }: MigratedFilter) => nowMs - sinceMs >= SILENCE_MS;
+    if (this.#migrated[0] === undefined || !isDue(this.#migrated[0])) return [];
+    const due = this.#migrated.filter(isDue);
+    this.#migrated = this.#migrated.filter((one) => !isDue(one));
     for (const { filter, kind } of due) {
       this.release(filter, kind);
-      this.#leftFilters.delete(filter);
+      this.#migratedFilters.delete(filter);
     }
-    for (const { filter } of this.#left) this.#leftFilters.set(filter, true);
+    for (const { filter } of this.#migrated) this.#migratedFilters.set(filter, true);
     return due.map(({ filter }) => filter);
   }
 
   /** Sends all filters to a new peer. */
-  tellAll(peer: PeerConnection): void {
+  announceAll(peer: PeerConnection): void {
     for (const kind of FILTER_KINDS)
-      for (const filter of this.#held[kind].keys())
-        peer.send(FrameType.filter, encodeNews({ change: 'add', kind, filter }));
-    peer.send(FrameType.filter, encodeNews({ change: 'known' }));
+      for (const filter of this.#counts[kind].keys())
+        peer.send(FrameType.filter, encodeFilterChange({ change: 'add', kind, filter }));
+    peer.send(FrameType.filter, encodeFilterChange({ change: 'known' }));
   }
 }
 
@@ -149,14 +150,14 @@ const CHANGES: readonly (FilterChange['change'] | undefined)[] = [undefined, 'ad
 const KINDS: readonly (FilterKind | undefined)[] = [undefined, ...FILTER_KINDS];
 
 /** Encodes a filter change as u8 change, u8 kind, filter text. */
-export function encodeNews(news: FilterChange): Buffer {
+export function encodeFilterChange(news: FilterChange): Buffer {
   const change = CHANGES.indexOf(news.change);
   if (news.change === 'known') return Buffer.from([change, 0]);
   return Buffer.concat([Buffer.from([change, KINDS.indexOf(news.kind)]), Buffer.from(news.filter)]);
 }
 
 /** Errors: PROTOCOL_ERROR. */
-export function decodeNews(content: Buffer): FilterChange {
+export function decodeFilterChange(content: Buffer): FilterChange {
   const change = CHANGES[content[0] ?? 0];
   const kind = KINDS[content[1] ?? 0];
   if (change === 'known') return { change };

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type Clock, ManualClock } from '@robustmq/stdx/clock';
-import { decodeNews, encodeNews, FilterAnnouncer } from './filter-announcer.js';
+import { decodeFilterChange, encodeFilterChange, FilterAnnouncer } from './filter-announcer.js';
 import { FilterTable } from './filter-table.js';
 import type { PeerConnection } from './peer-connection.js';
 
@@ -78,7 +78,7 @@ it('a filter is told with its first subscription and taken back with its last; w
   const told = new FilterAnnouncer(() => [
     {
       send: (_type: number, content: Buffer, _awaited?: string, onSettled?: () => void) => {
-        sent.push(JSON.stringify(decodeNews(content)));
+        sent.push(JSON.stringify(decodeFilterChange(content)));
         if (onSettled) settle.push(onSettled);
       },
     } as unknown as PeerConnection, // a partial stub
@@ -93,6 +93,6 @@ it('a filter is told with its first subscription and taken back with its last; w
   expect(sent).toHaveLength(1);
   told.release('a', 'kept');
   expect(sent[1]).toBe('{"change":"remove","kind":"kept","filter":"a"}');
-  expect(() => decodeNews(Buffer.from([9, 1]))).toThrow('not understood here');
-  expect(decodeNews(encodeNews({ change: 'known' }))).toEqual({ change: 'known' });
+  expect(() => decodeFilterChange(Buffer.from([9, 1]))).toThrow('not understood here');
+  expect(decodeFilterChange(encodeFilterChange({ change: 'known' }))).toEqual({ change: 'known' });
 });

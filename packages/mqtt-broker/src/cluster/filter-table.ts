@@ -22,13 +22,13 @@ export type FilterKind = (typeof FILTER_KINDS)[number];
  */
 type Wanted = Record<FilterKind, bigint>;
 
-export interface BrokersWanting {
+export interface SubscribedPeers {
   /** Peers to which the publisher's broker forwards QoS 1 and 2 messages. */
   readonly live: readonly PeerConnection[];
   /** Peers to which QoS 0 messages are forwarded. */
   readonly any: readonly PeerConnection[];
   /** Whether a session reads the topic from the log. */
-  readonly isKept: boolean;
+  readonly isStored: boolean;
   /** Whether a share group with remote members subscribes to the topic. */
   readonly isShared: boolean;
 }
@@ -93,7 +93,7 @@ export class FilterTable {
   }
 
   /** Returns the peers that subscribe to the topic, or undefined if there are none. */
-  match(topicName: string): BrokersWanting | undefined {
+  match(topicName: string): SubscribedPeers | undefined {
     assert(this.#found.length === 0, 'one topic is matched at a time');
     this.#filters.collect(topicName, this.#found);
     if (this.#found.length === 0) return undefined;
@@ -110,7 +110,7 @@ export class FilterTable {
     live &= this.#listed;
     if ((live | kept | shared) === 0n) return undefined;
     const isShared = shared !== 0n;
-    return { live: this.#peersOf(live), any: this.#peersOf(live | kept), isKept: kept !== 0n || isShared, isShared };
+    return { live: this.#peersOf(live), any: this.#peersOf(live | kept), isStored: kept !== 0n || isShared, isShared };
   }
 
   #deleteUnwanted(filter: string, { live, kept, shared }: Wanted): void {

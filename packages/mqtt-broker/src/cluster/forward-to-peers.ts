@@ -3,16 +3,16 @@
 import { assert } from '@robustmq/stdx/assert';
 import { LARGE_BYTES } from '../protocol/frame-reader.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { BrokersWanting } from './filter-table.js';
-import { encodeMessageFrame, type SentElsewhere } from './message-frames.js';
-import type { PayloadAhead } from './payload-chunking.js';
+import type { SubscribedPeers } from './filter-table.js';
+import { encodeMessageFrame, type PeerMessage } from './message-frames.js';
+import type { PayloadTransfer } from './payload-chunking.js';
 import type { FrameOutcome } from './unconfirmed-frames.js';
 
 /**
  * Sends a large payload to the receiving peers before its message is published, so that other messages can be
  * interleaved with its chunks. Returns undefined if the publisher need not wait.
  */
-export function sendPayloadAhead(payload: Buffer, receivers: BrokersWanting['any']): PayloadAhead | undefined {
+export function sendPayloadAhead(payload: Buffer, receivers: SubscribedPeers['any']): PayloadTransfer | undefined {
   assert(payload.length > LARGE_BYTES, 'nobody waits for a small message');
   const sent = receivers.flatMap((peer) => peer.sendAhead(payload) ?? []);
   if (sent.length === 0) return undefined;
@@ -29,9 +29,9 @@ export function sendPayloadAhead(payload: Buffer, receivers: BrokersWanting['any
  */
 export function forwardToPeers(
   message: OutgoingMessage,
-  { live, any }: BrokersWanting,
+  { live, any }: SubscribedPeers,
   onSettled: (outcome: FrameOutcome) => void,
-  sent: SentElsewhere,
+  sent: PeerMessage,
 ): number {
   assert(sent.at === undefined || message.qos > 0, 'QoS 0 is read from no log');
   const receivers = sent.at === undefined ? any : live;

@@ -27,7 +27,7 @@ export class FramedTransport {
   #outgoing: Buffer[] = [];
   #outgoingBytes = 0;
   /** Bytes from earlier iterations that were unsent when the first frame of this iteration was queued. */
-  #leftBytes = 0;
+  #earlierBytes = 0;
   /** Total bytes received, including those of an incomplete frame. */
   bytesRead = 0;
   /** The reason for which the connection was closed. */
@@ -61,7 +61,7 @@ export class FramedTransport {
 
   /** Bytes queued but not yet transmitted. */
   get unsentBytes(): number {
-    return this.#outgoing.length === 0 ? this.#transport.unsentBytes : this.#leftBytes + this.#outgoingBytes;
+    return this.#outgoing.length === 0 ? this.#transport.unsentBytes : this.#earlierBytes + this.#outgoingBytes;
   }
 
   send(type: number, content: Uint8Array): void {
@@ -71,7 +71,7 @@ export class FramedTransport {
   sendEncoded(frame: Buffer): void {
     if (this.#cause !== undefined) return;
     if (this.#outgoing.length === 0) {
-      this.#leftBytes = this.#transport.unsentBytes;
+      this.#earlierBytes = this.#transport.unsentBytes;
       this.#clock.setImmediate(() => this.#flush());
     }
     this.#outgoing.push(frame);

@@ -2,7 +2,7 @@
 // (shared-subscriptions/group-coordinator.ts). Its peers report their members, and the coordinator lends messages to
 // those members:
 //
-//   21 member    JSON: GroupNews          reports a change of a member to the coordinator
+//   21 member    JSON: GroupUpdate          reports a change of a member to the coordinator
 //   22 counted   JSON: GroupMembership    confirms a new member after the group's cursor is persisted
 //   23 lent      u32 number, u8 flags, u32 subscription identifier, u16 shard, u64 offset, u16 length of the client id, client id,
 //                stored-message.ts        a message for that client
@@ -13,7 +13,7 @@
 // stored in a message shard.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { SubscriptionTerms } from '../delivery/session-delivery.js';
+import type { SubscriptionGrant } from '../delivery/session-delivery.js';
 import type { StoredAt } from '../log/message-position.js';
 import { encodeStoredMessage } from '../log/stored-message.js';
 import { MqttError } from '../protocol/errors.js';
@@ -37,7 +37,7 @@ export interface GroupMembership extends GroupName {
  *   - `room`: the client's send window for QoS 1 and 2 messages; 0 while it is offline.
  *   - `all`: marks the end of the broker's initial member snapshot.
  */
-export type GroupNews =
+export type GroupUpdate =
   | (GroupMembership & {
       readonly is: 'come';
       readonly age: 'new' | 'known';
@@ -51,11 +51,11 @@ export type GroupNews =
   | { readonly is: 'room'; readonly clientId: string; readonly room: number }
   | { readonly is: 'all' };
 
-export interface LentMessage {
+export interface ForwardedMessage {
   /** 0 if no outcome is reported to the coordinator. */
   readonly number: number;
   readonly clientId: string;
-  readonly terms: SubscriptionTerms;
+  readonly terms: SubscriptionGrant;
   readonly at: StoredAt | undefined;
   /** A view of the frame. */
   readonly stored: Buffer;
@@ -65,19 +65,19 @@ export interface LentMessage {
  * `done`: the message was delivered, or must not be delivered to any client. `declined`: this client is not authorized
  * to read the topic, but other members may be.
  */
-export type LoanOutcome = 'done' | 'returned' | 'declined';
+export type ForwardOutcome = 'done' | 'returned' | 'declined';
 
-const OUTCOMES: readonly LoanOutcome[] = ['done', 'returned', 'declined'];
+const OUTCOMES: readonly ForwardOutcome[] = ['done', 'returned', 'declined'];
 const Flag = { qos: 0x03, retainAsPublished: 0x04, identifier: 0x08, stored: 0x10 } as const;
 assert(Object.values(Flag).reduce((sum, bits) => sum + bits, 0) === 0x1f, 'each flag has bits of its own');
 const HEAD_BYTES = 21;
 
-export const encodeNews = (news: GroupNews): Buffer => Buffer.from(JSON.stringify(news));
+export const encodeGroupUpdate = (update: GroupUpdate): Buffer => Buffer.from(JSON.stringify(update));
 export const encodeMembership = ({ group, filter, clientId }: GroupMembership): Buffer =>
   Buffer.from(JSON.stringify({ group, filter, clientId }));
 
 /** Errors: TypeError, SyntaxError. */
-export function decodeNews(content: Buffer): GroupNews {
+export function decodeGroupUpdate(content: Buffer): GroupUpdate {
   const fields = object(JSON.parse(content.toString('utf8')), 'member');
   const is = fields['is'];
   if (is === 'all') return { is };
@@ -107,9 +107,9 @@ function membershipOf(fields: Readonly<Record<string, unknown>>): GroupMembershi
   return { clientId: clientId ?? '', group: group ?? '', filter: filter ?? '' };
 }
 
-export function encodeLent(
+export function encodeForwarded(
   message: OutgoingMessage,
-  { number, clientId, terms, at }: Omit<LentMessage, 'stored'>,
+  { number, clientId, terms, at }: Omit<ForwardedMessage, 'stored'>,
 ): Buffer {
   const [identifier] = terms.subscriptionIdentifiers ?? [];
   assert((terms.subscriptionIdentifiers?.length ?? 0) <= 1, 'a shared subscription has one identifier at most');
@@ -129,7 +129,7 @@ export function encodeLent(
 }
 
 /** Errors: RangeError. */
-export function decodeLent(content: Buffer): LentMessage {
+export function decodeForwarded(content: Buffer): ForwardedMessage {
   const flags = content.readUInt8(4);
   const to = HEAD_BYTES + content.readUInt16BE(19);
   const shard = content.readUInt16BE(9);
@@ -147,7 +147,7 @@ export function decodeLent(content: Buffer): LentMessage {
   };
 }
 
-export function encodeOutcome(number: number, outcome: LoanOutcome): Buffer {
+export function encodeOutcome(number: number, outcome: ForwardOutcome): Buffer {
   const bytes = Buffer.allocUnsafe(5);
   bytes.writeUInt32BE(number, 0);
   bytes[4] = OUTCOMES.indexOf(outcome);
@@ -155,7 +155,7 @@ export function encodeOutcome(number: number, outcome: LoanOutcome): Buffer {
 }
 
 /** Errors: PROTOCOL_ERROR, RangeError. */
-export function decodeOutcome(content: Buffer): { readonly number: number; readonly outcome: LoanOutcome } {
+export function decodeOutcome(content: Buffer): { readonly number: number; readonly outcome: ForwardOutcome } {
   const outcome = OUTCOMES[content.readUInt8(4)];
   if (outcome === undefined)
     throw new MqttError('PROTOCOL_ERROR', 'another broker tells of a lent message what is not understood here');

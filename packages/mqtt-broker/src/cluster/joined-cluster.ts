@@ -5,5 +5,5 @@ import type { LowWatermarks } from './low-watermarks.js';
 export interface JoinedCluster {
   readonly others: ClusterView;
   /** The low watermarks of all brokers in the message shards. */
-  readonly floors: LowWatermarks;
+  readonly lowWatermarks: LowWatermarks;
 }

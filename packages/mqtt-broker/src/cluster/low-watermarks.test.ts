@@ -7,41 +7,41 @@ import { LowWatermarks } from './low-watermarks.js';
 it('a floor that was raised without an answer is lowered for a session that comes', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const own = new KillableMeta(meta);
-  const others = { behindFence: () => own, epoch: 7, listed: [], isSettled: true };
-  const floors = new LowWatermarks({ meta: own, tenant: 'default', others });
+  const others = { fencedMeta: () => own, epoch: 7, listed: [], isSettled: true };
+  const lowWatermarks = new LowWatermarks({ meta: own, tenant: 'default', others });
   const stands = async () => (await meta.get('mqtt/default/floors/7'))?.value.toString();
-  await floors.publish([10, 10]);
+  await lowWatermarks.publish([10, 10]);
   own.answers = 'lost';
-  await expect(floors.publish([30, 30])).rejects.toThrow();
+  await expect(lowWatermarks.publish([30, 30])).rejects.toThrow();
   own.answers = 'given';
-  await floors.lowerTo([20, 40]);
+  await lowWatermarks.lowerTo([20, 40]);
   expect(await stands()).toBe('[20,30]');
-  await floors.publish([50, 50]);
+  await lowWatermarks.publish([50, 50]);
   expect(await stands()).toBe('[50,50]'); // the next trim
 });
 
 it('a session that is being taken over when a trimming begins keeps its place in the log', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
-  const others = { behindFence: () => meta, epoch: 7, listed: [], isSettled: true };
-  const floors = new LowWatermarks({ meta, tenant: 'default', others });
+  const others = { fencedMeta: () => meta, epoch: 7, listed: [], isSettled: true };
+  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', others });
   const stands = async () => (await meta.get('mqtt/default/floors/7'))?.value.toString();
-  const isLowered = floors.lowerTo([20]);
-  floors.beginTrim(); // scans the local sessions
+  const isLowered = lowWatermarks.lowerTo([20]);
+  lowWatermarks.beginTrim(); // scans the local sessions
   await isLowered; // the session is now local
-  await floors.agree([90], () => true);
+  await lowWatermarks.agree([90], () => true);
   expect(await stands()).toBe('[20]');
-  floors.beginTrim();
-  await floors.agree([95], () => true);
+  lowWatermarks.beginTrim();
+  await lowWatermarks.agree([95], () => true);
   expect(await stands()).toBe('[95]');
 });
 
 it('a trimming that begins while a session waits to be taken over leaves the floor at its place', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
-  const others = { behindFence: () => meta, epoch: 7, listed: [], isSettled: true };
-  const floors = new LowWatermarks({ meta, tenant: 'default', others });
-  await floors.publish([50]);
-  const isLowered = floors.lowerTo([20]);
-  floors.beginTrim();
+  const others = { fencedMeta: () => meta, epoch: 7, listed: [], isSettled: true };
+  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', others });
+  await lowWatermarks.publish([50]);
+  const isLowered = lowWatermarks.lowerTo([20]);
+  lowWatermarks.beginTrim();
   await isLowered;
   expect((await meta.get('mqtt/default/floors/7'))?.value.toString()).toBe('[20]');
 });
@@ -49,16 +49,16 @@ it('a trimming that begins while a session waits to be taken over leaves the flo
 it('a fleet that is taken over lowers the floor with two writes, however many sessions it has', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const own = new KillableMeta(meta);
-  const others = { behindFence: () => own, epoch: 7, listed: [], isSettled: true };
-  const floors = new LowWatermarks({ meta: own, tenant: 'default', others });
-  await floors.publish([5_000]);
+  const others = { fencedMeta: () => own, epoch: 7, listed: [], isSettled: true };
+  const lowWatermarks = new LowWatermarks({ meta: own, tenant: 'default', others });
+  await lowWatermarks.publish([5_000]);
   const { transact } = own;
   let writes = 0;
   own.transact = (...given) => {
     writes++;
     return transact(...given);
   };
-  await Promise.all(Array.from({ length: 1_000 }, (_, i) => floors.lowerTo([4_000 - i])));
+  await Promise.all(Array.from({ length: 1_000 }, (_, i) => lowWatermarks.lowerTo([4_000 - i])));
   expect((await meta.get('mqtt/default/floors/7'))?.value.toString()).toBe('[3001]');
   expect(writes).toBeLessThanOrEqual(2);
 });

@@ -17,7 +17,7 @@ import type { ClusterView } from './cluster-view.js';
 export interface LowWatermarksDeps {
   readonly meta: MetaClient;
   readonly tenant: string;
-  readonly others: Pick<ClusterView, 'behindFence' | 'epoch' | 'listed' | 'isSettled'>;
+  readonly others: Pick<ClusterView, 'fencedMeta' | 'epoch' | 'listed' | 'isSettled'>;
 }
 
 export class LowWatermarks implements CommonLog {
@@ -37,13 +37,13 @@ export class LowWatermarks implements CommonLog {
 
   constructor({ meta, tenant, others }: LowWatermarksDeps) {
     this.#others = others;
-    this.#meta = others.behindFence(meta);
+    this.#meta = others.fencedMeta(meta);
     this.#prefix = `mqtt/${tenant}/floors/`;
   }
 
   /** Errors: MetaError. */
-  async publish(floor: readonly number[]): Promise<void> {
-    const write = this.#writing.then(() => this.#write(floor));
+  async publish(lowWatermark: readonly number[]): Promise<void> {
+    const write = this.#writing.then(() => this.#write(lowWatermark));
     this.#writing = write.catch(() => {});
     await write;
   }
@@ -52,35 +52,35 @@ export class LowWatermarks implements CommonLog {
    * Writes the watermark. An earlier write with an unknown outcome may still be applied, but cannot overwrite a later
    * write.
    */
-  async #write(floor: readonly number[]): Promise<void> {
-    this.#published = byShard(Math.max, this.#published, floor);
+  async #write(lowWatermark: readonly number[]): Promise<void> {
+    this.#published = byShard(Math.max, this.#published, lowWatermark);
     const key = this.#prefix + this.#others.epoch;
     const last = this.#revision ?? (await this.#meta.get(key))?.modRevision ?? 0;
     this.#revision = undefined;
     const { succeeded, revision } = await this.#meta.transact({
       when: [{ key, target: 'modRevision', is: 'equal', than: last }],
-      then: [{ put: { key, value: Buffer.from(JSON.stringify(floor)) } }],
+      then: [{ put: { key, value: Buffer.from(JSON.stringify(lowWatermark)) } }],
     });
     if (!succeeded) {
-      await this.#write(floor); // an earlier write was just applied
+      await this.#write(lowWatermark); // an earlier write was just applied
       return;
     }
     this.#revision = revision;
-    this.#published = floor;
+    this.#published = lowWatermark;
   }
 
   /** Lowers the watermark to the cursors of an arriving session. Errors: MetaError. */
-  async lowerTo(places: readonly number[]): Promise<void> {
-    this.#lowered = lowest(this.#lowered, places);
+  async lowerTo(positions: readonly number[]): Promise<void> {
+    this.#lowered = lowest(this.#lowered, positions);
     await this.#writing;
-    while (places.some((offset, shard) => offset < (this.#published[shard] ?? 0))) {
-      this.#lowered = lowest(this.#lowered, places); // a trim may have started meanwhile
+    while (positions.some((offset, shard) => offset < (this.#published[shard] ?? 0))) {
+      this.#lowered = lowest(this.#lowered, positions); // a trim may have started meanwhile
       this.#lowering ??= this.#lower().finally(() => {
         this.#lowering = undefined;
       });
       await this.#lowering;
     }
-    const isKept = places.every((offset, shard) => (this.#published[shard] ?? 0) <= offset);
+    const isKept = positions.every((offset, shard) => (this.#published[shard] ?? 0) <= offset);
     assert(isKept, 'whoever has a session has a floor at or below its place');
   }
 
@@ -111,10 +111,10 @@ export class LowWatermarks implements CommonLog {
     // Read all watermarks at one revision. A session may be migrating, but at any single revision some watermark covers
     // it.
     const { kvs } = await this.#meta.range({ prefix: this.#prefix });
-    const floors = kvs.map(({ value }) => decodeFloor(value));
+    const lowWatermarks = kvs.map(({ value }) => decodeLowWatermark(value));
     const known = new Set(kvs.map(({ key }) => key));
     if (epochs.some((one) => !known.has(this.#prefix + one))) return [];
-    return floors.reduce(lowest, needed);
+    return lowWatermarks.reduce(lowest, needed);
   }
 
   /**
@@ -123,7 +123,7 @@ export class LowWatermarks implements CommonLog {
    */
   async of(epoch: number): Promise<readonly number[]> {
     const found = await this.#meta.get(this.#prefix + epoch);
-    return found === undefined ? [] : decodeFloor(found.value);
+    return found === undefined ? [] : decodeLowWatermark(found.value);
   }
 
   /** Deletes the watermark of a stopped broker whose state is no longer needed. Errors: MetaError. */
@@ -133,7 +133,7 @@ export class LowWatermarks implements CommonLog {
 }
 
 /** Errors: TypeError and SyntaxError. */
-function decodeFloor(bytes: Buffer): number[] {
+function decodeLowWatermark(bytes: Buffer): number[] {
   return list(JSON.parse(bytes.toString('utf8')), 'floor').map((offset) => wholeNumber(offset, 'floor'));
 }
 

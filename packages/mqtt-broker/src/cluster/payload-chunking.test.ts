@@ -1,14 +1,14 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { BrokerFrameReader, encodeFrame, FRAME_BYTES_MAX, FrameType } from './broker-frames.js';
-import { ArrivingPayloads, PayloadsAhead } from './payload-chunking.js';
+import { ArrivingPayloads, PayloadTransfers } from './payload-chunking.js';
 
 const MIB = 1024 * 1024;
 
 function start() {
   const clock = new ManualClock();
   const sent: Buffer[] = [];
-  const payloads = new PayloadsAhead(clock, (frame) => sent.push(frame));
+  const payloads = new PayloadTransfers(clock, (frame) => sent.push(frame));
   const arriving = new ArrivingPayloads();
   const reader = new BrokerFrameReader();
   reader.bytesMax = FRAME_BYTES_MAX;
@@ -81,11 +81,11 @@ it('Nobody waits for a broker that is silent, or for more payloads than there is
   const payload = Buffer.alloc(200 * MIB);
   const there = payloads.send(payload)?.there;
   expect(payloads.send(payload)).toBeUndefined();
-  payloads.giveUp();
+  payloads.abandon();
   await there;
   expect(clock.pendingTimers).toBe(0);
   const again = payloads.send(payload)?.there;
-  payloads.giveUp();
+  payloads.abandon();
   await again;
 });
 

@@ -24,12 +24,12 @@ const UNTAKEN_MAX = 8;
  * Time after which the rest of a payload is sent at once. The publisher is paused during the transfer, so its PINGREQ
  * is not answered. At 100 Mbit/s, the entire memory budget for large packets transfers in half this time.
  */
-const COMING_MS_MAX = 20_000;
+const TRANSFER_MS_MAX = 20_000;
 /**
  * Time after which a payload is dropped if its frame has not followed. It covers the transfer to the slowest peer, plus
  * the time to store or reject the message.
  */
-const UNUSED_MS_MAX = COMING_MS_MAX + 10_000;
+const UNUSED_MS_MAX = TRANSFER_MS_MAX + 10_000;
 /**
  * Maximum payload bytes in transit to one peer. The memory budget for large packets also bounds the payloads of
  * connected publishers.
@@ -39,7 +39,7 @@ const NUMBER_BYTES = 4;
 assert(AHEAD_BYTES_MAX >= CONNECTION_OPTIONS.packetNodeBytesMax.standard, 'all large packets find room');
 
 /** A payload that is sent before its message. */
-export interface PayloadAhead {
+export interface PayloadTransfer {
   /** Resolves when the message may be sent. Never rejects. */
   readonly there: Promise<unknown>;
   /** Sends the rest of the payload at once, because its message follows now. */
@@ -52,16 +52,16 @@ interface Payload {
   sentBytes: number;
   /** Limits first the transfer time, and then the time until the frame of the message follows. */
   timer: Timer;
-  readonly onThere: () => void;
+  readonly onSent: () => void;
 }
 
 /** Sends payloads to one peer over one connection. */
-export class PayloadsAhead {
+export class PayloadTransfers {
   readonly #clock: Clock;
   readonly #send: (frame: Buffer) => void;
   /** Payloads in transit. Chunks are sent round-robin, so that a large payload does not block a small one. */
-  readonly #coming: Payload[] = [];
-  readonly #there = new Set<Payload>();
+  readonly #sending: Payload[] = [];
+  readonly #sent = new Set<Payload>();
   #bytes = 0;
   #untaken = 0;
   #last = 0;
@@ -75,17 +75,17 @@ export class PayloadsAhead {
    * Starts sending a payload. Returns undefined if AHEAD_BYTES_MAX would be exceeded; the payload is then sent in its
    * frame.
    */
-  send(bytes: Buffer): PayloadAhead | undefined {
+  send(bytes: Buffer): PayloadTransfer | undefined {
     if (this.#bytes > 0 && this.#bytes + bytes.length > AHEAD_BYTES_MAX) return undefined;
     this.#bytes += bytes.length;
     const number = ++this.#last;
     const sendRest = () => this.#sendRest(number);
-    const there = new Promise<void>((onThere) => {
-      const timer = this.#clock.setTimer(COMING_MS_MAX, sendRest);
-      this.#coming.push({ number, bytes, sentBytes: 0, timer, onThere });
+    const sent = new Promise<void>((onSent) => {
+      const timer = this.#clock.setTimer(TRANSFER_MS_MAX, sendRest);
+      this.#sending.push({ number, bytes, sentBytes: 0, timer, onSent });
     });
     this.#sendPieces();
-    return { there, sendRest };
+    return { there: sent, sendRest };
   }
 
   onTaken(): void {
@@ -95,8 +95,8 @@ export class PayloadsAhead {
 
   /** Returns a short replacement for `frame` if its payload was already sent, and undefined otherwise. */
   withoutPayload(frame: Buffer): Buffer | undefined {
-    if (this.#there.size === 0) return undefined; // the common case
-    for (const payload of this.#there) {
+    if (this.#sent.size === 0) return undefined; // the common case
+    for (const payload of this.#sent) {
       const restBytes = frame.length - payload.bytes.length;
       if (restBytes <= FRAME_LENGTH_BYTES || !payload.bytes.equals(frame.subarray(restBytes))) continue;
       this.#forget(payload);
@@ -106,30 +106,30 @@ export class PayloadsAhead {
   }
 
   /** Abandons all transfers because the peer is unreachable or the connection has closed. */
-  giveUp(): void {
-    for (const payload of [...this.#coming.splice(0), ...this.#there]) {
+  abandon(): void {
+    for (const payload of [...this.#sending.splice(0), ...this.#sent]) {
       this.#forget(payload);
       this.#send(encodeFrame(FrameType.unused, numberOf(payload)));
-      payload.onThere();
+      payload.onSent();
     }
   }
 
   #sendPieces(): void {
     while (this.#untaken < UNTAKEN_MAX) {
-      const payload = this.#coming.shift();
+      const payload = this.#sending.shift();
       if (payload === undefined) return;
       this.#sendPiece(payload);
-      if (payload.sentBytes < payload.bytes.length) this.#coming.push(payload);
-      else this.#onThere(payload);
+      if (payload.sentBytes < payload.bytes.length) this.#sending.push(payload);
+      else this.#onSent(payload);
     }
   }
 
   #sendRest(number: number): void {
-    const place = this.#coming.findIndex((payload) => payload.number === number);
-    const [payload] = place < 0 ? [] : this.#coming.splice(place, 1);
+    const place = this.#sending.findIndex((payload) => payload.number === number);
+    const [payload] = place < 0 ? [] : this.#sending.splice(place, 1);
     if (payload === undefined) return; // already sent or abandoned
     while (payload.sentBytes < payload.bytes.length) this.#sendPiece(payload);
-    this.#onThere(payload);
+    this.#onSent(payload);
   }
 
   #sendPiece(payload: Payload): void {
@@ -141,19 +141,19 @@ export class PayloadsAhead {
   }
 
   /** Called when the last chunk of a payload was sent. All later frames arrive after that chunk. */
-  #onThere(payload: Payload): void {
+  #onSent(payload: Payload): void {
     payload.timer.cancel();
     payload.timer = this.#clock.setTimer(UNUSED_MS_MAX, () => {
       this.#forget(payload);
       this.#send(encodeFrame(FrameType.unused, numberOf(payload)));
     });
-    this.#there.add(payload);
-    payload.onThere();
+    this.#sent.add(payload);
+    payload.onSent();
   }
 
   #forget(payload: Payload): void {
     payload.timer.cancel();
-    this.#there.delete(payload);
+    this.#sent.delete(payload);
     this.#bytes -= payload.bytes.length;
     assert(this.#bytes >= 0, 'a payload is forgotten once');
   }

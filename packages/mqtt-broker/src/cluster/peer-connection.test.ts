@@ -5,7 +5,7 @@ import { type Clock, ManualClock } from '@robustmq/stdx/clock';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
-import { backlogKinds, type HeldPublisher } from '../limits/backlog.js';
+import { backlogKinds, type PausablePublisher } from '../limits/backlog.js';
 import { transportPair } from '../testing/transport-pair.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { encodeFrame, FrameType } from './broker-frames.js';
@@ -37,18 +37,18 @@ function pair(ofOlder: Partial<PeerConnectionDeps> = {}, ofYounger: Partial<Peer
   /** Bytes that the slow network has not transferred yet. */
   let unsentBytes = 0;
   let writes = 0;
-  const common = { clock, logger: nullLogger, troubles: new LimitedLog(clock, nullLogger), secret: 'x' };
+  const common = { clock, logger: nullLogger, failures: new LimitedLog(clock, nullLogger), secret: 'x' };
   const depsOf = (epoch: number, more: Partial<PeerConnectionDeps>): PeerConnectionDeps => ({
     ...common,
     self: { cluster: 'c', node: epoch, epoch },
     tickets: { highest: 0 },
-    sessionsHere: () => 0,
+    localSessions: () => 0,
     isImpaired: () => false,
     unconfirmedBytesMax: 10_000,
     backlogs: backlogKinds(clock),
     onDropped: () => dropped.push(epoch),
     onFrame: () => {},
-    onHeard: () => {},
+    onReachabilityChange: () => {},
     network: { dial: async () => 'refused' },
     ...more,
   });
@@ -369,7 +369,7 @@ it('a connection stays while a large message takes long to pass', async () => {
 
 function heldPublisher() {
   const held: string[] = [];
-  const publisher: HeldPublisher = {
+  const publisher: PausablePublisher = {
     owesAcks: false,
     holdReading: () => held.push('waits'),
     releaseReading: () => held.push('goes on'),
@@ -555,7 +555,7 @@ it('a name that is not known here is said once, with what to do, also of a young
     await settle(); // it has arrived by then
     throw Object.assign(new Error('getaddrinfo ENOTFOUND pc2'), { code: 'ENOTFOUND' });
   };
-  pair({ network: { dial }, troubles: new LimitedLog(clock, logger, { level: 'warn' }) });
+  pair({ network: { dial }, failures: new LimitedLog(clock, logger, { level: 'warn' }) });
   for (let i = 0; i < 4; i++) {
     await settle();
     clock.advance(250);

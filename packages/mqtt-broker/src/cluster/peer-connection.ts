@@ -18,13 +18,18 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { later, type Moment, momentOf } from '@robustmq/stdx/moment';
-import { Backlog, type BacklogKinds, type HeldPublisher, NO_LIMITS } from '../limits/backlog.js';
+import { Backlog, type BacklogKinds, NO_LIMITS, type PausablePublisher } from '../limits/backlog.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { type BrokerFrame, encodeFrame, FrameType, isNumbered } from './broker-frames.js';
-import { type BrokerIdentity, type GreetedPeer, type HandshakeResult, initiateHandshake } from './broker-handshake.js';
+import {
+  type BrokerIdentity,
+  type HandshakePeer,
+  type HandshakeResult,
+  initiateHandshake,
+} from './broker-handshake.js';
 import type { FramedTransport, FrameReceiver } from './framed-transport.js';
-import { ArrivingPayloads, type PayloadAhead, PayloadsAhead } from './payload-chunking.js';
+import { ArrivingPayloads, type PayloadTransfer, PayloadTransfers } from './payload-chunking.js';
 import { RemotePublishers } from './remote-backpressure.js';
 import { type Awaited, type FrameOutcome, UnconfirmedFrames } from './unconfirmed-frames.js';
 
@@ -36,8 +41,8 @@ export const REACHABLE_MS = 2_000;
  */
 export const IDLE_MS_MAX = 6_000;
 /** Upper bound for transferring the largest message at 20 Mbit/s. */
-const PASSING_MS_MAX = 120_000;
-const DIAL_AGAIN_MS = 250;
+const TRANSIENT_MS_MAX = 120_000;
+const REDIAL_MS = 250;
 /**
  * Minimum QoS 0 buffer per peer, even if `unconfirmedBytesMax` is lower. A few thousand clients can publish this much
  * in one event-loop iteration.
@@ -71,7 +76,7 @@ export interface PeerConnectionDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Rate-limited log for recurring problems that need an operator's attention. */
-  readonly troubles: LimitedLog;
+  readonly failures: LimitedLog;
   readonly network: BrokerDialer;
   readonly self: BrokerIdentity;
   readonly secret: string;
@@ -81,22 +86,22 @@ export interface PeerConnectionDeps {
   /** The highest ticket known to this broker. */
   readonly tickets: { highest: number };
   /** Returns the number of local persistent sessions. */
-  readonly sessionsHere: () => number;
+  readonly localSessions: () => number;
   /** Returns whether this node is unhealthy, so that clients are better served by peers. */
   readonly isImpaired: () => boolean;
   /** Called when a message is dropped because the buffer for the peer is full. */
   readonly onDropped: (node: number) => void;
   readonly onFrame: (frame: BrokerFrame, from: PeerConnection) => void;
   /** Called when the peer becomes reachable or unreachable. */
-  readonly onHeard: (peer: PeerConnection) => void;
+  readonly onReachabilityChange: (peer: PeerConnection) => void;
 }
 
-export interface PeerPlace extends GreetedPeer {
+export interface PeerLocation extends HandshakePeer {
   readonly address: string;
 }
 
 export class PeerConnection {
-  readonly #place: PeerPlace;
+  readonly #location: PeerLocation;
   readonly #deps: PeerConnectionDeps;
   /** Applies backpressure to publishers that send faster than the peer receives. */
   readonly #backlog: Backlog;
@@ -107,32 +112,32 @@ export class PeerConnection {
   readonly publishers: RemotePublishers;
   #frames: FramedTransport | undefined;
   /** Sends large payloads ahead of their messages on this connection. Undefined if the peer does not support that. */
-  #payloads: PayloadsAhead | undefined;
+  #payloads: PayloadTransfers | undefined;
   #arriving = new ArrivingPayloads();
   /** How many of the peer's numbered frames were applied here, and how many of them were confirmed to the peer. */
-  #inForce = 0;
-  #toldInForce = 0;
-  #beat = 0;
+  #applied = 0;
+  #acknowledged = 0;
+  #heartbeat = 0;
   /** Send times of the unanswered heartbeats, by number. */
-  readonly #beats = new Map<number, Moment>();
-  #lastBeatMs = Number.NEGATIVE_INFINITY;
-  #lastHeard: Moment;
+  readonly #heartbeats = new Map<number, Moment>();
+  #lastHeartbeatMs = Number.NEGATIVE_INFINITY;
+  #lastAnswered: Moment;
   /** The bytes received on this connection, and the time at which that count last increased. */
   #read = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
   /**
    * QoS 0 bytes sent since the last large QoS 0 message or since the connection opened. Counted separately so that
    * large messages, including resent ones, do not use up the buffer for other messages.
    */
-  #behindLargeBytes = 0;
+  #bytesSinceLarge = 0;
   /** QoS 0 messages are accepted only after a response to a heartbeat that was sent at or after this time. */
-  #fleetingFromMs = 0;
+  #qos0FromMs = 0;
   #state: 'open' | 'closed' = 'open';
-  #wasHeard: 'yes' | 'no' = 'no';
+  #wasReachable: 'yes' | 'no' = 'no';
   /**
    * Whether the peer is consuming data, and when it last did. Publishers are paused only for a peer that is consuming.
    */
-  #takes: 'yes' | 'no' = 'no';
-  #lastTakenMs = Number.NEGATIVE_INFINITY;
+  #isConsuming: 'yes' | 'no' = 'no';
+  #lastConsumedMs = Number.NEGATIVE_INFINITY;
   /** Unsent bytes at the previous heartbeat tick. */
   #unsentBytes = 0;
   /** Number of persistent sessions on the peer, as of its last heartbeat. */
@@ -140,7 +145,7 @@ export class PeerConnection {
   /** Whether the peer's last heartbeat reported it as unhealthy. Earlier versions never report this. */
   isImpaired = false;
   /** Whether the peer supports requests to pause its publishers. Earlier versions do not. */
-  #holdsPublishers: 'yes' | 'no' = 'no';
+  #pausesPublishers: 'yes' | 'no' = 'no';
   /** How far the peer's clock is ahead of the local clock; undefined while the skew is within CLOCK_SKEW_MS_MAX. */
   clockSkewMs: number | undefined;
   #port: 'open' | 'refuses' = 'open';
@@ -149,38 +154,38 @@ export class PeerConnection {
   /** True until the peer's host name has resolved, or a warning about the name has been logged. */
   #nameMayBeWrong = true;
   #dialing: 'no' | 'yes' = 'no';
-  #beatTimer: Timer | undefined;
+  #heartbeatTimer: Timer | undefined;
   #dialTimer: Timer | undefined;
-  constructor(place: PeerPlace, deps: PeerConnectionDeps) {
-    this.#place = place;
+  constructor(place: PeerLocation, deps: PeerConnectionDeps) {
+    this.#location = place;
     this.#deps = deps;
     const { backlogs, unconfirmedBytesMax } = deps;
     this.#backlog = new Backlog(backlogs.brokers, { ...NO_LIMITS, bytesMax: unconfirmedBytesMax });
     this.#unconfirmed = new UnconfirmedFrames(this.#backlog);
     this.queues = new Backlog(backlogs.elsewhere, NO_LIMITS);
     this.publishers = new RemotePublishers(deps.clock, (type, content) => {
-      if (this.#holdsPublishers === 'yes') this.#frames?.send(type, content);
+      if (this.#pausesPublishers === 'yes') this.#frames?.send(type, content);
     });
-    this.#lastHeard = later(momentOf(deps.clock), -REACHABLE_MS); // initially unreachable
-    this.#armBeat();
+    this.#lastAnswered = later(momentOf(deps.clock), -REACHABLE_MS); // initially unreachable
+    this.#armHeartbeat();
     void this.#dial();
   }
 
   get node(): number {
-    return this.#place.node;
+    return this.#location.node;
   }
 
   get epoch(): number {
-    return this.#place.epoch;
+    return this.#location.epoch;
   }
 
   get isHeard(): boolean {
-    return this.#state === 'open' && this.#deps.clock.now() - this.#lastHeard.nowMs < REACHABLE_MS;
+    return this.#state === 'open' && this.#deps.clock.now() - this.#lastAnswered.nowMs < REACHABLE_MS;
   }
 
   /** The local send time of the newest answered heartbeat. */
   get lastHeard(): Moment {
-    return this.#lastHeard;
+    return this.#lastAnswered;
   }
 
   /**
@@ -188,8 +193,8 @@ export class PeerConnection {
    * for a long time.
    */
   get lastSignMs(): number {
-    const isPassing = this.#frames !== undefined && this.#read.atMs - this.#lastHeard.nowMs < PASSING_MS_MAX;
-    return isPassing ? Math.max(this.#lastHeard.nowMs, this.#read.atMs) : this.#lastHeard.nowMs;
+    const isTransient = this.#frames !== undefined && this.#read.atMs - this.#lastAnswered.nowMs < TRANSIENT_MS_MAX;
+    return isTransient ? Math.max(this.#lastAnswered.nowMs, this.#read.atMs) : this.#lastAnswered.nowMs;
   }
 
   /** Whether the peer's address accepted a connection earlier and now refuses connections. */
@@ -198,7 +203,7 @@ export class PeerConnection {
   }
 
   get inForce(): number {
-    return this.#inForce;
+    return this.#applied;
   }
 
   get unconfirmedBytes(): number {
@@ -207,7 +212,7 @@ export class PeerConnection {
 
   /** Whether the local broker started after the peer. */
   get #isYounger(): boolean {
-    return this.#deps.self.epoch > this.#place.epoch;
+    return this.#deps.self.epoch > this.#location.epoch;
   }
 
   /**
@@ -223,7 +228,7 @@ export class PeerConnection {
   }
 
   /** Sends a large payload ahead of its message. Returns undefined if the peer is unreachable. */
-  sendAhead(payload: Buffer): PayloadAhead | undefined {
+  sendAhead(payload: Buffer): PayloadTransfer | undefined {
     return this.isHeard ? this.#payloads?.send(payload) : undefined;
   }
 
@@ -235,7 +240,7 @@ export class PeerConnection {
     }
     const rest = this.#payloads?.withoutPayload(frame);
     if (rest === undefined && this.#unconfirmed.bytesBesideLargest(frame) > this.#deps.unconfirmedBytesMax) {
-      this.#deps.onDropped(this.#place.node);
+      this.#deps.onDropped(this.#location.node);
       onSettled('unheard');
       return;
     }
@@ -243,8 +248,8 @@ export class PeerConnection {
   }
 
   /** Pauses the publisher if the peer is lagging. Call after sending the publisher's message. */
-  holdIfBehind(publisher: HeldPublisher): void {
-    if (this.#takes === 'yes') this.#backlog.holdIfFull(publisher);
+  holdIfBehind(publisher: PausablePublisher): void {
+    if (this.#isConsuming === 'yes') this.#backlog.holdIfFull(publisher);
   }
 
   /** `sent` is written instead of `frame` on the current connection. */
@@ -267,20 +272,20 @@ export class PeerConnection {
     assert(!isNumbered(frame[4] ?? 0), 'what is gone with its connection is not counted');
     const rest = this.#payloads?.withoutPayload(frame);
     const { length } = rest ?? frame;
-    const fleetingBytes = this.#frames.unsentBytes - this.#unconfirmed.bytes; // a lower bound; some is in transit
+    const qos0Bytes = this.#frames.unsentBytes - this.#unconfirmed.bytes; // a lower bound; some is in transit
     const bytesMax = Math.max(QOS0_BYTES_MIN, this.#deps.unconfirmedBytesMax);
     const isLarge = length > bytesMax; // only one such message fits
-    const hasRoom = fleetingBytes <= bytesMax || (!isLarge && this.#behindLargeBytes <= bytesMax);
-    if (rest === undefined && !hasRoom) {
-      this.#deps.onDropped(this.#place.node);
+    const hasCapacity = qos0Bytes <= bytesMax || (!isLarge && this.#bytesSinceLarge <= bytesMax);
+    if (rest === undefined && !hasCapacity) {
+      this.#deps.onDropped(this.#location.node);
       return;
     }
     this.#frames.sendEncoded(rest ?? frame);
-    this.#behindLargeBytes = isLarge ? 0 : this.#behindLargeBytes + length;
+    this.#bytesSinceLarge = isLarge ? 0 : this.#bytesSinceLarge + length;
   }
 
   /** Replaces the current connection with a new one. */
-  attach({ frames, inForce, payloads, early }: HandshakeResult): void {
+  attach({ frames, inForce: applied, payloads, early }: HandshakeResult): void {
     if (this.#state === 'closed') {
       frames.close('this broker has nothing more to say to that one');
       return;
@@ -291,22 +296,22 @@ export class PeerConnection {
     before?.destroy('there is a newer connection');
     this.#dialTimer?.cancel();
     this.#port = 'open';
-    this.#confirm(inForce);
-    this.#toldInForce = this.#inForce; // confirmed in the handshake
+    this.#confirm(applied);
+    this.#acknowledged = this.#applied; // confirmed in the handshake
     this.#frames = frames;
     this.#endConnection();
     if (payloads === 'ahead')
-      this.#payloads = new PayloadsAhead(this.#deps.clock, (frame) => frames.sendEncoded(frame));
+      this.#payloads = new PayloadTransfers(this.#deps.clock, (frame) => frames.sendEncoded(frame));
     for (const frame of this.#unconfirmed.values()) frames.sendEncoded(frame);
-    this.#behindLargeBytes = 0;
-    this.#beats.clear();
-    this.#fleetingFromMs = this.#deps.clock.now();
-    this.#sendBeat();
+    this.#bytesSinceLarge = 0;
+    this.#heartbeats.clear();
+    this.#qos0FromMs = this.#deps.clock.now();
+    this.#sendHeartbeat();
     const receiver: FrameReceiver = {
       onFrame: (frame) => {
         if (this.#frames === frames) this.#onFrame(frame);
       },
-      onRead: () => this.#sayInForce(),
+      onRead: () => this.#sendAck(),
       onClose: (cause) => {
         if (this.#frames === frames) this.#onDisconnected(cause);
       },
@@ -326,7 +331,7 @@ export class PeerConnection {
   close(): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
-    this.#beatTimer?.cancel();
+    this.#heartbeatTimer?.cancel();
     this.#dialTimer?.cancel();
     this.#frames?.close('this broker is done with that one');
     this.#frames = undefined;
@@ -338,11 +343,11 @@ export class PeerConnection {
   #onFrame(frame: BrokerFrame): void {
     const { type, content } = frame;
     if (type === FrameType.beat) {
-      this.#readBeat(content);
-      this.#frames?.send(FrameType.answer, this.#beatOf(content.readUInt32BE(0)));
-      if (!this.#isYounger) this.#sendBeat(); // in the same write as the response
+      this.#readHeartbeat(content);
+      this.#frames?.send(FrameType.answer, this.#heartbeatOf(content.readUInt32BE(0)));
+      if (!this.#isYounger) this.#sendHeartbeat(); // in the same write as the response
     } else if (type === FrameType.answer) {
-      this.#readBeat(content);
+      this.#readHeartbeat(content);
       this.#onAnswer(content);
     } else if (type === FrameType.inForce) this.#confirm(Number(content.readBigUInt64BE(0)));
     else if (type === FrameType.piece) {
@@ -352,17 +357,17 @@ export class PeerConnection {
     else if (type === FrameType.unused) this.#arriving.forget(frame);
     else if (type === FrameType.behind) this.#onFrame(this.#arriving.complete(frame));
     else if (type !== FrameType.message || !this.isHeldUp()) {
-      if (isNumbered(type)) this.#inForce++;
+      if (isNumbered(type)) this.#applied++;
       this.#deps.onFrame(frame, this);
     }
   }
 
-  #confirm(inForce: number): void {
+  #confirm(applied: number): void {
     const { messages } = this.#backlog;
-    this.#unconfirmed.confirm(inForce);
+    this.#unconfirmed.confirm(applied);
     if (this.#backlog.messages < messages) {
-      this.#lastTakenMs = this.#deps.clock.now();
-      this.#takes = 'yes';
+      this.#lastConsumedMs = this.#deps.clock.now();
+      this.#isConsuming = 'yes';
     }
   }
 
@@ -370,14 +375,14 @@ export class PeerConnection {
    * Updates whether the peer is consuming data. Heartbeats queue after earlier frames, so a busy peer can appear
    * unreachable while it is still reading, for example a single large message.
    */
-  #noteTakes(): void {
+  #updateConsuming(): void {
     const nowMs = this.#deps.clock.now();
     const unsentBytes = this.#frames?.unsentBytes ?? this.#unsentBytes;
-    if (unsentBytes < this.#unsentBytes) this.#lastTakenMs = nowMs;
+    if (unsentBytes < this.#unsentBytes) this.#lastConsumedMs = nowMs;
     this.#unsentBytes = unsentBytes;
-    const takes = nowMs - Math.max(this.#lastHeard.nowMs, this.#lastTakenMs) < REACHABLE_MS ? 'yes' : 'no';
-    if (takes === 'no' && this.#takes === 'yes') this.#backlog.releaseAll();
-    this.#takes = takes;
+    const takes = nowMs - Math.max(this.#lastAnswered.nowMs, this.#lastConsumedMs) < REACHABLE_MS ? 'yes' : 'no';
+    if (takes === 'no' && this.#isConsuming === 'yes') this.#backlog.releaseAll();
+    this.#isConsuming = takes;
   }
 
   /**
@@ -386,30 +391,30 @@ export class PeerConnection {
    */
   isHeldUp(): boolean {
     const nowMs = this.#deps.clock.now();
-    if (nowMs - Math.max(this.#lastHeard.nowMs, this.#fleetingFromMs) >= REACHABLE_MS) this.#fleetingFromMs = nowMs;
-    return this.#lastHeard.nowMs < this.#fleetingFromMs;
+    if (nowMs - Math.max(this.#lastAnswered.nowMs, this.#qos0FromMs) >= REACHABLE_MS) this.#qos0FromMs = nowMs;
+    return this.#lastAnswered.nowMs < this.#qos0FromMs;
   }
 
   /** Sends one cumulative acknowledgement for all frames of a read. */
-  #sayInForce(): void {
-    if (this.#toldInForce === this.#inForce) return;
-    assert(this.#inForce > this.#toldInForce, 'what is in force stays so');
-    this.#toldInForce = this.#inForce;
+  #sendAck(): void {
+    if (this.#acknowledged === this.#applied) return;
+    assert(this.#applied > this.#acknowledged, 'what is in force stays so');
+    this.#acknowledged = this.#applied;
     const content = Buffer.allocUnsafe(8);
-    content.writeBigUInt64BE(BigInt(this.#inForce));
+    content.writeBigUInt64BE(BigInt(this.#applied));
     this.#frames?.send(FrameType.inForce, content);
   }
 
   #onAnswer(content: Buffer): void {
     const number = content.readUInt32BE(0);
-    const sent = this.#beats.get(number);
+    const sent = this.#heartbeats.get(number);
     if (sent === undefined) return;
     if (this.#deps.clock.now() - sent.nowMs < REACHABLE_MS && content.length > WALL_TIME_AT)
       // A late response carries a stale time.
       this.#compareClocks(Number(content.readBigUInt64BE(WALL_TIME_AT)));
-    for (const earlier of this.#beats.keys()) if (earlier <= number) this.#beats.delete(earlier);
-    if (sent.nowMs >= this.#lastHeard.nowMs) this.#lastHeard = sent;
-    this.#noteHeard();
+    for (const earlier of this.#heartbeats.keys()) if (earlier <= number) this.#heartbeats.delete(earlier);
+    if (sent.nowMs >= this.#lastAnswered.nowMs) this.#lastAnswered = sent;
+    this.#updateReachability();
   }
 
   /** Measures and logs clock skew. Earlier versions do not send their time. */
@@ -420,7 +425,7 @@ export class PeerConnection {
     this.clockSkewMs = isSkewed ? aheadMs : undefined;
     if (isSkewed === wasSkewed) return;
     const { logger } = this.#deps;
-    const { node } = this.#place;
+    const { node } = this.#location;
     if (!isSkewed) logger.info({ node }, 'the clocks of this node and another one agree again');
     else
       logger.warn(
@@ -429,67 +434,67 @@ export class PeerConnection {
       );
   }
 
-  #armBeat(): void {
-    this.#beatTimer = this.#deps.clock.setTimer(HEARTBEAT_MS, () => {
-      this.#armBeat();
-      const isDue = this.#isYounger || this.#deps.clock.now() - this.#lastBeatMs > HEARTBEAT_MS;
-      if (isDue) this.#sendBeat(); // otherwise one was sent with a response
-      this.#noteHeard();
-      this.#noteTakes();
-      this.#noteRead();
+  #armHeartbeat(): void {
+    this.#heartbeatTimer = this.#deps.clock.setTimer(HEARTBEAT_MS, () => {
+      this.#armHeartbeat();
+      const isDue = this.#isYounger || this.#deps.clock.now() - this.#lastHeartbeatMs > HEARTBEAT_MS;
+      if (isDue) this.#sendHeartbeat(); // otherwise one was sent with a response
+      this.#updateReachability();
+      this.#updateConsuming();
+      this.#recordRead();
     });
   }
 
-  #noteRead(): void {
+  #recordRead(): void {
     const nowMs = this.#deps.clock.now();
     const bytes = this.#frames?.bytesRead ?? 0;
     if (bytes !== this.#read.bytes) this.#read = { bytes, atMs: nowMs };
-    const silentMs = nowMs - Math.max(this.#lastHeard.nowMs, this.#read.atMs);
-    if (silentMs > IDLE_MS_MAX && this.#beats.size * HEARTBEAT_MS >= IDLE_MS_MAX)
+    const silentMs = nowMs - Math.max(this.#lastAnswered.nowMs, this.#read.atMs);
+    if (silentMs > IDLE_MS_MAX && this.#heartbeats.size * HEARTBEAT_MS >= IDLE_MS_MAX)
       this.#frames?.destroy('nothing was heard for too long');
   }
 
-  #sendBeat(): void {
+  #sendHeartbeat(): void {
     if (this.#frames === undefined) return;
     const sent = momentOf(this.#deps.clock);
-    this.#lastBeatMs = sent.nowMs;
-    this.#beats.set(++this.#beat, sent);
-    this.#frames.send(FrameType.beat, this.#beatOf(this.#beat));
+    this.#lastHeartbeatMs = sent.nowMs;
+    this.#heartbeats.set(++this.#heartbeat, sent);
+    this.#frames.send(FrameType.beat, this.#heartbeatOf(this.#heartbeat));
   }
 
-  #beatOf(number: number): Buffer {
+  #heartbeatOf(number: number): Buffer {
     const content = Buffer.allocUnsafe(HOLDS_AT + 1);
     content.writeUInt32BE(number, 0);
     content.writeBigUInt64BE(BigInt(this.#deps.tickets.highest), 4);
-    content.writeUInt32BE(this.#deps.sessionsHere(), 12);
+    content.writeUInt32BE(this.#deps.localSessions(), 12);
     content.writeBigUInt64BE(BigInt(this.#deps.clock.wallTime()), WALL_TIME_AT);
     content.writeUInt8(this.#deps.isImpaired() ? 1 : 0, IMPAIRED_AT);
     content.writeUInt8(1, HOLDS_AT);
     return content;
   }
 
-  #readBeat(content: Buffer): void {
+  #readHeartbeat(content: Buffer): void {
     const { tickets } = this.#deps;
     this.sessions = content.readUInt32BE(12);
     this.isImpaired = content[IMPAIRED_AT] === 1;
-    this.#holdsPublishers = content[HOLDS_AT] === 1 ? 'yes' : 'no';
+    this.#pausesPublishers = content[HOLDS_AT] === 1 ? 'yes' : 'no';
     tickets.highest = Math.max(tickets.highest, Number(content.readBigUInt64BE(4)));
   }
 
-  #noteHeard(): void {
-    const isHeard = this.isHeard ? 'yes' : 'no';
-    if (isHeard === this.#wasHeard) return;
-    this.#wasHeard = isHeard;
-    if (isHeard === 'no') {
+  #updateReachability(): void {
+    const isReachable = this.isHeard ? 'yes' : 'no';
+    if (isReachable === this.#wasReachable) return;
+    this.#wasReachable = isReachable;
+    if (isReachable === 'no') {
       this.queues.releaseAll();
       this.#unconfirmed.stopWaiting();
-      this.#payloads?.giveUp();
-    } else this.#takes = 'yes';
-    this.#deps.onHeard(this);
+      this.#payloads?.abandon();
+    } else this.#isConsuming = 'yes';
+    this.#deps.onReachabilityChange(this);
   }
 
   #onDisconnected(cause: string): void {
-    const { node } = this.#place;
+    const { node } = this.#location;
     this.#deps.logger.debug({ node, cause }, 'the connection to another broker ended');
     this.#frames = undefined;
     this.#endConnection();
@@ -499,7 +504,7 @@ export class PeerConnection {
   /** Drops payloads in transit and resumes paused publishers, because the peer's resume request may have been lost. */
   #endConnection(): void {
     this.queues.releaseAll();
-    this.#payloads?.giveUp();
+    this.#payloads?.abandon();
     this.#payloads = undefined;
     this.#arriving = new ArrivingPayloads();
   }
@@ -508,20 +513,20 @@ export class PeerConnection {
   async #dial(): Promise<void> {
     if (this.#dialing === 'yes') return;
     this.#dialing = 'yes';
-    const { clock, logger, troubles } = this.#deps;
-    const { node, address } = this.#place;
+    const { clock, logger, failures } = this.#deps;
+    const { node, address } = this.#location;
     try {
       await this.#tryPort();
     } catch (error) {
       const needsHelp = error instanceof MqttError && error.code === 'NOT_AUTHORIZED';
       if (needsHelp)
-        troubles.say(
+        failures.say(
           { node, address, error: error.message },
           'another broker does not take this one for one of its cluster',
         );
       else if (isUnknownName(error) && this.#nameMayBeWrong) {
         this.#nameMayBeWrong = false;
-        troubles.say(
+        failures.say(
           { node, address, error: errorMessage(error) },
           'another broker cannot be reached, because its name is not known here: if it runs, set advertise_host there',
         );
@@ -530,18 +535,18 @@ export class PeerConnection {
     this.#dialing = 'no';
     if (this.#state === 'closed' || this.#frames !== undefined) return;
     this.#dialTimer?.cancel();
-    this.#dialTimer = clock.setTimer(DIAL_AGAIN_MS, () => void this.#dial());
+    this.#dialTimer = clock.setTimer(REDIAL_MS, () => void this.#dial());
   }
 
   async #tryPort(): Promise<void> {
     assert(this.#state === 'open', 'nobody dials a broker that is gone');
-    const transport = await this.#deps.network.dial(this.#place.address, this.#takenAt);
+    const transport = await this.#deps.network.dial(this.#location.address, this.#takenAt);
     this.#nameMayBeWrong = false;
     this.#port = transport === 'refused' ? 'refuses' : 'open';
     if (transport === 'refused') return;
     this.#takenAt = transport.peer.address;
     if (this.#isYounger)
-      this.attach(await initiateHandshake(transport, { ...this.#place, inForce: this.#inForce }, this.#deps));
+      this.attach(await initiateHandshake(transport, { ...this.#location, inForce: this.#applied }, this.#deps));
     else hangUp(transport); // the younger peer connects
   }
 }

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { backlogKinds } from '../limits/backlog.js';
-import type { BrokerState, ListedBroker, Unheard } from './broker-list.js';
+import type { BrokerState, ListedBroker, Unreachability } from './broker-list.js';
 import { PeerConnections } from './peer-connections.js';
 
 const nothing = () => {};
@@ -13,20 +13,20 @@ const listed = (epoch: number, state: BrokerState): ListedBroker => {
 /** Creates a PeerConnections whose peers never respond. */
 function peersOf(
   clock: ManualClock,
-  onLook: (unheard: ReadonlyMap<number, Unheard>) => void = nothing,
+  onCheck: (unheard: ReadonlyMap<number, Unreachability>) => void = nothing,
 ): PeerConnections {
   return new PeerConnections({
     ...{ clock, logger: nullLogger, secret: 'x', self: { cluster: 'c', node: 1, epoch: 1 }, tickets: { highest: 0 } },
     ...{ network: { dial: () => new Promise(nothing) }, unconfirmedBytesMax: 10_000 },
-    ...{ sessionsHere: () => 0, isImpaired: () => false },
+    ...{ localSessions: () => 0, isImpaired: () => false },
     backlogs: backlogKinds(clock),
-    ...{ onDropped: nothing, onFrame: nothing, onCome: nothing, onGone: nothing, onLook },
+    ...{ onDropped: nothing, onFrame: nothing, onPeerJoined: nothing, onPeerLeft: nothing, onCheck },
   });
 }
 
 it('a broker that is joining has a minute, and is silent 15 s after it serves', async () => {
   const clock = new ManualClock();
-  let found: ReadonlyMap<number, Unheard> = new Map();
+  let found: ReadonlyMap<number, Unreachability> = new Map();
   const peers = peersOf(clock, (unheard) => {
     found = unheard;
   });
@@ -34,7 +34,7 @@ it('a broker that is joining has a minute, and is silent 15 s after it serves', 
   peers.follow([listed(2, 'joining'), listed(3, 'joining')]);
   await clock.advanceAndSettle(40_000);
   expect([...found]).toEqual([]);
-  expect(peers.hearsNobody).toBe(true); // this broker may still be partitioned
+  expect(peers.isIsolated).toBe(true); // this broker may still be partitioned
   peers.follow([listed(2, 'serving'), listed(3, 'joining')]);
   await clock.advanceAndSettle(14_000);
   expect([...found]).toEqual([]);
@@ -48,9 +48,9 @@ it('a broker that is joining has a minute, and is silent 15 s after it serves', 
 it('a broker whose others have all left may be cut off from them; one that never had any is not', () => {
   const peers = peersOf(new ManualClock());
   peers.follow([]);
-  expect(peers.hearsNobody).toBe(false);
+  expect(peers.isIsolated).toBe(false);
   peers.follow([listed(2, 'serving')]);
   peers.follow([]);
-  expect([peers.size, peers.hearsNobody]).toEqual([0, true]);
+  expect([peers.size, peers.isIsolated]).toEqual([0, true]);
   peers.close();
 });

@@ -7,8 +7,8 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Moment } from '@robustmq/stdx/moment';
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { acceptHandshake, type GreetedPeer, HANDSHAKE_MS_MAX } from './broker-handshake.js';
-import type { ListedBroker, Unheard } from './broker-list.js';
+import { acceptHandshake, HANDSHAKE_MS_MAX, type HandshakePeer } from './broker-handshake.js';
+import type { ListedBroker, Unreachability } from './broker-list.js';
 import { IDLE_MS_MAX, PeerConnection, type PeerConnectionDeps } from './peer-connection.js';
 
 /** If two brokers cannot reach each other for this long, one of them is evicted. */
@@ -27,30 +27,30 @@ const HANDSHAKES_MAX = 64;
 assert(CERTAIN_MS < SILENCE_MS, 'nobody counts on what others have told when they may have parted');
 assert(IDLE_MS_MAX + HANDSHAKE_MS_MAX < SILENCE_MS, 'a broken connection is replaced before brokers are parted for it');
 
-export interface PeerConnectionsDeps extends Omit<PeerConnectionDeps, 'troubles' | 'onHeard'> {
+export interface PeerConnectionsDeps extends Omit<PeerConnectionDeps, 'failures' | 'onReachabilityChange'> {
   /** Called for a new peer, so that the caller can send its initial state first. */
-  readonly onCome: (peer: PeerConnection) => void;
+  readonly onPeerJoined: (peer: PeerConnection) => void;
   /** Called when a peer has left the list. */
-  readonly onGone: (peer: PeerConnection) => void;
+  readonly onPeerLeft: (peer: PeerConnection) => void;
   /** Called at every periodic check with the unreachable peers, by epoch. */
-  readonly onLook: (unheard: ReadonlyMap<number, Unheard>) => void;
+  readonly onCheck: (unreachable: ReadonlyMap<number, Unreachability>) => void;
 }
 
 export class PeerConnections {
   readonly #deps: PeerConnectionsDeps;
-  readonly #troubles: LimitedLog;
+  readonly #failures: LimitedLog;
   readonly #peers = new Map<number, PeerConnection>();
   /** The time from which each peer's silence is measured, by epoch. */
-  readonly #hearsFromMs = new Map<number, number>();
+  readonly #silenceFromMs = new Map<number, number>();
   #handshakes = 0;
   /** Whether any peer has been on the list since this broker started. */
-  #others: 'never any' | 'some' = 'never any';
+  #hasHadPeers: 'never any' | 'some' = 'never any';
   #timer: Timer | undefined;
   #state: 'open' | 'closed' = 'open';
 
   constructor(deps: PeerConnectionsDeps) {
     this.#deps = deps;
-    this.#troubles = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2 });
+    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2 });
   }
 
   values(): IterableIterator<PeerConnection> {
@@ -72,27 +72,30 @@ export class PeerConnections {
     for (const [epoch, peer] of this.#peers) {
       if (listed.has(epoch)) continue;
       this.#peers.delete(epoch);
-      this.#hearsFromMs.delete(epoch);
+      this.#silenceFromMs.delete(epoch);
       peer.dismiss();
-      this.#deps.onGone(peer);
+      this.#deps.onPeerLeft(peer);
     }
-    if (others.length > 0) this.#others = 'some';
+    if (others.length > 0) this.#hasHadPeers = 'some';
     const nowMs = this.#deps.clock.now();
     for (const broker of others) {
       assert(broker.epoch !== this.#deps.self.epoch, 'a broker is not one of the others');
-      const hearsFromMs = this.#hearsFromMs.get(broker.epoch) ?? nowMs + JOINING_MS_MAX - SILENCE_MS;
-      this.#hearsFromMs.set(broker.epoch, broker.state === 'joining' ? hearsFromMs : Math.min(nowMs, hearsFromMs));
+      const silenceFromMs = this.#silenceFromMs.get(broker.epoch) ?? nowMs + JOINING_MS_MAX - SILENCE_MS;
+      this.#silenceFromMs.set(
+        broker.epoch,
+        broker.state === 'joining' ? silenceFromMs : Math.min(nowMs, silenceFromMs),
+      );
       if (this.#peers.has(broker.epoch)) continue;
       const { network, onFrame } = this.#deps;
       const peer = new PeerConnection(broker, {
         ...this.#deps,
         network,
         onFrame,
-        troubles: this.#troubles,
-        onHeard: () => this.#look(),
+        failures: this.#failures,
+        onReachabilityChange: () => this.#check(),
       });
       this.#peers.set(broker.epoch, peer);
-      this.#deps.onCome(peer);
+      this.#deps.onPeerJoined(peer);
     }
     assert(this.#peers.size === listed.size, 'each of the others on the list has one peer');
   }
@@ -105,9 +108,9 @@ export class PeerConnections {
       return;
     }
     this.#handshakes++;
-    const inForceOf = ({ epoch }: GreetedPeer) => this.#peers.get(epoch)?.inForce;
+    const inForceOf = ({ epoch }: HandshakePeer) => this.#peers.get(epoch)?.inForce;
     acceptHandshake(transport, inForceOf, this.#deps)
-      .then((greeted) => this.#peers.get(greeted.peer.epoch)?.attach(greeted))
+      .then((handshake) => this.#peers.get(handshake.peer.epoch)?.attach(handshake))
       .catch((error: unknown) => this.#logFailure(transport, error))
       .finally(() => {
         this.#handshakes--;
@@ -119,11 +122,11 @@ export class PeerConnections {
    * Whether no peer is reachable, so that this broker may be partitioned. Also true if all peers have shut down
    * gracefully, because they may have restarted without being able to reach this broker.
    */
-  get hearsNobody(): boolean {
+  get isIsolated(): boolean {
     const silentFromMs = this.#deps.clock.now() - SILENCE_MS;
     for (const { isRefused, lastSignMs } of this.#peers.values())
       if (!isRefused && lastSignMs >= silentFromMs) return false;
-    return this.#others === 'some';
+    return this.#hasHadPeers === 'some';
   }
 
   /** Returns the time, on the given local clock, until which the state received from all peers is valid. */
@@ -143,7 +146,7 @@ export class PeerConnections {
   #logFailure({ peer: { address } }: ClientTransport, error: unknown): void {
     const needsHelp = error instanceof MqttError && error.code === 'NOT_AUTHORIZED';
     const fields = { address, error: errorMessage(error) };
-    if (needsHelp) this.#troubles.say(fields, 'a broker is not taken for one of this cluster');
+    if (needsHelp) this.#failures.say(fields, 'a broker is not taken for one of this cluster');
     else this.#deps.logger.debug(fields, 'a connection between brokers came to nothing');
   }
 
@@ -151,19 +154,19 @@ export class PeerConnections {
   monitor(): void {
     this.#timer = this.#deps.clock.setTimer(CHECK_MS, () => {
       this.monitor();
-      this.#look();
+      this.#check();
     });
   }
 
-  #look(): void {
+  #check(): void {
     const nowMs = this.#deps.clock.now();
-    const unheard = new Map<number, Unheard>();
+    const unreachable = new Map<number, Unreachability>();
     for (const [epoch, peer] of this.#peers) {
-      const sinceMs = Math.max(peer.lastSignMs, this.#hearsFromMs.get(epoch) ?? 0);
+      const sinceMs = Math.max(peer.lastSignMs, this.#silenceFromMs.get(epoch) ?? 0);
       const isSilent = nowMs - sinceMs > SILENCE_MS;
-      if (peer.isRefused) unheard.set(epoch, isSilent ? 'gone' : 'refused');
-      else if (isSilent) unheard.set(epoch, 'silent');
+      if (peer.isRefused) unreachable.set(epoch, isSilent ? 'gone' : 'refused');
+      else if (isSilent) unreachable.set(epoch, 'silent');
     }
-    this.#deps.onLook(unheard);
+    this.#deps.onCheck(unreachable);
   }
 }

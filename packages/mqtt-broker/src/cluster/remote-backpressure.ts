@@ -5,7 +5,7 @@
 // (subscriber-queue.ts).
 
 import type { Clock } from '@robustmq/stdx/clock';
-import type { Backlog, HeldPublisher } from '../limits/backlog.js';
+import type { Backlog, PausablePublisher } from '../limits/backlog.js';
 import { FrameType } from './broker-frames.js';
 
 /**
@@ -17,35 +17,35 @@ const REMEMBERED_MAX = 10_000;
  * Minimum interval between pause requests to a publisher that keeps sending. The publisher may have reconnected, or may
  * have had pending acknowledgements.
  */
-const TOLD_AGAIN_MS = 20;
+const PAUSE_REPEAT_MS = 20;
 
 /** Represents the publishers of one peer to the local subscriber queues. */
 export class RemotePublishers {
   readonly #clock: Clock;
   readonly #send: (type: number, content: Uint8Array) => void;
-  readonly #asked = new Map<string, RemotePublisher>();
+  readonly #publishers = new Map<string, RemotePublisher>();
 
   constructor(clock: Clock, send: (type: number, content: Uint8Array) => void) {
     this.#clock = clock;
     this.#send = send;
   }
 
-  of(clientId: string): HeldPublisher {
-    const known = this.#asked.get(clientId);
+  of(clientId: string): PausablePublisher {
+    const known = this.#publishers.get(clientId);
     if (known !== undefined) return known;
-    if (this.#asked.size >= REMEMBERED_MAX)
-      for (const [oldest, { isWaiting }] of this.#asked) if (!isWaiting) this.#asked.delete(oldest);
+    if (this.#publishers.size >= REMEMBERED_MAX)
+      for (const [oldest, { isWaiting }] of this.#publishers) if (!isWaiting) this.#publishers.delete(oldest);
     const publisher = new RemotePublisher(this.#clock, (type) => this.#send(type, Buffer.from(clientId)));
-    if (this.#asked.size < REMEMBERED_MAX) this.#asked.set(clientId, publisher);
+    if (this.#publishers.size < REMEMBERED_MAX) this.#publishers.set(clientId, publisher);
     return publisher;
   }
 }
 
-class RemotePublisher implements HeldPublisher {
+class RemotePublisher implements PausablePublisher {
   readonly #clock: Clock;
   readonly #send: (type: number) => void;
   readonly #waitsFor = new Set<Backlog>();
-  #toldMs = 0;
+  #notifiedMs = 0;
   /**
    * Always false. The publisher's broker tracks pending acknowledgements, and does not pause a publisher that has any.
    */
@@ -61,20 +61,20 @@ class RemotePublisher implements HeldPublisher {
   }
 
   holdReading(backlog: Backlog): void {
-    if (!this.isWaiting) this.#tell();
+    if (!this.isWaiting) this.#notify();
     this.#waitsFor.add(backlog);
   }
 
   sendsOn(): void {
-    if (this.#clock.now() - this.#toldMs >= TOLD_AGAIN_MS) this.#tell();
+    if (this.#clock.now() - this.#notifiedMs >= PAUSE_REPEAT_MS) this.#notify();
   }
 
   releaseReading(backlog: Backlog): void {
     if (this.#waitsFor.delete(backlog) && !this.isWaiting) this.#send(FrameType.goOn);
   }
 
-  #tell(): void {
-    this.#toldMs = this.#clock.now();
+  #notify(): void {
+    this.#notifiedMs = this.#clock.now();
     this.#send(FrameType.wait);
   }
 }

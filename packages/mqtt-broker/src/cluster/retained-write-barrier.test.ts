@@ -13,10 +13,10 @@ test('Who asks waits for all that are asked, and for none that falls silent', as
   const [one, other] = [peerThat(true), peerThat(true)];
   const peers = [one, other] as unknown as readonly [PeerConnection, PeerConnection];
   let state = 'waits';
-  void questions.ask(peers).then(() => {
+  void questions.request(peers).then(() => {
     state = 'knows';
   });
-  questions.onAnswer(Buffer.from(one.heard[0] ?? []), peers[0]);
+  questions.onResponse(Buffer.from(one.heard[0] ?? []), peers[0]);
   questions.endWaits();
   await turn();
   const before = state;

@@ -6,19 +6,19 @@ import type { PeerConnection } from './peer-connection.js';
 
 export class RetainedWriteBarrier {
   /** Pending requests, by peer and request number. */
-  readonly #asked = new Map<PeerConnection, Map<number, () => void>>();
+  readonly #pending = new Map<PeerConnection, Map<number, () => void>>();
   #number = 0;
 
   /** Resolves when each peer has stored its pending retained messages or has become unreachable. */
-  async ask(peers: readonly PeerConnection[]): Promise<void> {
-    await Promise.all(peers.map((peer) => this.#askOne(peer)));
+  async request(peers: readonly PeerConnection[]): Promise<void> {
+    await Promise.all(peers.map((peer) => this.#requestOne(peer)));
   }
 
-  #askOne(peer: PeerConnection): Promise<void> {
+  #requestOne(peer: PeerConnection): Promise<void> {
     const number = (this.#number + 1) % 2 ** 32;
     this.#number = number;
-    const waiting = this.#asked.get(peer) ?? new Map<number, () => void>();
-    this.#asked.set(peer, waiting);
+    const waiting = this.#pending.get(peer) ?? new Map<number, () => void>();
+    this.#pending.set(peer, waiting);
     return new Promise((resolve) => {
       waiting.set(number, resolve);
       const content = Buffer.allocUnsafe(4);
@@ -28,14 +28,14 @@ export class RetainedWriteBarrier {
   }
 
   /** Responds to a request after `kept` resolves. `kept` is undefined if no retained message is pending. */
-  answer(content: Buffer, from: PeerConnection, kept: Promise<void> | undefined): void {
+  respond(content: Buffer, from: PeerConnection, stored: Promise<void> | undefined): void {
     const number = Buffer.from(content); // copied because the response may be deferred
-    if (kept === undefined) from.send(FrameType.areRetained, number);
-    else void kept.then(() => from.send(FrameType.areRetained, number));
+    if (stored === undefined) from.send(FrameType.areRetained, number);
+    else void stored.then(() => from.send(FrameType.areRetained, number));
   }
 
-  onAnswer(content: Buffer, from: PeerConnection): void {
-    const waiting = this.#asked.get(from);
+  onResponse(content: Buffer, from: PeerConnection): void {
+    const waiting = this.#pending.get(from);
     const number = content.readUInt32BE(0);
     waiting?.get(number)?.();
     waiting?.delete(number);
@@ -43,11 +43,11 @@ export class RetainedWriteBarrier {
 
   /** Resolves all requests to unreachable peers. */
   endWaits(): void {
-    for (const peer of this.#asked.keys()) if (!peer.isHeard) this.onGone(peer);
+    for (const peer of this.#pending.keys()) if (!peer.isHeard) this.onPeerLeft(peer);
   }
 
-  onGone(peer: PeerConnection): void {
-    for (const resolve of this.#asked.get(peer)?.values() ?? []) resolve();
-    this.#asked.delete(peer);
+  onPeerLeft(peer: PeerConnection): void {
+    for (const resolve of this.#pending.get(peer)?.values() ?? []) resolve();
+    this.#pending.delete(peer);
   }
 }

@@ -20,7 +20,8 @@ const questions = new SessionTakeover({
   ticketOf: () => undefined,
   ends: () => [],
 });
-const ask = () => questions.ask({ clientId: 'dev', cleanStart: false, username: undefined }, questions.drawTicket());
+const ask = () =>
+  questions.request({ clientId: 'dev', cleanStart: false, username: undefined }, questions.allocateTicket());
 /** Sends the peer's reply to the last query. */
 const reply = ({ heard }: (typeof peers)[number], fields: object) =>
   questions.onFrame(

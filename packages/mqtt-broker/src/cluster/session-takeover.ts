@@ -28,12 +28,12 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
 import { type BrokerFrame, FrameType } from './broker-frames.js';
 import type { PeerConnection } from './peer-connection.js';
-import { type MovedSession, packSession, unpackSession } from './session-transfer-format.js';
+import { packSession, type TransferredSession, unpackSession } from './session-transfer-format.js';
 
 /**
  * Timeout for a peer's reply. An old connection closes within milliseconds, and its appends complete within a second.
  */
-export const ANSWER_MS_MAX = 10_000;
+export const REPLY_MS_MAX = 10_000;
 /** Timeout for the receiver of a session to write the record and confirm. */
 const OUTCOME_MS_MAX = 10_000;
 /**
@@ -41,7 +41,7 @@ const OUTCOME_MS_MAX = 10_000;
  * owner.
  */
 const WANTED_OUTCOME_MS_MAX = 1_000;
-const LOOK_MS = 250;
+const CHECK_MS = 250;
 
 /** The position of a CONNECT in the cluster-wide order of CONNECTs. */
 export interface ConnectTicket {
@@ -66,7 +66,7 @@ export interface SessionRequest {
 export type PeerSessionRequest = SessionRequest & { readonly asker: number };
 
 /** The outcome of a session handover. */
-export interface GivenOutcome {
+export interface HandoverOutcome {
   /** `unknown`: the receiver did not respond. */
   readonly is: 'taken' | 'returned' | 'unknown';
   /**
@@ -79,13 +79,13 @@ export interface GivenOutcome {
  * Closes the client's connection and calls `hand` with the session, or with undefined if no session continues. Other
  * operations on the client id wait until `hand` resolves.
  */
-export type GiveSession = (
+export type HandOverSession = (
   question: PeerSessionRequest,
-  hand: (session: MovedSession | undefined) => Promise<GivenOutcome>,
+  hand: (session: TransferredSession | undefined) => Promise<HandoverOutcome>,
 ) => Promise<void>;
 
-export interface AskedSession {
-  readonly session: MovedSession | undefined;
+export interface TakeoverResult {
+  readonly session: TransferredSession | undefined;
   /** Epochs of the peers that replied that they do not have the session. */
   readonly without: readonly number[];
   /** By message shard, the offset below which those peers may have delivered messages. */
@@ -106,7 +106,7 @@ export interface SessionTakeoverDeps {
   readonly tickets: { highest: number };
   /** Returns the offset up to which this broker has dispatched, by message shard. */
   readonly ends: () => readonly number[];
-  readonly give: GiveSession;
+  readonly give: HandOverSession;
   /** Returns the ticket of the newest CONNECT that obtained the client's session on this broker. */
   readonly ticketOf: (clientId: string) => ConnectTicket | undefined;
 }
@@ -114,7 +114,12 @@ export interface SessionTakeoverDeps {
 type Reply =
   | { readonly is: 'later' | 'silent' }
   | { readonly is: 'none'; readonly ends: readonly number[] }
-  | { readonly is: 'session'; readonly session: MovedSession; readonly from: PeerConnection; readonly id: number };
+  | {
+      readonly is: 'session';
+      readonly session: TransferredSession;
+      readonly from: PeerConnection;
+      readonly id: number;
+    };
 
 interface Waiting {
   readonly question: SessionRequest;
@@ -128,7 +133,7 @@ interface Offered {
   readonly clientId: string;
   readonly peer: PeerConnection;
   readonly sinceMs: number;
-  readonly resolve: (outcome: GivenOutcome) => void;
+  readonly resolve: (outcome: HandoverOutcome) => void;
 }
 
 /** The epoch reported for a session that is returned unmodified. */
@@ -142,11 +147,11 @@ export class SessionTakeover {
   /** Handovers that await confirmation from a peer. */
   readonly #offered = new Map<string, Offered>();
   /** Number of peer queries that await a reply or a handover confirmation, by client id. */
-  readonly #asked = new Map<string, number>();
+  readonly #peerRequests = new Map<string, number>();
   #lastId = 0;
   #timer: Timer | undefined;
   /** Number of CONNECTs that are waiting for replies. */
-  asking = 0;
+  pendingRequests = 0;
   given = 0;
   taken = 0;
 
@@ -155,7 +160,7 @@ export class SessionTakeover {
   }
 
   /** Allocates the ticket for a CONNECT that has just arrived. */
-  drawTicket(): ConnectTicket {
+  allocateTicket(): ConnectTicket {
     const { tickets, clock } = this.#deps;
     tickets.highest = Math.max(tickets.highest + 1, Math.floor(clock.wallTime()));
     return { number: tickets.highest, sinceMs: clock.now() };
@@ -176,17 +181,17 @@ export class SessionTakeover {
   }
 
   /** Requests a session from all peers. Errors: SESSION_ELSEWHERE if a peer has a later CONNECT for this client id. */
-  async ask(question: SessionRequest, ticket: ConnectTicket): Promise<AskedSession> {
+  async request(question: SessionRequest, ticket: ConnectTicket): Promise<TakeoverResult> {
     const { clientId } = question;
-    this.asking++;
+    this.pendingRequests++;
     try {
       const peers = [...this.#deps.peers()];
-      const replies = await Promise.all(peers.map((peer) => this.#askOne(peer, question, ticket)));
+      const replies = await Promise.all(peers.map((peer) => this.#requestOne(peer, question, ticket)));
       const without = peers.filter((_, i) => replies[i]?.is === 'none').map(({ epoch }) => epoch);
       const ends = highestOf(replies.flatMap((reply) => (reply.is === 'none' ? [reply.ends] : [])));
       return { without, ends, isComplete: without.length === peers.length, ...this.#choose(clientId, replies) };
     } finally {
-      this.asking--;
+      this.pendingRequests--;
     }
   }
 
@@ -194,7 +199,7 @@ export class SessionTakeover {
   onFrame({ type, content }: BrokerFrame, from: PeerConnection): void {
     const fields = object(JSON.parse(content.toString('utf8')), 'question');
     const id = wholeNumber(fields['id'], 'id');
-    if (type === FrameType.question) this.#onQuestion(id, fields, from);
+    if (type === FrameType.question) this.#onRequest(id, fields, from);
     else if (type === FrameType.reply) this.#onReply(id, fields, from);
     else {
       const key = offerKey(from, id);
@@ -209,14 +214,14 @@ export class SessionTakeover {
     const nowMs = this.#deps.clock.now();
     const peers = new Set(this.#deps.peers());
     for (const [id, { peer, sinceMs, resolve }] of this.#waiting) {
-      if (peers.has(peer) && peer.isHeard && nowMs - sinceMs < ANSWER_MS_MAX) continue;
+      if (peers.has(peer) && peer.isHeard && nowMs - sinceMs < REPLY_MS_MAX) continue;
       this.#waiting.delete(id);
       resolve({ is: 'silent' });
     }
     for (const [key, { clientId, peer, sinceMs, resolve }] of this.#offered) {
-      const isWanted = this.#newest.has(clientId) || (this.#asked.get(clientId) ?? 0) > 1;
-      const atMostMs = isWanted ? WANTED_OUTCOME_MS_MAX : OUTCOME_MS_MAX;
-      if (peers.has(peer) && nowMs - sinceMs < atMostMs) continue;
+      const isWanted = this.#newest.has(clientId) || (this.#peerRequests.get(clientId) ?? 0) > 1;
+      const timeoutMs = isWanted ? WANTED_OUTCOME_MS_MAX : OUTCOME_MS_MAX;
+      if (peers.has(peer) && nowMs - sinceMs < timeoutMs) continue;
       this.#offered.delete(key);
       resolve({ is: 'unknown' });
     }
@@ -236,10 +241,10 @@ export class SessionTakeover {
     this.#timer?.cancel();
     this.#timer = undefined;
     if (this.#waiting.size + this.#offered.size > 0)
-      this.#timer = this.#deps.clock.setTimer(LOOK_MS, () => this.endWaits());
+      this.#timer = this.#deps.clock.setTimer(CHECK_MS, () => this.endWaits());
   }
 
-  #askOne(peer: PeerConnection, question: SessionRequest, ticket: ConnectTicket): Promise<Reply> {
+  #requestOne(peer: PeerConnection, question: SessionRequest, ticket: ConnectTicket): Promise<Reply> {
     return new Promise((resolve) => {
       this.#send({ question, ticket, peer, sinceMs: this.#deps.clock.now(), resolve });
       if (this.#timer === undefined) this.#arm();
@@ -251,16 +256,16 @@ export class SessionTakeover {
     const { clientId, cleanStart, username } = question;
     const id = ++this.#lastId;
     this.#waiting.set(id, waiting);
-    say(peer, FrameType.question, { id, clientId, ticket: ticket.number, clean: cleanStart, user: username });
+    sendJson(peer, FrameType.question, { id, clientId, ticket: ticket.number, clean: cleanStart, user: username });
   }
 
-  #choose(clientId: string, replies: readonly Reply[]): Pick<AskedSession, 'session' | 'settle'> {
+  #choose(clientId: string, replies: readonly Reply[]): Pick<TakeoverResult, 'session' | 'settle'> {
     const sessions = replies.flatMap((reply) => (reply.is === 'session' ? [reply] : []));
     const isLate = replies.some(({ is }) => is === 'later');
     // After a partition, two brokers may have the session. The one with the most recent connection wins.
     const [newest, ...others] = isLate ? [] : sessions.sort((a, b) => b.session.record.epoch - a.session.record.epoch);
     for (const { from, id } of isLate ? sessions : others)
-      say(from, FrameType.outcome, { id, taken: !isLate, epoch: UNWRITTEN });
+      sendJson(from, FrameType.outcome, { id, taken: !isLate, epoch: UNWRITTEN });
     if (isLate) throw new MqttError('SESSION_ELSEWHERE', `client "${clientId}" has a later connection to another node`);
     let isSettled = false;
     return {
@@ -270,12 +275,12 @@ export class SessionTakeover {
         isSettled = true;
         if (newest === undefined) return;
         if (outcome === 'taken') this.taken++;
-        say(newest.from, FrameType.outcome, { id: newest.id, taken: outcome === 'taken', epoch });
+        sendJson(newest.from, FrameType.outcome, { id: newest.id, taken: outcome === 'taken', epoch });
       },
     };
   }
 
-  #onQuestion(id: number, fields: Readonly<Record<string, unknown>>, from: PeerConnection): void {
+  #onRequest(id: number, fields: Readonly<Record<string, unknown>>, from: PeerConnection): void {
     const clientId = text(fields['clientId'], 'clientId');
     const ticket = wholeNumber(fields['ticket'], 'ticket');
     const username = fields['user'] === undefined ? undefined : text(fields['user'], 'user');
@@ -283,36 +288,36 @@ export class SessionTakeover {
     tickets.highest = Math.max(tickets.highest, ticket);
     const own = this.#newest.get(clientId)?.number;
     if (own !== undefined && (own > ticket || (own === ticket && epoch > from.epoch))) {
-      say(from, FrameType.reply, { id, is: 'later' });
+      sendJson(from, FrameType.reply, { id, is: 'later' });
       return;
     }
     const given = ticketOf(clientId);
     if (given !== undefined && given.number > ticket) {
       const age = Math.floor(clock.now() - given.sinceMs);
-      say(from, FrameType.reply, { id, is: 'later', ticket: given.number, age });
+      sendJson(from, FrameType.reply, { id, is: 'later', ticket: given.number, age });
       return;
     }
-    this.#asked.set(clientId, (this.#asked.get(clientId) ?? 0) + 1);
+    this.#peerRequests.set(clientId, (this.#peerRequests.get(clientId) ?? 0) + 1);
     const question = { clientId, cleanStart: fields['clean'] === true, username, asker: from.epoch };
-    void give(question, (session) => this.#hand(session, { clientId, peer: from, id })).finally(() => {
-      const left = (this.#asked.get(clientId) ?? 0) - 1;
+    void give(question, (session) => this.#handOver(session, { clientId, peer: from, id })).finally(() => {
+      const left = (this.#peerRequests.get(clientId) ?? 0) - 1;
       assert(left >= 0, 'a question ends once');
-      if (left === 0) this.#asked.delete(clientId);
-      else this.#asked.set(clientId, left);
+      if (left === 0) this.#peerRequests.delete(clientId);
+      else this.#peerRequests.set(clientId, left);
     });
   }
 
-  #hand(
-    session: MovedSession | undefined,
+  #handOver(
+    session: TransferredSession | undefined,
     { clientId, peer, id }: { readonly clientId: string; readonly peer: PeerConnection; readonly id: number },
-  ): Promise<GivenOutcome> {
+  ): Promise<HandoverOutcome> {
     if (session === undefined) {
       const { tickets, ends } = this.#deps;
-      say(peer, FrameType.reply, { id, is: 'none', highest: tickets.highest, ends: ends() });
+      sendJson(peer, FrameType.reply, { id, is: 'none', highest: tickets.highest, ends: ends() });
       return Promise.resolve({ is: 'returned' });
     }
     this.given++;
-    say(peer, FrameType.reply, { id, is: 'session', session: packSession(session) });
+    sendJson(peer, FrameType.reply, { id, is: 'session', session: packSession(session) });
     return new Promise((resolve) => {
       this.#offered.set(offerKey(peer, id), { clientId, peer, sinceMs: this.#deps.clock.now(), resolve });
       if (this.#timer === undefined) this.#arm();
@@ -325,13 +330,13 @@ export class SessionTakeover {
     const is = fields['is'];
     if (waiting === undefined) {
       // the request has timed out
-      if (is === 'session') say(from, FrameType.outcome, { id, taken: false, epoch: UNWRITTEN });
+      if (is === 'session') sendJson(from, FrameType.outcome, { id, taken: false, epoch: UNWRITTEN });
     } else if (is === 'session') {
       try {
         const session = unpackSession(waiting.question.clientId, object(fields['session'], 'session'));
         waiting.resolve({ is, session, from, id });
       } catch (error) {
-        say(from, FrameType.outcome, { id, taken: false, epoch: UNWRITTEN });
+        sendJson(from, FrameType.outcome, { id, taken: false, epoch: UNWRITTEN });
         waiting.resolve({ is: 'silent' });
         throw error;
       }
@@ -383,6 +388,6 @@ function highestOf(lists: readonly (readonly number[])[]): readonly number[] {
 
 const offerKey = ({ epoch }: PeerConnection, id: number): string => `${epoch}/${id}`;
 
-function say(peer: PeerConnection, type: number, fields: object): void {
+function sendJson(peer: PeerConnection, type: number, fields: object): void {
   peer.send(type, Buffer.from(JSON.stringify(fields)));
 }

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
-import { type MovedSession, packSession, unpackSession } from './session-transfer-format.js';
+import { packSession, type TransferredSession, unpackSession } from './session-transfer-format.js';
 
-const moved: MovedSession = {
+const moved: TransferredSession = {
   record: {
     username: 'u',
     born: 3,

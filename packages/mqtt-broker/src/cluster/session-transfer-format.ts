@@ -8,7 +8,7 @@ import { list, text, wholeNumber } from '../session/json-field-validators.js';
 import { decodeSessionRecord, encodeSessionRecord, type SessionRecord } from '../session/session-record.js';
 import { decodeSubscription, encodeSubscription, type SubscriptionRecord } from '../session/subscription-record.js';
 
-export interface MovedSession {
+export interface TransferredSession {
   readonly record: SessionRecord;
   /** The revision of the stored record, or undefined if unknown. */
   readonly revision: number | undefined;
@@ -33,7 +33,7 @@ export interface MovedSession {
 const KINDS: readonly QoS2Stage[] = ['sent', 'released', 'done', 'inbound'];
 
 /** Encodes a session as JSON. */
-export function packSession(session: MovedSession): object {
+export function packSession(session: TransferredSession): object {
   const { record, revision, subscriptions, ends, unread, sentBelow, handshakes, received, contents } = session;
   assert(sentBelow.length <= ends.length, 'what was sent lies in message shards');
   return {
@@ -53,7 +53,7 @@ export function packSession(session: MovedSession): object {
 }
 
 /** Errors: TypeError, SyntaxError, CORRUPT_SESSION_RECORD. */
-export function unpackSession(clientId: string, packed: Readonly<Record<string, unknown>>): MovedSession {
+export function unpackSession(clientId: string, packed: Readonly<Record<string, unknown>>): TransferredSession {
   const numbers = (value: unknown, name: string) => list(value, name).map((one) => wholeNumber(one, name));
   const rows = (name: string) => list(packed[name], name).map((row) => numbers(row, name));
   return {

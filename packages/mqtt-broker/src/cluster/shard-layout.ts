@@ -28,7 +28,7 @@ import { LEASE_MS } from './broker-membership.js';
 /** Exceeds the lease of a stopped broker. The lease TTL restarts when the metadata service restarts. */
 const ENDED_MS_MAX = 15_000;
 assert(ENDED_MS_MAX > LEASE_MS, 'who has ended is off the list before nobody waits for that');
-const LOOK_MS = 250;
+const CHECK_MS = 250;
 
 interface Layout {
   readonly slots: SlotLabels;
@@ -40,7 +40,7 @@ interface FoundLayout extends Layout {
   /** The broker list entries; undefined for an entry written by an unknown version. */
   readonly listed: readonly (ListedBroker | undefined)[];
   /** The condition that no broker has joined since the read. */
-  readonly isStillSo: Compare;
+  readonly isCurrent: Compare;
 }
 
 export interface ShardLayoutDeps {
@@ -49,7 +49,7 @@ export interface ShardLayoutDeps {
   /** Awaited while no broker is running, before the shard numbers from `shard` upwards are reassigned. */
   readonly beforeNewSlots: (shard: number) => Promise<void>;
   /** Returns whether the given broker instance is running and reachable. */
-  readonly answers: (broker: ListedBroker) => Promise<boolean>;
+  readonly isReachable: (broker: ListedBroker) => Promise<boolean>;
 }
 
 export class ShardLayout implements SlotAgreement, SpreadAgreement {
@@ -113,16 +113,16 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
    * may still expire.
    */
   async #mayHaveEnded(listed: FoundLayout['listed']): Promise<boolean> {
-    const { clock, logger, answers } = this.#deps;
+    const { clock, logger, isReachable } = this.#deps;
     const isFirst = this.#waitsUntilMs === undefined;
     this.#waitsUntilMs ??= clock.now() + ENDED_MS_MAX;
     if (clock.now() >= this.#waitsUntilMs) return false;
-    const runs = await Promise.all(listed.map((broker) => broker === undefined || answers(broker)));
+    const runs = await Promise.all(listed.map((broker) => broker === undefined || isReachable(broker)));
     if (runs.includes(true)) return false;
     const nodes = listed.flatMap((broker) => broker?.node ?? []);
     if (isFirst)
       logger.info({ nodes }, 'new streams begin as soon as it is certain that the brokers of these nodes have ended');
-    await pause(clock, LOOK_MS);
+    await pause(clock, CHECK_MS);
     return true;
   }
 
@@ -133,16 +133,16 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
       ...(kv === undefined ? { slots: [], spread: undefined } : decode(kv.value)),
       kv,
       listed: kvs.map(({ key, value }) => decodeBroker(Number(key.slice(BROKER_KEYS.brokers.length)), value)),
-      isStillSo: unchanged(BROKER_KEYS.newest, newest),
+      isCurrent: unchanged(BROKER_KEYS.newest, newest),
     };
   }
 
-  async #write({ kv, isStillSo }: FoundLayout, layout: Layout): Promise<boolean> {
+  async #write({ kv, isCurrent }: FoundLayout, layout: Layout): Promise<boolean> {
     this.#revision = kv?.modRevision ?? 0;
     const value = encode(layout);
     if (kv?.value.equals(value)) return true;
     const then = [{ put: { key: this.#key, value } }];
-    const { succeeded, revision } = await this.#meta.transact({ when: [this.isUnchanged, isStillSo], then });
+    const { succeeded, revision } = await this.#meta.transact({ when: [this.isUnchanged, isCurrent], then });
     if (succeeded) this.#revision = revision;
     return succeeded;
   }

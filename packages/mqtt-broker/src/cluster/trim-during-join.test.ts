@@ -13,8 +13,8 @@ it.each([
   ['has a lower watermark', listed([7, 'serving'], [8, 'serving']), [30], [30]],
 ])('the log is not trimmed beyond another broker that %s', async (_, brokers, floor, expected) => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
-  const others = { behindFence: () => meta, epoch: 7, listed: brokers, isSettled: true };
+  const others = { fencedMeta: () => meta, epoch: 7, listed: brokers, isSettled: true };
   if (floor) await meta.put('mqtt/default/floors/8', Buffer.from(JSON.stringify(floor)));
-  const floors = new LowWatermarks({ meta, tenant: 'default', others });
-  expect(await floors.agree([90], () => true)).toEqual(expected);
+  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', others });
+  expect(await lowWatermarks.agree([90], () => true)).toEqual(expected);
 });

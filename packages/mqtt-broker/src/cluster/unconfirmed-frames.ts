@@ -31,7 +31,7 @@ export class UnconfirmedFrames {
   #frames: SentFrame[] = [];
   /** Index of the first unconfirmed frame. */
   #head = 0;
-  #inForce = 0;
+  #applied = 0;
   /** Size of the largest frame added since the buffer was last empty. */
   #largest = 0;
 
@@ -62,10 +62,10 @@ export class UnconfirmedFrames {
   }
 
   /** Settles frames up to `inForce`, the total number that the peer has applied. Errors: PROTOCOL_ERROR. */
-  confirm(inForce: number): void {
-    if (inForce > this.#inForce + this.#length)
+  confirm(applied: number): void {
+    if (applied > this.#applied + this.#length)
       throw new MqttError('PROTOCOL_ERROR', 'the other broker has more in force than it was sent');
-    for (; this.#inForce < inForce; this.#inForce++) {
+    for (; this.#applied < applied; this.#applied++) {
       const frame = at(this.#frames, this.#head);
       this.#frames[this.#head++] = CONFIRMED;
       this.#backlog.remove(frame.waitingBytes);

@@ -5,7 +5,7 @@ import { withoutPrefix } from '../access/fail-closed-authorizer.js';
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import type { ConnectionDeps } from './connection-deps.js';
 
-export interface AskedRequest {
+export interface DryRunRequest {
   readonly clientId: string;
   readonly username: string | undefined;
   readonly action: 'publish' | 'subscribe';
@@ -13,7 +13,7 @@ export interface AskedRequest {
   readonly topic: string;
 }
 
-export interface JudgedAnswer {
+export interface DryRunResult {
   /** `invalid` means that the topic or filter cannot be resolved. */
   readonly decision: Decision | 'invalid';
   /** The topic after the rewrite rules. */
@@ -23,7 +23,7 @@ export interface JudgedAnswer {
 }
 
 /** Placeholder address and protocol version, because the client need not be connected. */
-const ABSENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
+const OFFLINE_CLIENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
 const PACKET = {
   payload: Buffer.alloc(0),
   qos: 0,
@@ -35,11 +35,11 @@ const PACKET = {
 const OPTIONS = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
 
 /** Does not call hooks, because they may have side effects. */
-export async function judgeRequest(
+export async function dryRunRequest(
   { permission, topics, denialCause }: Pick<ConnectionDeps, 'permission' | 'topics' | 'denialCause'>,
-  { clientId, username, action, topic }: AskedRequest,
-): Promise<JudgedAnswer> {
-  const client: ClientIdentity = { ...ABSENT, clientId, username };
+  { clientId, username, action, topic }: DryRunRequest,
+): Promise<DryRunResult> {
+  const client: ClientIdentity = { ...OFFLINE_CLIENT, clientId, username };
   const address = action === 'publish' ? topics.addressOf(topic, client) : undefined;
   if (address !== undefined && 'why' in address) return { decision: 'invalid', topic, why: address.why };
   const written: SubscriptionRequest = { ...OPTIONS, topicFilter: topic };

@@ -6,9 +6,9 @@ import { Permission } from '../access/fail-closed-authorizer.js';
 import type { DeliveryContext } from '../delivery/client-port.js';
 import type { DeliveredAs, DeliveredMessage } from '../delivery/local-message.js';
 import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
-import { ClientHooks, type ClientHooksDeps, type Recipient } from './client-hooks.js';
+import { HookRunner, type HookRunnerDeps, type Recipient } from './client-hooks.js';
 import type { ConnectionDeps } from './connection-deps.js';
-import { ClientTopics } from './topic-resolver.js';
+import { TopicResolver } from './topic-resolver.js';
 
 /** User property with the publish time, in Unix milliseconds. */
 const PUBLISHED_AT = 'published-at';
@@ -35,7 +35,7 @@ export interface LinkOptions {
 /** Returns the connection dependencies, adjusted for a bridge. */
 export function bridgeLinkDeps(
   deps: ConnectionDeps,
-  hooks: ClientHooksDeps,
+  hooks: HookRunnerDeps,
   { publishedAt = true }: LinkOptions,
 ): ConnectionDeps {
   const { clock, logger, limits } = deps;
@@ -43,8 +43,8 @@ export function bridgeLinkDeps(
     ...deps,
     serves: 'a bridge',
     permission: new Permission({ authorizer: bridgeAuthorizer, clock, logger, timeoutMs: hooks.timeoutMs }),
-    hooks: publishedAt ? new DatingHooks(hooks) : new BridgeHooks(hooks),
-    topics: new ClientTopics({ rewrite: undefined, autoSubscribe: undefined, delayMaxSeconds: 0 }),
+    hooks: publishedAt ? new TimestampHooks(hooks) : new BridgeHooks(hooks),
+    topics: new TopicResolver({ rewrite: undefined, autoSubscribe: undefined, delayMaxSeconds: 0 }),
     bans: undefined,
     limits: {
       ...limits,
@@ -62,16 +62,16 @@ export function bridgeLinkDeps(
 }
 
 /** The application's hooks see a bridge's traffic, but cannot redirect the bridge. */
-class BridgeHooks extends ClientHooks {
+class BridgeHooks extends HookRunner {
   override readonly mayRedirect = false;
 }
 
 /** Adds the log position and the publish time to each delivered message. */
-class DatingHooks extends BridgeHooks {
+class TimestampHooks extends BridgeHooks {
   readonly #now: () => number;
   override readonly seesDeliver = true;
 
-  constructor(deps: ClientHooksDeps) {
+  constructor(deps: HookRunnerDeps) {
     super(deps);
     this.#now = () => deps.clock.wallTime();
   }

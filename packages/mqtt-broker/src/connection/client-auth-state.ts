@@ -8,31 +8,31 @@ import { MqttError } from '../protocol/errors.js';
 import type { AuthPacket, Properties } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { type ConnectionDeps, countUp } from './connection-deps.js';
-import { EnhancedLogin, type LoginOwner, type Proved } from './enhanced-auth-exchange.js';
-import type { ProvedIdentity } from './extension.js';
+import { type AuthExchangeOwner, type Authenticated, EnhancedAuthExchange } from './enhanced-auth-exchange.js';
+import type { AuthenticatedIdentity } from './extension.js';
 
-/** The connection methods that ClientProof needs. */
-export interface ProofOwner extends SessionPort {
+/** The connection methods that ClientAuthState needs. */
+export interface AuthStateOwner extends SessionPort {
   readonly profile: WireProfile;
   /** Pauses reading until the authenticator returns. */
-  holdForLogin(): void;
-  resumeFromLogin(): void;
+  pauseForAuth(): void;
+  resumeAfterAuth(): void;
   /** Called after the initial authentication, before the client is admitted. */
-  onProved(proved: ProvedIdentity): void;
-  onLoginRefused(reasonCode: ReasonCode, why: string): void;
+  onAuthenticated(proved: AuthenticatedIdentity): void;
+  onAuthRefused(reasonCode: ReasonCode, why: string): void;
   refuse(error: unknown): void;
 }
 
 /** Created only for clients that use enhanced authentication or whose credentials expire. */
-export class ClientProof implements LoginOwner {
-  readonly #owner: ProofOwner;
+export class ClientAuthState implements AuthExchangeOwner {
+  readonly #owner: AuthStateOwner;
   readonly #deps: ConnectionDeps;
-  #login: EnhancedLogin | undefined;
+  #exchange: EnhancedAuthExchange | undefined;
   /** The server's final data from the initial exchange, sent in CONNACK. */
   #data: Buffer | undefined;
   #expiry: Timer | undefined;
 
-  constructor(owner: ProofOwner, deps: ConnectionDeps) {
+  constructor(owner: AuthStateOwner, deps: ConnectionDeps) {
     this.#owner = owner;
     this.#deps = deps;
   }
@@ -44,19 +44,19 @@ export class ClientProof implements LoginOwner {
     const { clock, limits } = this.#deps;
     const { clientId, peer } = this.#owner;
     const client = { clientId, username, peer };
-    this.#login = new EnhancedLogin(authenticator, {
+    this.#exchange = new EnhancedAuthExchange(authenticator, {
       client,
       owner: this,
       clock,
       timeoutMs: limits.admissionTimeoutMs,
     });
-    this.#login.begin(data);
+    this.#exchange.begin(data);
   }
 
   /** Errors: PROTOCOL_ERROR. */
   onAuth(packet: AuthPacket): void {
-    if (this.#login === undefined) throw noMethod();
-    this.#login.onAuth(packet);
+    if (this.#exchange === undefined) throw noMethod();
+    this.#exchange.onAuth(packet);
   }
 
   /** Disconnects the client when its credentials expire. */
@@ -70,8 +70,8 @@ export class ClientProof implements LoginOwner {
 
   /** Properties for CONNACK. [MQTT-4.12.0-5] */
   get properties(): Properties {
-    if (this.#login === undefined) return {};
-    const { method: authenticationMethod } = this.#login;
+    if (this.#exchange === undefined) return {};
+    const { method: authenticationMethod } = this.#exchange;
     const authenticationData = this.#data;
     return authenticationData === undefined ? { authenticationMethod } : { authenticationMethod, authenticationData };
   }
@@ -79,17 +79,17 @@ export class ClientProof implements LoginOwner {
   /** Called when the connection closes. */
   close(): void {
     this.#expiry?.cancel();
-    this.#login?.close();
+    this.#exchange?.close();
   }
 
-  // Called by EnhancedLogin.
+  // Called by EnhancedAuthExchange.
 
-  holdForLogin(): void {
-    this.#owner.holdForLogin();
+  pauseForAuth(): void {
+    this.#owner.pauseForAuth();
   }
 
-  resumeFromLogin(): void {
-    this.#owner.resumeFromLogin();
+  resumeAfterAuth(): void {
+    this.#owner.resumeAfterAuth();
   }
 
   sendAuth(packet: AuthPacket): void {
@@ -98,20 +98,20 @@ export class ClientProof implements LoginOwner {
     else this.#owner.refuse(new MqttError('PACKET_TOO_LARGE', 'AUTH is larger than the client’s maximum packet size'));
   }
 
-  onProved({ username, expiresAtMs, data }: Proved): void {
+  onAuthenticated({ username, expiresAtMs, data }: Authenticated): void {
     this.#data = data;
-    this.#owner.onProved({ username, expiresAtMs });
+    this.#owner.onAuthenticated({ username, expiresAtMs });
   }
 
-  onProvedAgain({ expiresAtMs }: Proved): void {
+  onReauthenticated({ expiresAtMs }: Authenticated): void {
     countUp(this.#deps.counters.enhancedLogins, 'renewed');
     this.#expiry?.cancel();
     if (expiresAtMs !== undefined) this.expireAt(expiresAtMs);
   }
 
-  onLoginRefused(reasonCode: ReasonCode, why: string): void {
+  onAuthRefused(reasonCode: ReasonCode, why: string): void {
     countUp(this.#deps.counters.enhancedLogins, 'refused');
-    this.#owner.onLoginRefused(reasonCode, why);
+    this.#owner.onAuthRefused(reasonCode, why);
   }
 }
 

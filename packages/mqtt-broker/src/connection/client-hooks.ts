@@ -11,7 +11,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { ClientIdentity, Decision, Verdict } from '../access/authorizer.js';
-import { isThenable, settledInTime, tell } from '../access/safe-callbacks.js';
+import { isThenable, notify, settleWithTimeout } from '../access/safe-callbacks.js';
 import type { DeliveryContext, SessionPort } from '../delivery/client-port.js';
 import type { DeliveredAs, DeliveredMessage } from '../delivery/local-message.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
@@ -20,7 +20,7 @@ import type { BrokerHooks, ConnectionEnd, ConnectRequest } from './broker-hooks.
 import { changedDelivery, changedPacket, changedRequest } from './hook-results.js';
 import { isRedirect, type Redirect } from './redirect.js';
 
-export interface ClientHooksDeps {
+export interface HookRunnerDeps {
   readonly hooks: BrokerHooks;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -28,12 +28,12 @@ export interface ClientHooksDeps {
   readonly timeoutMs: number;
 }
 
-interface Question<Answer> {
+interface HookCall<Answer> {
   readonly hook: keyof BrokerHooks;
   /** The outcome after an exception, a rejection or a timeout. */
-  readonly unanswered: Answer | 'deny';
+  readonly fallback: Answer | 'deny';
   readonly client: ClientIdentity;
-  readonly ask: () => unknown;
+  readonly invoke: () => unknown;
   /** Validates the hook's result. Returns undefined if it is invalid. */
   readonly read: (answer: unknown) => Answer | 'deny' | undefined;
 }
@@ -41,7 +41,7 @@ interface Question<Answer> {
 /** The packet after a hook's changes, or the reason why it may not proceed. */
 export type Changed<Packet> = Packet | Exclude<Decision, 'allow'>;
 
-const UNANSWERED =
+const DENIED_ON_FAILURE =
   'a hook failed or did not answer: publishers at QoS 1 and 2 are disconnected and send the message again; ' +
   'QoS 0 is dropped, and subscriptions are refused';
 const UNDELIVERED =
@@ -51,11 +51,11 @@ const UNDELIVERED =
 /** A client that messages are delivered to. */
 export interface Recipient extends ClientIdentity, Pick<SessionPort, 'outbox' | 'disconnect'> {
   /** 0 for a session that ends with its connection. */
-  readonly sessionExpiryAsked: number;
+  readonly requestedSessionExpiry: number;
 }
 
-export class ClientHooks {
-  readonly #deps: ClientHooksDeps;
+export class HookRunner {
+  readonly #deps: HookRunnerDeps;
   readonly #failures: LimitedLog;
   /** Whether a redirect hook is set. */
   readonly mayRedirect: boolean;
@@ -65,7 +65,7 @@ export class ClientHooks {
   readonly seesSubscribe: boolean;
   readonly seesDeliver: boolean;
 
-  constructor(deps: ClientHooksDeps) {
+  constructor(deps: HookRunnerDeps) {
     this.#deps = deps;
     this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
     const { redirect, onConnect, onPublish, onSubscribe, onDeliver } = deps.hooks;
@@ -77,43 +77,49 @@ export class ClientHooks {
   }
 
   async redirect(client: ClientIdentity): Promise<Redirect | 'stay' | 'deny'> {
-    const ask = () => this.#deps.hooks.redirect?.(client);
+    const invoke = () => this.#deps.hooks.redirect?.(client);
     const read = (answer: unknown) => (answer === undefined ? 'stay' : isRedirect(answer) ? answer : undefined);
-    return await this.#ask<Redirect | 'stay'>({ hook: 'redirect', unanswered: 'deny', client, ask, read });
+    return await this.#invoke<Redirect | 'stay'>({ hook: 'redirect', fallback: 'deny', client, invoke, read });
   }
 
   async connect(client: ClientIdentity, request: ConnectRequest): Promise<Verdict> {
-    const ask = () => this.#deps.hooks.onConnect?.(client, request);
-    return await this.#ask<'allow'>({ hook: 'onConnect', unanswered: 'deny', client, ask, read: verdictOf });
+    const invoke = () => this.#deps.hooks.onConnect?.(client, request);
+    return await this.#invoke<'allow'>({ hook: 'onConnect', fallback: 'deny', client, invoke, read: verdictOf });
   }
 
   connected(client: ClientIdentity): void {
-    tell(
+    notify(
       () => this.#deps.hooks.onConnected?.(client),
       (error) => this.#report('onConnected', client, error),
     );
   }
 
   disconnected(client: ClientIdentity, end: ConnectionEnd): void {
-    tell(
+    notify(
       () => this.#deps.hooks.onDisconnected?.(client, end),
       (error) => this.#report('onDisconnected', client, error),
     );
   }
 
   publish(client: ClientIdentity, packet: PublishPacket): Changed<PublishPacket> | Promise<Changed<PublishPacket>> {
-    const ask = () => this.#deps.hooks.onPublish?.(packet, client);
+    const invoke = () => this.#deps.hooks.onPublish?.(packet, client);
     const read = (answer: unknown) => changedPacket(packet, answer);
-    return this.#ask<Changed<PublishPacket>>({ hook: 'onPublish', unanswered: 'undecided', client, ask, read });
+    return this.#invoke<Changed<PublishPacket>>({ hook: 'onPublish', fallback: 'undecided', client, invoke, read });
   }
 
   subscribe(
     client: ClientIdentity,
     request: SubscriptionRequest,
   ): Changed<SubscriptionRequest> | Promise<Changed<SubscriptionRequest>> {
-    const ask = () => this.#deps.hooks.onSubscribe?.(request, client);
+    const invoke = () => this.#deps.hooks.onSubscribe?.(request, client);
     const read = (answer: unknown) => changedRequest(request, answer);
-    return this.#ask<Changed<SubscriptionRequest>>({ hook: 'onSubscribe', unanswered: 'undecided', client, ask, read });
+    return this.#invoke<Changed<SubscriptionRequest>>({
+      hook: 'onSubscribe',
+      fallback: 'undecided',
+      client,
+      invoke,
+      read,
+    });
   }
 
   maySend(client: Recipient, message: DeliveredMessage, { retain }: DeliveryContext): boolean | DeliveredAs {
@@ -132,7 +138,7 @@ export class ClientHooks {
         { clientId: client.clientId, hook: 'onDeliver', error: errorMessage(error), at: originOf(error) },
         UNDELIVERED,
       );
-      return message.qos > 0 && client.sessionExpiryAsked > 0 && this.#leaveInFlight(client);
+      return message.qos > 0 && client.requestedSessionExpiry > 0 && this.#leaveInFlight(client);
     }
   }
 
@@ -157,22 +163,22 @@ export class ClientHooks {
     return true;
   }
 
-  #ask<Answer>(question: Question<Answer>): Answer | 'deny' | Promise<Answer | 'deny'> {
-    const { hook, unanswered, client, ask, read } = question;
+  #invoke<Answer>(call: HookCall<Answer>): Answer | 'deny' | Promise<Answer | 'deny'> {
+    const { hook, fallback, client, invoke, read } = call;
     const refused = (error: unknown) => this.#failed(hook, client, error);
     const judge = (answer: unknown) => read(answer) ?? refused('an answer of no known form');
     const failed = (error: unknown) => {
-      if (unanswered === 'deny') return refused(error);
+      if (fallback === 'deny') return refused(error);
       this.#failures.say(
         { clientId: client.clientId, hook, error: errorMessage(error), at: originOf(error) },
-        UNANSWERED,
+        DENIED_ON_FAILURE,
       );
-      return unanswered;
+      return fallback;
     };
     try {
-      const answer = ask();
+      const answer = invoke();
       // A synchronous result needs no promise.
-      return isThenable(answer) ? settledInTime(answer, this.#deps, { read: judge, failed }) : judge(answer);
+      return isThenable(answer) ? settleWithTimeout(answer, this.#deps, { read: judge, failed }) : judge(answer);
     } catch (error) {
       return failed(error);
     }

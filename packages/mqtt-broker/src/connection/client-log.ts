@@ -21,23 +21,23 @@ type Named = Pick<ClientIdentity, 'clientId' | 'username' | 'peer'>;
 
 export class ClientLog {
   /** Separate rate limits, so that a flood of one kind does not hide the others. */
-  readonly #came: LimitedLog;
-  readonly #left: LimitedLog;
+  readonly #connects: LimitedLog;
+  readonly #disconnects: LimitedLog;
   readonly #faults: LimitedLog;
 
   readonly #events: EventLog;
 
   constructor(clock: Clock, logger: Logger, events: EventLog) {
     this.#events = events;
-    this.#came = new LimitedLog(clock, logger, { linesMax: LINES_MAX });
-    this.#left = new LimitedLog(clock, logger, { linesMax: LINES_MAX });
+    this.#connects = new LimitedLog(clock, logger, { linesMax: LINES_MAX });
+    this.#disconnects = new LimitedLog(clock, logger, { linesMax: LINES_MAX });
     this.#faults = new LimitedLog(clock, logger);
   }
 
   connected(client: ClientIdentity, session: { readonly sessionPresent: boolean }): void {
     const fields = () => ({ ...namesOf(client), mqtt: VERSIONS[client.version], ...session });
-    this.#came.say(fields, 'a client connected');
-    this.#note('connected', client, session.sessionPresent ? 'its session goes on' : 'its session begins');
+    this.#connects.say(fields, 'a client connected');
+    this.#record('connected', client, session.sessionPresent ? 'its session goes on' : 'its session begins');
   }
 
   /** Logs the end of a connection that had a session. */
@@ -49,34 +49,34 @@ export class ClientLog {
   }
 
   left(client: ClientIdentity, why: string): void {
-    this.#left.say(() => namesOf(client), `a client left: ${why}`);
-    this.#note('left', client, why);
+    this.#disconnects.say(() => namesOf(client), `a client left: ${why}`);
+    this.#record('left', client, why);
   }
 
   /** Logs that the broker closed the connection for a reason other than a protocol error. */
   closed(client: ClientIdentity, why: string): void {
-    this.#left.say(() => namesOf(client), `a client was closed: ${why}`);
-    this.#note('closed', client, why);
+    this.#disconnects.say(() => namesOf(client), `a client was closed: ${why}`);
+    this.#record('closed', client, why);
   }
 
   /** Records the event only, because the caller has already logged why the broker closed the connection. */
-  sentAway(client: ClientIdentity, why: string): void {
-    this.#note('closed', client, why);
+  disconnectedByBroker(client: ClientIdentity, why: string): void {
+    this.#record('closed', client, why);
   }
 
   /** Logs a client that was closed for a protocol violation, possibly before its client id was known. */
   closedFor(fault: Pick<MqttError, 'code' | 'message' | 'clientId'>, { clientId, username, peer }: Named): void {
     const client = { clientId: fault.clientId ?? clientId, username, peer };
     this.#faults.say({ ...namesOf(client), code: fault.code }, `a client was closed: ${fault.message}`);
-    this.#note('closed', client, fault.message);
+    this.#record('closed', client, fault.message);
   }
 
   /** Records an event for a refused client. */
   refused(client: ClientIdentity, why: string): void {
-    this.#note('refused', client, why, 'connect');
+    this.#record('refused', client, why, 'connect');
   }
 
-  #note(kind: EventKind, { clientId, username, peer }: Named, reason: string, action?: string): void {
+  #record(kind: EventKind, { clientId, username, peer }: Named, reason: string, action?: string): void {
     const client = clientId === '' ? undefined : clientId;
     this.#events.add(kind, { client, user: username, address: addressOf(peer), reason, action });
   }

@@ -15,7 +15,7 @@ export interface ConnackLimits {
   readonly maximumQoS: 0 | 1 | 2;
 }
 
-export interface ConnackTerms {
+export interface NegotiatedConnack {
   readonly sessionExpirySeconds: number;
   /** 0 disables the keep-alive check. */
   readonly keepAliveSeconds: number;
@@ -33,24 +33,26 @@ const ANNOUNCED_PACKET_BYTES_MAX = 268_435_455;
 const RECEIVE_MAXIMUM_DEFAULT = 65_535; // [MQTT5 §3.1.2.11.3]
 
 /** `clientId` is the effective id. If the server assigned it, CONNACK reports it to the client. [MQTT-3.1.3-7] */
-export function terms(
+export function negotiateConnack(
   connect: ConnectPacket,
   { limits, clientId }: { readonly limits: ConnackLimits; readonly clientId: string },
-): ConnackTerms {
-  const asked = connect.properties;
-  const sessionExpirySeconds = Math.min(askedExpiry(connect), limits.sessionExpirySecondsMax);
+): NegotiatedConnack {
+  const requested = connect.properties;
+  const sessionExpirySeconds = Math.min(requestedExpiry(connect), limits.sessionExpirySecondsMax);
   const keepAliveSeconds = grantedKeepAlive(connect, limits);
   return {
     sessionExpirySeconds,
     keepAliveSeconds,
-    receiveMaximum: asked?.receiveMaximum ?? RECEIVE_MAXIMUM_DEFAULT,
+    receiveMaximum: requested?.receiveMaximum ?? RECEIVE_MAXIMUM_DEFAULT,
     // [MQTT-3.1.2-26] [MQTT-3.1.2-27]
-    topicAliasMaximum: Math.min(asked?.topicAliasMaximum ?? 0, limits.outboundTopicAliasMaximum),
+    topicAliasMaximum: Math.min(requested?.topicAliasMaximum ?? 0, limits.outboundTopicAliasMaximum),
     properties:
       connect.protocolVersion !== 5
         ? NONE
         : {
-            ...(sessionExpirySeconds === askedExpiry(connect) ? {} : { sessionExpiryInterval: sessionExpirySeconds }),
+            ...(sessionExpirySeconds === requestedExpiry(connect)
+              ? {}
+              : { sessionExpiryInterval: sessionExpirySeconds }),
             ...(keepAliveSeconds === connect.keepAlive ? {} : { serverKeepAlive: keepAliveSeconds }), // [MQTT-3.2.2-21]
             ...(limits.receiveMaximum === RECEIVE_MAXIMUM_DEFAULT ? {} : { receiveMaximum: limits.receiveMaximum }),
             ...(limits.maximumQoS === 2 ? {} : { maximumQoS: limits.maximumQoS }), // [MQTT-3.2.2-9]
@@ -62,7 +64,7 @@ export function terms(
 }
 
 /** Returns the requested session expiry. MQTT 3 has no such field, so a persistent session gets the maximum. */
-export function askedExpiry(connect: ConnectPacket): number {
+export function requestedExpiry(connect: ConnectPacket): number {
   if (connect.protocolVersion === 5) return connect.properties?.sessionExpiryInterval ?? 0;
   return connect.cleanStart ? 0 : Number.POSITIVE_INFINITY;
 }

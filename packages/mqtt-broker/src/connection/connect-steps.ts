@@ -11,8 +11,8 @@ import { isBridge } from '../access/bridge-client-id.js';
 import { USER_REMOVED } from '../access/removed-users.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
 import type { Traces } from '../diagnostics/traces.js';
-import { GONE_BEFORE_CONNACK, type LinkToSession } from '../engine-api/engine-contract.js';
-import type { TurnAway } from '../limits/connect-limiter.js';
+import { CLOSED_BEFORE_CONNACK, type LinkToSession } from '../engine-api/engine-contract.js';
+import type { LimitRefusal } from '../limits/connect-limiter.js';
 import { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-path.js';
 import { encodeConnack, type WireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
@@ -23,10 +23,10 @@ import { checkTopicName } from '../protocol/topic-filter.js';
 import { isTransient } from '../session/record-writer.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
 import type { PeerAddress } from '../transport/transport.js';
-import { type ConnackTerms, terms } from './connack-negotiation.js';
+import { type NegotiatedConnack, negotiateConnack } from './connack-negotiation.js';
 import { type ConnectionDeps, countUp } from './connection-deps.js';
-import type { ExtendedConnection, ProvedIdentity, TrackedClient } from './extension.js';
-import { mayLeaveWill } from './packet-permission.js';
+import type { AuthenticatedIdentity, ExtendedConnection, TrackedClient } from './extension.js';
+import { maySetWill } from './packet-permission.js';
 import { qosNotSupported } from './qos-not-supported.js';
 import { type Redirect, reasonOfRedirect } from './redirect.js';
 
@@ -40,31 +40,31 @@ export interface ConnectingOwner extends ExtendedConnection {
   readonly phase: 'awaiting-connect' | ConnectSteps['phase'] | 'attached' | 'closing' | 'closed';
   readonly profile: WireProfile;
   /** Properties that enhanced authentication adds to CONNACK. */
-  readonly proofProperties: Properties;
+  readonly authProperties: Properties;
   /** Returns whether the connection is still waiting for these steps to finish. */
   isAt(steps: ConnectSteps): boolean;
   banFor(username: string | undefined): Ban | undefined;
   /** Whether the client's user was removed after CONNECT arrived. */
   readonly isUserRemoved: boolean;
   /** Pauses reading until CONNACK, and starts the admission timeout. */
-  awaitAnswer(terms: ConnackTerms): void;
+  awaitConnack(negotiated: NegotiatedConnack): void;
   /**
-   * Starts enhanced authentication, which calls steps.onProved() once. Errors: PROTOCOL_ERROR for an unsupported
+   * Starts enhanced authentication, which calls steps.onAuthenticated() once. Errors: PROTOCOL_ERROR for an unsupported
    * method.
    */
-  beginProof(connect: ConnectPacket, method: string): void;
+  beginEnhancedAuth(connect: ConnectPacket, method: string): void;
   expireAt(expiresAtMs: number): void;
-  noteRedirect(redirect: Redirect): void;
+  recordRedirect(redirect: Redirect): void;
   /** Called when the client is admitted. The connection owns the session link from then on. */
   onAttached(steps: ConnectSteps, link: LinkToSession): void;
   /** Closes the connection without sending CONNACK or any other packet. */
-  endUnanswered(cause: string): void;
+  closeWithoutConnack(cause: string): void;
   /** Called once CONNACK is in the outbox. */
-  onAnswered(sessionPresent: boolean, terms: ConnackTerms): void;
+  onConnackSent(sessionPresent: boolean, negotiated: NegotiatedConnack): void;
   /** Delivers the client's queued messages and creates its automatic subscriptions. */
   startSession(link: LinkToSession): void;
   /** Resumes reading the packets that follow CONNECT. */
-  readOn(): void;
+  continueReading(): void;
   refuse(error: unknown): void;
   onRefused(reasonCode: ReasonCode, why: string): void;
 }
@@ -74,11 +74,11 @@ export class ConnectSteps {
   readonly #owner: ConnectingOwner;
   readonly #deps: ConnectionDeps;
   #connect: ConnectPacket;
-  #terms: ConnackTerms;
+  #negotiated: NegotiatedConnack;
   readonly #ticket: ConnectTicket;
   /** This cluster's id, reported in CONNACK to a bridge from another cluster. */
   #clusterId: string | undefined;
-  #onProved: ((proved: ProvedIdentity) => void) | undefined;
+  #onAuthenticated: ((proved: AuthenticatedIdentity) => void) | undefined;
   phase: 'authenticating' | 'connecting' = 'authenticating';
   /** Undefined while the broker has no extension. */
   tracked: TrackedClient | undefined;
@@ -90,51 +90,51 @@ export class ConnectSteps {
     this.#owner = owner;
     this.#deps = deps;
     this.#ticket = deps.engine.drawTicket();
-    this.#terms = terms(asked, { limits: deps.limits, clientId });
+    this.#negotiated = negotiateConnack(asked, { limits: deps.limits, clientId });
     this.#connect = asked.clientId === clientId ? asked : { ...asked, clientId };
     if (deps.turn.traces.isOn) traceConnect(deps.turn.traces, this.#connect, peer);
     this.tracked = deps.extension.current?.track(owner);
   }
 
   /** Never rejects. */
-  async run(turnedAway: TurnAway | undefined): Promise<void> {
+  async run(limitRefusal: LimitRefusal | undefined): Promise<void> {
     assert(this.phase === 'authenticating' && this.link === undefined, 'a CONNECT is served once');
     try {
-      if (!this.#isWelcome(turnedAway)) return;
-      this.#owner.awaitAnswer(this.#terms);
+      if (!this.#isAdmissible(limitRefusal)) return;
+      this.#owner.awaitConnack(this.#negotiated);
       // Steps that do not apply are skipped without an await. Most clients have no authentication method or will, and
       // most brokers have no hooks.
       const { properties, will: asked } = this.#connect;
       const method = properties?.authenticationMethod;
-      const proved = method === undefined ? this.#provedBefore() : await this.#proveByMethod(method);
+      const proved = method === undefined ? this.#authenticatedEarlier() : await this.#authenticateEnhanced(method);
       this.#admitAs(await this.#authenticate(proved));
       const { hooks } = this.#deps;
-      if (hooks.mayRedirect) await this.#askWhereTo();
-      if (hooks.seesConnect) await this.#askHook();
+      if (hooks.mayRedirect) await this.#callRedirectHook();
+      if (hooks.seesConnect) await this.#callConnectHook();
       const will = asked && (await this.#finalWill(asked));
       if (clusterNamedIn(properties) !== undefined) this.#clusterId = await this.#deps.clusterId();
       const { link, sessionPresent } = await this.#claimSession(will);
       this.tracked ??= this.#deps.extension.current?.track(this.#owner); // an extension may have been added
       this.tracked?.onSession(link);
-      this.#checkStillHere();
-      if (!this.#answer(link, sessionPresent)) return;
+      this.#checkStillConnected();
+      if (!this.#sendConnack(link, sessionPresent)) return;
       this.#owner.startSession(link);
       this.tracked?.onConnack(sessionPresent);
-      this.#owner.readOn();
+      this.#owner.continueReading();
     } catch (error) {
       this.#fail(error);
     }
   }
 
   /** Called when enhanced authentication succeeds. */
-  onProved(proved: ProvedIdentity): void {
-    this.#onProved?.(proved);
+  onAuthenticated(proved: AuthenticatedIdentity): void {
+    this.#onAuthenticated?.(proved);
   }
 
   /** Checks the connection limits, reserved client ids and bans. The user name is not yet verified at this point. */
-  #isWelcome(turnedAway: TurnAway | undefined): boolean {
-    if (turnedAway !== undefined) {
-      this.#owner.onRefused(turnedAway.reasonCode, turnedAway.why);
+  #isAdmissible(limitRefusal: LimitRefusal | undefined): boolean {
+    if (limitRefusal !== undefined) {
+      this.#owner.onRefused(limitRefusal.reasonCode, limitRefusal.why);
       return false;
     }
     if (isBridge(this.#connect.clientId) && this.#deps.serves === 'clients') {
@@ -147,17 +147,17 @@ export class ConnectSteps {
   }
 
   /** A bridge runs in this process and needs no authentication. */
-  #provedBefore(): ProvedIdentity | undefined {
+  #authenticatedEarlier(): AuthenticatedIdentity | undefined {
     return this.#deps.serves === 'a bridge' ? { username: undefined } : undefined;
   }
 
   /** Runs enhanced authentication with the method named in CONNECT. */
-  async #proveByMethod(method: string): Promise<ProvedIdentity> {
+  async #authenticateEnhanced(method: string): Promise<AuthenticatedIdentity> {
     const { username } = this.#connect;
     const { enhancedLogins } = this.#deps.counters;
-    const proved = await new Promise<ProvedIdentity>((resolve) => {
-      this.#onProved = resolve;
-      this.#owner.beginProof(this.#connect, method);
+    const proved = await new Promise<AuthenticatedIdentity>((resolve) => {
+      this.#onAuthenticated = resolve;
+      this.#owner.beginEnhancedAuth(this.#connect, method);
     });
     if (username === undefined || username === proved.username) {
       countUp(enhancedLogins, 'accepted');
@@ -167,33 +167,33 @@ export class ConnectSteps {
     throw notAuthorized('the user name in CONNECT is not the one that was proved');
   }
 
-  async #authenticate(proved: ProvedIdentity | undefined): Promise<ProvedIdentity> {
-    this.#checkStillHere();
+  async #authenticate(proved: AuthenticatedIdentity | undefined): Promise<AuthenticatedIdentity> {
+    this.#checkStillConnected();
     this.phase = 'connecting';
     const connect = this.#connect;
     const extended = this.tracked && (await this.tracked.authenticate(connect, proved));
     if (extended === undefined && proved !== undefined) return proved;
     const result = extended?.result ?? (await this.#deps.authenticate(credentialsOf(connect, this.#owner.peer)));
-    this.#checkStillHere();
-    if (extended?.modified !== undefined) this.#goOnWith(extended.modified);
+    this.#checkStillConnected();
+    if (extended?.modified !== undefined) this.#continueWith(extended.modified);
     if (result.kind === 'accepted') return result;
     if (result.kind === 'unknown') throw notAuthorized('unknown');
     throw notAuthorized(result.why, result.reasonCode);
   }
 
   /** Continues with the CONNECT as modified by a plug-in. */
-  #goOnWith(changed: ConnectPacket): void {
+  #continueWith(changed: ConnectPacket): void {
     const { clientId } = changed;
     if (isBridge(clientId) && this.#deps.serves === 'clients')
       throw notAuthorized(RESERVED_CLIENT_ID, ReasonCode.clientIdentifierNotValid);
-    const { assignedClientIdentifier } = this.#terms.properties;
+    const { assignedClientIdentifier } = this.#negotiated.properties;
     const asked = assignedClientIdentifier === undefined ? changed : { ...changed, clientId: '' };
     this.#connect = changed;
     this.#owner.clientId = clientId;
-    this.#terms = terms(asked, { limits: this.#deps.limits, clientId });
+    this.#negotiated = negotiateConnack(asked, { limits: this.#deps.limits, clientId });
   }
 
-  #admitAs({ username, expiresAtMs }: ProvedIdentity): void {
+  #admitAs({ username, expiresAtMs }: AuthenticatedIdentity): void {
     const owner = this.#owner;
     owner.username = username;
     if (username === undefined) owner.claimedName = this.#connect.username;
@@ -203,18 +203,18 @@ export class ConnectSteps {
     if (expiresAtMs !== undefined) owner.expireAt(expiresAtMs);
   }
 
-  async #askWhereTo(): Promise<void> {
+  async #callRedirectHook(): Promise<void> {
     const redirect = await this.#deps.hooks.redirect(this.#owner);
     if (redirect === 'stay') return;
     // This is a server fault, so the client may retry.
     if (redirect === 'deny') throw notAuthorized('the redirect hook failed', ReasonCode.serverUnavailable);
-    this.#owner.noteRedirect(redirect);
+    this.#owner.recordRedirect(redirect);
     const reasonCode = reasonOfRedirect(redirect);
     const where = redirect.serverReference ?? 'another server';
     throw new MqttError('CLIENT_REDIRECTED', `the client is to use ${where}`, { reasonCode });
   }
 
-  async #askHook(): Promise<void> {
+  async #callConnectHook(): Promise<void> {
     const { cleanStart, keepAlive, will, properties } = this.#connect;
     const request = { cleanStart, keepAlive, will, userProperties: properties?.userProperties ?? [] };
     if ((await this.#deps.hooks.connect(this.#owner, request)) === 'deny')
@@ -233,7 +233,7 @@ export class ConnectSteps {
         `the topic of the will cannot be used: ${wrong?.why}: ${quoted(written.topicName)}`,
       );
     const will = { ...written, topicName: address.topicName }; // ignores $delayed: MQTT 5 has its own will delay
-    const decision = await mayLeaveWill(this.#deps, this.#owner, { ...will, dup: false, packetId: 0 });
+    const decision = await maySetWill(this.#deps, this.#owner, { ...will, dup: false, packetId: 0 });
     if (typeof decision !== 'string')
       return { ...will, topicName: decision.topicName, payload: decision.payload, retain: decision.retain };
     const topic = quoted(will.topicName);
@@ -249,36 +249,36 @@ export class ConnectSteps {
    * session-registry.ts.
    */
   async #claimSession(will: Will | undefined) {
-    this.#checkStillHere();
+    this.#checkStillConnected();
     const connect = will === undefined ? this.#connect : { ...this.#connect, will };
-    const { sessionExpirySeconds } = this.#terms;
+    const { sessionExpirySeconds } = this.#negotiated;
     const isWaiting = () => this.#owner.isAt(this);
     const request = { port: this.#owner, connect, sessionExpirySeconds, ticket: this.#ticket, isWaiting };
     const claimed = await this.#deps.engine.attach(request);
     if (this.#owner.isAt(this)) this.link = claimed.link;
-    else await claimed.link.detach(GONE_BEFORE_CONNACK);
-    this.#checkStillHere();
+    else await claimed.link.detach(CLOSED_BEFORE_CONNACK);
+    this.#checkStillConnected();
     return claimed;
   }
 
-  #answer(link: LinkToSession, sessionPresent: boolean): boolean {
+  #sendConnack(link: LinkToSession, sessionPresent: boolean): boolean {
     const owner = this.#owner;
     assert(this.link === link, 'the session that was claimed is the one that the client is let into');
     const named = this.#clusterId === undefined ? {} : { userProperties: [[BRIDGE_PATH, this.#clusterId] as const] };
-    const properties = { ...this.#terms.properties, ...owner.proofProperties, ...named };
+    const properties = { ...this.#negotiated.properties, ...owner.authProperties, ...named };
     const connack = encodeConnack({ sessionPresent, reasonCode: ReasonCode.success, properties }, owner.profile);
     owner.onAttached(this, link);
     if (connack === undefined) {
-      owner.endUnanswered('CONNACK is larger than the client’s maximum packet size'); // [MQTT-3.1.2-24]
+      owner.closeWithoutConnack('CONNACK is larger than the client’s maximum packet size'); // [MQTT-3.1.2-24]
       return false;
     }
     owner.outbox.write(connack);
-    owner.onAnswered(sessionPresent, this.#terms);
+    owner.onConnackSent(sessionPresent, this.#negotiated);
     return true;
   }
 
-  #checkStillHere(): void {
-    if (!this.#owner.isAt(this)) throw closedBecause(GONE_BEFORE_CONNACK.cause);
+  #checkStillConnected(): void {
+    if (!this.#owner.isAt(this)) throw closedBecause(CLOSED_BEFORE_CONNACK.cause);
   }
 
   #fail(error: unknown): void {
@@ -302,6 +302,6 @@ function notAuthorized(why: string, reasonCode?: ReasonCode): MqttError {
 
 function traceConnect(traces: Traces, packet: ConnectPacket, peer: PeerAddress): void {
   const { clientId, username, cleanStart, keepAlive, protocolVersion } = packet;
-  const say = () => `CONNECT, version ${protocolVersion}, clean start ${cleanStart}, keep alive ${keepAlive} s`;
-  traces.note({ clientId, username, peer }, { way: 'in', say });
+  const trace = () => `CONNECT, version ${protocolVersion}, clean start ${cleanStart}, keep alive ${keepAlive} s`;
+  traces.note({ clientId, username, peer }, { way: 'in', say: trace });
 }

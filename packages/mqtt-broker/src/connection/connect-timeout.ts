@@ -10,16 +10,16 @@ const TIMEOUTS = {
 } as const;
 
 /** The phases of a connection before CONNACK. */
-export type LoginPhase = keyof typeof TIMEOUTS;
+export type ConnectPhase = keyof typeof TIMEOUTS;
 
 /** Logs that a phase has timed out, and returns the reason for closing the connection. */
-export function reportLoginTimeout(
-  phase: LoginPhase,
-  { clientId, peer: { address }, isTurnedAway }: ClientIdentity & { readonly isTurnedAway: boolean },
+export function reportConnectTimeout(
+  phase: ConnectPhase,
+  { clientId, peer: { address }, isOverLimit }: ClientIdentity & { readonly isOverLimit: boolean },
   { refusals, limits }: Pick<ConnectionDeps, 'refusals' | 'limits'>,
 ): { readonly reason: ReasonCode; readonly cause: string } {
   const timeout = TIMEOUTS[phase];
-  if (isTurnedAway) return timeout; // already logged as a connection limit, with a shorter timeout
+  if (isOverLimit) return timeout; // already logged as a connection limit, with a shorter timeout
   if (phase === 'awaiting-connect') refusals.say({ address }, connectTimedOut('its CONNECT'));
   else refusals.say({ clientId, address, limitMs: limits.admissionTimeoutMs }, `a client was closed: ${timeout.cause}`);
   return timeout;

@@ -8,7 +8,7 @@ import type { Bans } from '../access/bans.js';
 import type { DenialCause } from '../access/denial-cause.js';
 import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js';
 import type { Permission } from '../access/fail-closed-authorizer.js';
-import type { PolicyRights } from '../access/permission-recheck.js';
+import type { PolicyPermissions } from '../access/permission-recheck.js';
 import type { RemovedUsers } from '../access/removed-users.js';
 import type { FlushScheduler } from '../delivery/flush-scheduler.js';
 import type { InboundMemory } from '../delivery/inbound-memory.js';
@@ -18,17 +18,17 @@ import type { ClientRateLimits } from '../limits/client-rates.js';
 import type { DeadlineWheel } from '../limits/deadline-wheel.js';
 import type { LimitReport } from '../limits/limit-report.js';
 import type { ProtocolChecks } from '../limits/protocol-checks.js';
-import type { PortionedQueue } from '../limits/time-sliced-queue.js';
+import type { TimeSlicedQueue } from '../limits/time-sliced-queue.js';
 import type { OwnershipCheck } from '../metadata/ownership-check.js';
 import type { FrameDecoderOptions } from '../protocol/frame-decoder.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { TopicLimits } from '../protocol/topic-filter.js';
-import type { ClientHooks } from './client-hooks.js';
+import type { HookRunner } from './client-hooks.js';
 import type { ClientLog } from './client-log.js';
 import type { ConnackLimits } from './connack-negotiation.js';
 import type { ExtensionSlot } from './extension.js';
-import type { ReadTurn } from './read-scheduler.js';
-import type { ClientTopics } from './topic-resolver.js';
+import type { ReadScheduler } from './read-scheduler.js';
+import type { TopicResolver } from './topic-resolver.js';
 
 export interface ConnectionLimits extends ConnackLimits {
   readonly decoder: Required<FrameDecoderOptions>;
@@ -100,16 +100,16 @@ export interface ConnectionDeps {
   readonly extension: ExtensionSlot;
   readonly permission: Permission;
   /** Undefined if permissions are never rechecked. */
-  readonly rights: PolicyRights | undefined;
+  readonly rights: PolicyPermissions | undefined;
   /** Enhanced authentication methods, by name. */
   readonly enhanced: ReadonlyMap<string, EnhancedAuthenticator>;
-  readonly hooks: ClientHooks;
-  readonly topics: ClientTopics;
+  readonly hooks: HookRunner;
+  readonly topics: TopicResolver;
   readonly wheel: DeadlineWheel;
   readonly turn: FlushScheduler;
-  readonly reads: ReadTurn;
+  readonly reads: ReadScheduler;
   /** Spreads the handling of closed sockets over event-loop iterations, because thousands may close at once. */
-  readonly ends: PortionedQueue;
+  readonly ends: TimeSlicedQueue;
   readonly packets: InboundMemory;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -16,7 +16,7 @@ import { OutboundAliases } from '../delivery/outbound-aliases.js';
 import { Outbox } from '../delivery/outbox.js';
 import type { OutboxOwner } from '../delivery/outbox-contract.js';
 import type { DetachReason, LinkToSession } from '../engine-api/engine-contract.js';
-import type { TurnAway } from '../limits/connect-limiter.js';
+import type { LimitRefusal } from '../limits/connect-limiter.js';
 import { Deadline, DeadlineWheel } from '../limits/deadline-wheel.js';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import type { ProtocolCheck } from '../limits/protocol-checks.js';
@@ -28,38 +28,38 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import { reasonText } from '../protocol/reason-text.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
 import type { ClientTransport, PeerAddress, TransportReceiver } from '../transport/transport.js';
-import { ClientProof, noMethod, offered, type ProofOwner } from './client-auth-state.js';
+import { type AuthStateOwner, ClientAuthState, noMethod, offered } from './client-auth-state.js';
 import { lastPacket } from './closing-packet.js';
-import { askedExpiry, type ConnackTerms } from './connack-negotiation.js';
+import { type NegotiatedConnack, requestedExpiry } from './connack-negotiation.js';
 import { type ConnectingOwner, ConnectSteps } from './connect-steps.js';
-import { type LoginPhase, reportLoginTimeout } from './connect-timeout.js';
+import { type ConnectPhase, reportConnectTimeout } from './connect-timeout.js';
 import { type ConnectionDeps, countUp } from './connection-deps.js';
 import { type End, endByDisconnect } from './connection-end.js';
 import { AWAITING, CLOSED, CLOSING, type ConnectionState } from './connection-state.js';
-import { type ProvedIdentity, trackConnected } from './extension.js';
+import { type AuthenticatedIdentity, trackConnected } from './extension.js';
 import { Hold, PacketHandler, type PacketHandlerOwner } from './packet-handler.js';
 import { type Redirect, reasonOfRedirect } from './redirect.js';
 
 /** The CONNECT timeout for a client that will be refused because of a connection limit. */
-const TURNED_AWAY_MS = 2_000;
-assert(TURNED_AWAY_MS < CONNECTION_OPTIONS.connectTimeoutMs.standard, 'who is not let in has less time than others');
+const OVER_LIMIT_MS = 2_000;
+assert(OVER_LIMIT_MS < CONNECTION_OPTIONS.connectTimeoutMs.standard, 'over-limit clients time out sooner');
 /** Timeout for processing the packets of a client that has closed. Rate limits or slow storage can delay them. */
 const LAST_PACKETS_MS = 60_000;
 assert(LAST_PACKETS_MS > CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'a slow authorizer judges the last packets');
 
 /** Reason codes whose cause is logged elsewhere: once per takeover, or once per shutdown. */
-const SAID_FOR_ALL: ReadonlySet<ReasonCode> = new Set([ReasonCode.sessionTakenOver, ReasonCode.serverShuttingDown]);
+const LOGGED_ELSEWHERE: ReadonlySet<ReasonCode> = new Set([ReasonCode.sessionTakenOver, ReasonCode.serverShuttingDown]);
 /** Reason codes that do not indicate an error. */
-const ORDERLY: ReadonlySet<ReasonCode> = new Set([...SAID_FOR_ALL, ReasonCode.administrativeAction]);
+const GRACEFUL: ReadonlySet<ReasonCode> = new Set([...LOGGED_ELSEWHERE, ReasonCode.administrativeAction]);
 
 export class Connection
   extends Deadline
-  implements PacketHandlerOwner, ConnectingOwner, ProofOwner, TransportReceiver, OutboxOwner
+  implements PacketHandlerOwner, ConnectingOwner, AuthStateOwner, TransportReceiver, OutboxOwner
 {
   readonly #transport: ClientTransport;
   readonly #deps: ConnectionDeps;
   readonly #onClosed: (connection: Connection) => void;
-  readonly #turnedAway: TurnAway | undefined;
+  readonly #limitRefusal: LimitRefusal | undefined;
   readonly #packets: PacketHandler;
   readonly outbox: Outbox;
   #state: ConnectionState = AWAITING;
@@ -70,13 +70,13 @@ export class Connection
   /** During congestion, the number of bytes that the client had consumed at the last check. */
   #takenBytes = 0;
   /** The session expiry interval requested in CONNECT. The server may have granted a shorter one. */
-  sessionExpiryAsked = 0;
+  requestedSessionExpiry = 0;
   cleanStart = true;
   #usersGeneration = 0;
   /** Set if the client uses enhanced authentication or its credentials expire. */
-  #proof: ClientProof | undefined;
+  #auth: ClientAuthState | undefined;
   /** Whether the transport has closed. The connection may outlive it to process buffered packets. */
-  #isGone = false;
+  #isTransportClosed = false;
   /** The redirect target, sent in the final CONNACK or DISCONNECT. */
   #serverReference: string | undefined;
   receiveMaximum = 0;
@@ -90,11 +90,11 @@ export class Connection
   constructor(
     transport: ClientTransport,
     deps: ConnectionDeps,
-    life: { readonly onClosed: (connection: Connection) => void; readonly turnedAway?: TurnAway },
+    liveness: { readonly onClosed: (connection: Connection) => void; readonly limitRefusal?: LimitRefusal },
   ) {
     super();
-    this.#onClosed = life.onClosed;
-    this.#turnedAway = life.turnedAway;
+    this.#onClosed = liveness.onClosed;
+    this.#limitRefusal = liveness.limitRefusal;
     this.#transport = transport;
     this.#deps = deps;
     this.maySend = deps.hooks.seesDeliver ? (message, how) => deps.hooks.maySend(this, message, how) : undefined;
@@ -107,7 +107,7 @@ export class Connection
     assert(this.next === undefined, 'a connection is started once: it has no deadline before');
     this.#deps.counters.connectionsOpened++;
     const { connectTimeoutMs } = this.#deps.limits;
-    const longestMs = this.#turnedAway === undefined ? connectTimeoutMs : Math.min(connectTimeoutMs, TURNED_AWAY_MS);
+    const longestMs = this.#limitRefusal === undefined ? connectTimeoutMs : Math.min(connectTimeoutMs, OVER_LIMIT_MS);
     this.#deps.wheel.set(this, DeadlineWheel.ticksFor(longestMs));
     this.#transport.open(this);
   }
@@ -116,8 +116,8 @@ export class Connection
     return this.#state.phase;
   }
 
-  get isTurnedAway(): boolean {
-    return this.#turnedAway !== undefined;
+  get isOverLimit(): boolean {
+    return this.#limitRefusal !== undefined;
   }
 
   // Called by the session.
@@ -180,16 +180,16 @@ export class Connection
   /** Closes the connection, and sends the reason if the client's protocol version supports that. */
   disconnect(reason: ReasonCode, text?: string): void {
     const cause = text ?? reasonText(reason) ?? `the server disconnects with reason code 0x${reason.toString(16)}`;
-    const isSaid = text === undefined && SAID_FOR_ALL.has(reason);
-    const error = ORDERLY.has(reason) ? undefined : closedBecause(cause);
+    const isLogged = text === undefined && LOGGED_ELSEWHERE.has(reason);
+    const error = GRACEFUL.has(reason) ? undefined : closedBecause(cause);
     const end: End = { kind: 'server', detach: { kind: 'lost', cause }, ...(error && { error }) };
-    this.#endSaying(reason, isSaid ? { ...end, log: 'said' } : end, text);
+    this.#endWithPacket(reason, isLogged ? { ...end, log: 'said' } : end, text);
   }
 
   /** Disconnects the client. The caller is responsible for logging the cause. */
-  sendAway(reason: ReasonCode, cause: string): void {
-    this.#deps.clients.sentAway(this, cause);
-    this.#endSaying(reason, { kind: 'server', detach: { kind: 'lost', cause }, log: 'said' });
+  evict(reason: ReasonCode, cause: string): void {
+    this.#deps.clients.disconnectedByBroker(this, cause);
+    this.#endWithPacket(reason, { kind: 'server', detach: { kind: 'lost', cause }, log: 'said' });
   }
 
   // Called by the transport, the outbox and the wheel.
@@ -217,11 +217,11 @@ export class Connection
   onWritable(): void {
     assert(!this.outbox.congested, 'a client is writable when everything has left');
     this.resumed();
-    this.#tellWritable();
+    this.#notifyWritable();
     if (this.#state.phase === 'attached') this.#state.link.onWritable();
   }
 
-  #tellWritable(): void {
+  #notifyWritable(): void {
     const tell = this.onceWritable;
     this.onceWritable = undefined;
     tell?.();
@@ -266,10 +266,10 @@ export class Connection
 
   onClose(cause: string): void {
     this.#deps.ends.add(() => {
-      this.#isGone = true;
+      this.#isTransportClosed = true;
       this.outbox.gone();
       this.outbox.close();
-      this.#tellWritable();
+      this.#notifyWritable();
       if (this.#state.phase === 'closing') this.#closed();
       else this.#finish(() => this.#end({ kind: 'client-lost', detach: { kind: 'lost', cause } }));
     });
@@ -297,9 +297,9 @@ export class Connection
       case 'awaiting-connect':
       case 'authenticating':
       case 'connecting':
-        return this.#timeOutLogin(this.#state.phase);
+        return this.#timeOutConnect(this.#state.phase);
       case 'attached':
-        return this.#packets.isFinishing ? this.#giveUpLastPackets() : this.#checkKeepAlive(tick);
+        return this.#packets.isFinishing ? this.#abandonLastPackets() : this.#checkKeepAlive(tick);
       case 'closing':
         this.#transport.destroy(); // the linger timeout has expired
         return 0;
@@ -334,20 +334,20 @@ export class Connection
     return this.#timeOut(ReasonCode.keepAliveTimeout, 'keep alive timeout'); // [MQTT-3.1.2-22]
   }
 
-  #giveUpLastPackets(): number {
+  #abandonLastPackets(): number {
     const cause = `closed by the client, and what it had sent could not be served in ${LAST_PACKETS_MS / 1000} s`;
     this.#end({ kind: 'client-lost', detach: { kind: 'lost', cause } });
     this.#transport.end();
     return 0; // #end() has set its own deadline
   }
 
-  #timeOutLogin(phase: LoginPhase): number {
-    const { reason, cause } = reportLoginTimeout(phase, this, this.#deps);
+  #timeOutConnect(phase: ConnectPhase): number {
+    const { reason, cause } = reportConnectTimeout(phase, this, this.#deps);
     return this.#timeOut(reason, cause);
   }
 
   #timeOut(reason: ReasonCode, cause: string): number {
-    this.#endSaying(reason, { kind: 'client-fault', detach: { kind: 'lost', cause }, error: closedBecause(cause) });
+    this.#endWithPacket(reason, { kind: 'client-fault', detach: { kind: 'lost', cause }, error: closedBecause(cause) });
     return 0; // #end() has set its own deadline
   }
 
@@ -357,13 +357,13 @@ export class Connection
     this.#deps.counters.connectReceived++;
     assert(this.#state.phase === 'awaiting-connect', 'a connection has one CONNECT [MQTT-3.1.0-2]');
     this.profile = wireProfile(packet);
-    this.sessionExpiryAsked = askedExpiry(packet);
+    this.requestedSessionExpiry = requestedExpiry(packet);
     this.cleanStart = packet.cleanStart;
     this.#usersGeneration = this.#deps.removedUsers?.generation ?? 0;
     this.clientId = packet.clientId === '' ? this.#deps.newClientId() : packet.clientId;
     const steps = new ConnectSteps(this, packet, this.#deps);
     this.#state = steps;
-    void steps.run(this.#turnedAway);
+    void steps.run(this.#limitRefusal);
   }
 
   // Called by ConnectSteps.
@@ -372,7 +372,7 @@ export class Connection
     return this.#state === steps;
   }
 
-  awaitAnswer(granted: ConnackTerms): void {
+  awaitConnack(granted: NegotiatedConnack): void {
     assert(granted.receiveMaximum > 0, 'every client takes at least one message at a time [MQTT5 §3.1.2.11.3]');
     assert(this.#state.phase === 'authenticating', 'what a client is granted is known before it is let in');
     this.receiveMaximum = granted.receiveMaximum;
@@ -381,15 +381,15 @@ export class Connection
     this.#deps.wheel.set(this, DeadlineWheel.ticksFor(this.#deps.limits.admissionTimeoutMs));
   }
 
-  beginProof({ username, properties }: ConnectPacket, method: string): void {
-    assert(this.#proof === undefined, 'CONNECT begins one proof');
+  beginEnhancedAuth({ username, properties }: ConnectPacket, method: string): void {
+    assert(this.#auth === undefined, 'CONNECT begins one proof');
     const authenticator = offered(this.#deps.enhanced, method);
-    this.#proof = new ClientProof(this, this.#deps);
-    this.#proof.begin(authenticator, { username, data: properties?.authenticationData });
+    this.#auth = new ClientAuthState(this, this.#deps);
+    this.#auth.begin(authenticator, { username, data: properties?.authenticationData });
   }
 
-  get proofProperties(): Properties {
-    return this.#proof === undefined ? {} : this.#proof.properties;
+  get authProperties(): Properties {
+    return this.#auth === undefined ? {} : this.#auth.properties;
   }
 
   onAttached(steps: ConnectSteps, link: LinkToSession): void {
@@ -409,14 +409,14 @@ export class Connection
     else if ('tracked' in this.#state) this.onRefused(ReasonCode.serverUnavailable, 'a plug-in closed the connection');
   }
 
-  endUnanswered(cause: string): void {
+  closeWithoutConnack(cause: string): void {
     const { clientId, peer, username } = this;
     this.#deps.refusals.say({ clientId, username, address: peer.address }, `a client gets no answer: ${cause}`);
     this.#end({ kind: 'refused', detach: { kind: 'lost', cause }, error: closedBecause(cause) });
     this.#transport.destroy();
   }
 
-  onAnswered(sessionPresent: boolean, { keepAliveSeconds }: ConnackTerms): void {
+  onConnackSent(sessionPresent: boolean, { keepAliveSeconds }: NegotiatedConnack): void {
     this.#deps.counters.connectAccepted++;
     this.#deps.clients.connected(this, { sessionPresent });
     this.#setKeepAlive(keepAliveSeconds);
@@ -432,42 +432,42 @@ export class Connection
     this.#packets.autoSubscribe(link);
   }
 
-  readOn(): void {
+  continueReading(): void {
     this.#packets.unhold(Hold.admission);
   }
 
   onAuth(packet: AuthPacket): void {
-    if (this.#proof === undefined) throw noMethod();
-    this.#proof.onAuth(packet);
+    if (this.#auth === undefined) throw noMethod();
+    this.#auth.onAuth(packet);
   }
 
-  holdForLogin(): void {
+  pauseForAuth(): void {
     this.#packets.hold(Hold.admission);
   }
 
-  resumeFromLogin(): void {
+  resumeAfterAuth(): void {
     this.resumed();
     this.#packets.unhold(Hold.admission);
   }
 
-  onProved(proved: ProvedIdentity): void {
+  onAuthenticated(proved: AuthenticatedIdentity): void {
     const state = this.#state;
     if (state.phase !== 'authenticating') return; // the connection has closed
     this.#deps.wheel.set(this, DeadlineWheel.ticksFor(this.#deps.limits.admissionTimeoutMs));
-    state.onProved(proved);
+    state.onAuthenticated(proved);
   }
 
-  onLoginRefused(reasonCode: ReasonCode, why: string): void {
+  onAuthRefused(reasonCode: ReasonCode, why: string): void {
     if (this.#state.phase !== 'attached') this.onRefused(reasonCode, why);
     else {
       const { clientId, username, peer } = this;
       this.#deps.refusals.say({ clientId, username, address: peer.address }, `a client is sent away: ${why}`);
-      this.sendAway(reasonCode, why); // [MQTT-4.12.1-2]
+      this.evict(reasonCode, why); // [MQTT-4.12.1-2]
     }
   }
 
   onDisconnect(packet: DisconnectPacket): void {
-    this.#end(endByDisconnect(packet, this.sessionExpiryAsked, this.#deps.limits.sessionExpirySecondsMax));
+    this.#end(endByDisconnect(packet, this.requestedSessionExpiry, this.#deps.limits.sessionExpirySecondsMax));
     if (this.#transport.leave === undefined)
       this.#transport.end(); // [MQTT-3.14.4-2]
     else this.#transport.leave();
@@ -486,22 +486,22 @@ export class Connection
     const version = this.#packets.version;
     if (version !== undefined && this.#state.phase === 'awaiting-connect') this.profile = PLAIN_PROFILE[version];
     const detach: DetachReason = { kind: 'lost', cause: error.message };
-    this.#endSaying(reason, { kind: 'client-fault', detach, error, log: 'said' }, error.message);
+    this.#endWithPacket(reason, { kind: 'client-fault', detach, error, log: 'said' }, error.message);
   }
 
   expireAt(expiresAtMs: number): void {
-    this.#proof ??= new ClientProof(this, this.#deps);
-    this.#proof.expireAt(expiresAtMs);
+    this.#auth ??= new ClientAuthState(this, this.#deps);
+    this.#auth.expireAt(expiresAtMs);
   }
 
   /** Redirects a connected client to another server. */
   redirect(redirect: Redirect): void {
     if (this.#state.phase !== 'attached') return;
-    this.noteRedirect(redirect);
-    this.sendAway(reasonOfRedirect(redirect), 'the client is sent to another server');
+    this.recordRedirect(redirect);
+    this.evict(reasonOfRedirect(redirect), 'the client is sent to another server');
   }
 
-  noteRedirect({ kind, serverReference }: Redirect): void {
+  recordRedirect({ kind, serverReference }: Redirect): void {
     countUp(this.#deps.counters.redirected, kind);
     this.#serverReference = serverReference;
     const { clientId, username } = this;
@@ -515,7 +515,7 @@ export class Connection
       `a client was refused: ${why}`,
     );
     this.#deps.clients.refused(this, why);
-    this.#endSaying(reason, { kind: 'refused', detach: { kind: 'lost', cause: why } });
+    this.#endWithPacket(reason, { kind: 'refused', detach: { kind: 'lost', cause: why } });
   }
 
   /** Returns and counts the ban that matches the client, if any. `username` may be unverified. */
@@ -549,7 +549,7 @@ export class Connection
   // Closing the connection.
 
   /** Sends a final CONNACK or DISCONNECT if the phase and protocol version call for one, and closes the connection. */
-  #endSaying(reason: ReasonCode, end: End, reasonString?: string): void {
+  #endWithPacket(reason: ReasonCode, end: End, reasonString?: string): void {
     const { phase } = this.#state;
     if (phase === 'closing' || phase === 'closed') return;
     const { version } = this.#packets;
@@ -569,7 +569,7 @@ export class Connection
     if (state.phase === 'closing' || state.phase === 'closed') return;
     assert(state.phase === 'attached' || this.#packets.link === undefined, 'only who was let in reaches a session');
     this.#state = CLOSING;
-    this.#proof?.close();
+    this.#auth?.close();
     this.#packets.end();
     this.outbox.releaseDeferred();
     this.outbox.flush();
@@ -586,7 +586,7 @@ export class Connection
     if (state.phase === 'connecting' && state.link) this.#detach(state.link, end.detach);
     if ('tracked' in state) state.tracked?.onEnd(end.error);
     else this.#deps.extension.current?.onEarlyEnd(this.peer, end.error);
-    if (this.#isGone) this.#closed();
+    if (this.#isTransportClosed) this.#closed();
   }
 
   #detach(link: LinkToSession, reason: DetachReason): void {

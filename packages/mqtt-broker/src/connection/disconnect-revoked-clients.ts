@@ -28,5 +28,5 @@ function endIfExcluded(connection: Connection, { refusals }: ConnectionDeps): vo
     return;
   }
   refusals.say({ clientId, username, address: peer.address }, `a client is sent away: ${why}`);
-  connection.sendAway(ReasonCode.administrativeAction, why); // DISCONNECT has no code for a ban (MQTT5 §3.14.2.1)
+  connection.evict(ReasonCode.administrativeAction, why); // DISCONNECT has no code for a ban (MQTT5 §3.14.2.1)
 }

@@ -21,27 +21,27 @@ import { TEXT_BYTES_MAX } from '../protocol/packet-writer.js';
 import type { AuthPacket, Properties } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 
-export type Proved = Extract<EnhancedStep, { kind: 'accepted' }>;
+export type Authenticated = Extract<EnhancedStep, { kind: 'accepted' }>;
 
-/** The connection methods that EnhancedLogin needs. */
-export interface LoginOwner {
+/** The connection methods that EnhancedAuthExchange needs. */
+export interface AuthExchangeOwner {
   /** Pauses reading until the authenticator returns. */
-  holdForLogin(): void;
-  resumeFromLogin(): void;
+  pauseForAuth(): void;
+  resumeAfterAuth(): void;
   sendAuth(packet: AuthPacket): void;
   /** Called after the initial authentication, before CONNACK. */
-  onProved(proved: Proved): void;
-  onProvedAgain(proved: Proved): void;
-  onLoginRefused(reasonCode: ReasonCode, why: string): void;
+  onAuthenticated(proved: Authenticated): void;
+  onReauthenticated(proved: Authenticated): void;
+  onAuthRefused(reasonCode: ReasonCode, why: string): void;
 }
 
 /** SCRAM needs two rounds, and Kerberos three or four. */
 const ROUNDS_MAX = 8;
 
-export class EnhancedLogin {
+export class EnhancedAuthExchange {
   readonly #authenticator: EnhancedAuthenticator;
   readonly #client: EnhancedClient;
-  readonly #owner: LoginOwner;
+  readonly #owner: AuthExchangeOwner;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   #exchange: EnhancedExchange | undefined;
@@ -55,7 +55,7 @@ export class EnhancedLogin {
     authenticator: EnhancedAuthenticator,
     deps: {
       readonly client: EnhancedClient;
-      readonly owner: LoginOwner;
+      readonly owner: AuthExchangeOwner;
       readonly clock: Clock;
       readonly timeoutMs: number;
     },
@@ -81,14 +81,14 @@ export class EnhancedLogin {
   /** Errors: PROTOCOL_ERROR for an unexpected AUTH packet. */
   onAuth({ reasonCode, properties }: AuthPacket): void {
     if (properties?.authenticationMethod !== this.method) {
-      throw outOfPlace(`AUTH with another method than ${this.method}`, 'MQTT-4.12.0-5');
+      throw unexpectedAuth(`AUTH with another method than ${this.method}`, 'MQTT-4.12.0-5');
     }
     if (reasonCode === ReasonCode.reAuthenticate) {
       if (this.#state !== 'proved' || this.#exchange !== undefined) {
-        throw outOfPlace('AUTH asks to authenticate again before it has', 'MQTT5 §4.12.1');
+        throw unexpectedAuth('AUTH asks to authenticate again before it has', 'MQTT5 §4.12.1');
       }
       this.#open();
-    } else if (this.#exchange === undefined) throw outOfPlace('AUTH answers nothing', 'MQTT5 §4.12.0');
+    } else if (this.#exchange === undefined) throw unexpectedAuth('AUTH answers nothing', 'MQTT5 §4.12.0');
     this.#next(properties.authenticationData);
   }
 
@@ -118,9 +118,9 @@ export class EnhancedLogin {
       this.#refuse(`more than ${ROUNDS_MAX} messages`);
       return;
     }
-    this.#owner.holdForLogin();
+    this.#owner.pauseForAuth();
     // Copy the data, because it is a view of the read buffer and the authenticator may be asynchronous.
-    void answerOf(exchange, data === undefined ? undefined : Buffer.from(data)).then((step) => {
+    void stepOf(exchange, data === undefined ? undefined : Buffer.from(data)).then((step) => {
       if (this.#exchange === exchange && this.#state !== 'closed') this.#take(step);
     });
   }
@@ -130,19 +130,19 @@ export class EnhancedLogin {
     else if (step.kind === 'continue') {
       const reasonCode = ReasonCode.continueAuthentication; // [MQTT-4.12.0-2]
       this.#owner.sendAuth({ reasonCode, properties: this.#propertiesWith(step.data) });
-      this.#owner.resumeFromLogin();
+      this.#owner.resumeAfterAuth();
     } else if (this.#state === 'proving') {
       this.#settle();
       this.#state = 'proved';
       this.#username = step.username;
-      this.#owner.onProved(step);
+      this.#owner.onAuthenticated(step);
     } else if (step.username !== this.#username)
       this.#refuse('who authenticates again is somebody else'); // the session was authorized for the first user
     else {
       this.#settle();
-      this.#owner.onProvedAgain(step);
+      this.#owner.onReauthenticated(step);
       this.#owner.sendAuth({ reasonCode: ReasonCode.success, properties: this.#propertiesWith(step.data) });
-      this.#owner.resumeFromLogin();
+      this.#owner.resumeAfterAuth();
     }
   }
 
@@ -153,7 +153,7 @@ export class EnhancedLogin {
 
   #refuse(why: string, reasonCode: ReasonCode = ReasonCode.notAuthorized): void {
     this.#settle();
-    this.#owner.onLoginRefused(reasonCode, `enhanced authentication failed: ${why}`);
+    this.#owner.onAuthRefused(reasonCode, `enhanced authentication failed: ${why}`);
   }
 
   #settle(): void {
@@ -163,7 +163,7 @@ export class EnhancedLogin {
   }
 }
 
-async function answerOf(exchange: EnhancedExchange, data: Buffer | undefined): Promise<EnhancedStep> {
+async function stepOf(exchange: EnhancedExchange, data: Buffer | undefined): Promise<EnhancedStep> {
   try {
     const step: unknown = await exchange.next(data);
     return isStep(step) ? step : UNKNOWN_FORM;
@@ -184,6 +184,6 @@ function isStep(step: unknown): step is EnhancedStep {
   return kind === 'continue' || (kind === 'accepted' && typeof username === 'string');
 }
 
-function outOfPlace(what: string, clause: string): MqttError {
+function unexpectedAuth(what: string, clause: string): MqttError {
   return new MqttError('PROTOCOL_ERROR', what, { clause });
 }

@@ -8,7 +8,7 @@ import type { ConnectPacket, PublishPacket, SubscriptionRequest } from '../proto
 import type { PeerAddress } from '../transport/transport.js';
 
 /** A client's authenticated identity. */
-export interface ProvedIdentity {
+export interface AuthenticatedIdentity {
   /** Undefined for an anonymous client. */
   readonly username: string | undefined;
   /** When the credentials expire, in Unix milliseconds. */
@@ -24,7 +24,7 @@ export type Authorize<Request> = (request: Request) => Checked<Request>;
 
 export interface ExtendedConnection extends SessionPort {
   readonly cleanStart: boolean;
-  readonly sessionExpiryAsked: number;
+  readonly requestedSessionExpiry: number;
   closeByExtension(): void;
 }
 
@@ -33,7 +33,7 @@ export interface TrackedClient {
   /** Replaces the broker's authentication. Also returns the CONNECT packet if it was modified. */
   authenticate(
     connect: ConnectPacket,
-    proved: ProvedIdentity | undefined,
+    proved: AuthenticatedIdentity | undefined,
   ): Promise<{ readonly result: Authentication; readonly modified?: ConnectPacket | undefined }>;
   /** Called once the session is attached, before CONNACK. */
   onSession(link: LinkToSession): void;

@@ -11,7 +11,7 @@ import { decodeProperties } from '../protocol/decode-properties.js';
 import { PacketReader } from '../protocol/packet-reader.js';
 import { PacketWriter } from '../protocol/packet-writer.js';
 import type { Properties, PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
-import { PropertyPlace } from '../protocol/property-rules.js';
+import { PropertyScope } from '../protocol/property-rules.js';
 import { checkTopicName, parseTopicFilter } from '../protocol/topic-filter.js';
 
 const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
@@ -81,10 +81,10 @@ export function canBeSent(properties: Properties | undefined): boolean {
   const given = Object.fromEntries(Object.entries(properties).filter(([, value]) => value !== undefined));
   const reader = new PacketReader();
   try {
-    reader.buffer = new PacketWriter().begin().properties(properties, PropertyPlace.publishFromClient).body();
+    reader.buffer = new PacketWriter().begin().properties(properties, PropertyScope.publishFromClient).body();
     reader.end = reader.buffer.length;
     return isDeepStrictEqual(
-      decodeProperties(reader, PropertyPlace.publishFromClient, Number.POSITIVE_INFINITY) ?? {},
+      decodeProperties(reader, PropertyScope.publishFromClient, Number.POSITIVE_INFINITY) ?? {},
       given,
     );
   } catch {

@@ -30,17 +30,17 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import type { ClientTransport } from '../transport/transport.js';
 import type { ConnectionDeps } from './connection-deps.js';
 import {
-  type JudgedRequest,
-  judgedAgain,
-  judgeSubscription,
+  type AuthorizedRequest,
+  authorizeSubscription,
   mayPublish,
   type PublishVerdict,
+  reauthorized,
   refusalOf,
   reportDenied,
   reportRefused,
 } from './packet-permission.js';
 import { qosNotSupported } from './qos-not-supported.js';
-import { FREE_PACKETS, type TurnReader } from './read-scheduler.js';
+import { FREE_PACKETS, type ScheduledReader } from './read-scheduler.js';
 import { TopicAliases } from './topic-aliases.js';
 
 /** Reasons to pause reading, as bit flags. Several can be set at once. */
@@ -60,7 +60,7 @@ assert(
   'each reason to stop reading has a bit of its own',
 );
 
-const subscriptionInWords = ({ topicFilter, qos }: SubscribePacket['subscriptions'][number]): string =>
+const describeSubscription = ({ topicFilter, qos }: SubscribePacket['subscriptions'][number]): string =>
   `${topicFilter} at QoS ${qos}`;
 
 /** The connection methods that PacketHandler needs. */
@@ -77,7 +77,7 @@ export interface PacketHandlerOwner extends SessionPort {
 }
 
 /** Passes the packets of one connection to its session, in order. */
-export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderPace, TurnReader, LargeReader {
+export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderPace, ScheduledReader, LargeReader {
   readonly #owner: PacketHandlerOwner;
   readonly #transport: ClientTransport;
   readonly #deps: ConnectionDeps;
@@ -86,7 +86,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   readonly #rates: ClientRates | undefined;
   #holds = 0;
   /** The last event-loop iteration in which this connection was read. */
-  #turn = -1;
+  #iteration = -1;
   freePackets = FREE_PACKETS;
   /**
    * Whether memory has been requested for a large packet. `gathering`: the transport is still assembling the packet.
@@ -113,7 +113,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   push(chunk: Buffer): void {
     this.#deps.ownership.refresh();
-    this.#lookAtTurn();
+    this.#checkIteration();
     if (this.#large === 'gathering') this.#large = 'asked';
     try {
       this.#decoder.push(chunk);
@@ -121,25 +121,25 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     } catch (error) {
       this.#owner.refuse(error);
     }
-    if (this.#large !== 'none') this.#leavePlace();
+    if (this.#large !== 'none') this.#releaseReservation();
   }
 
-  #lookAtTurn(): void {
+  #checkIteration(): void {
     const { number } = this.#deps.reads;
-    if (this.#turn === number) return;
-    this.#turn = number;
+    if (this.#iteration === number) return;
+    this.#iteration = number;
     this.#decoder.allow(this.freePackets);
   }
 
   /** Charges a transport frame to the read budget, because even a frame without a packet takes time. */
   countFrame(): void {
-    this.#lookAtTurn();
+    this.#checkIteration();
     this.#decoder.countFrame();
   }
 
   morePackets(): number {
     if (this.isHeldBy(Hold.end)) return FREE_PACKETS; // the remaining input is dropped and needs no budget
-    const packets = this.#deps.reads.ask(this);
+    const packets = this.#deps.reads.requestQuota(this);
     if (packets === 0) this.hold(Hold.turn);
     return packets;
   }
@@ -151,7 +151,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     }
     const { packets, reached, limits } = this.#deps;
     if (this.#large === 'none') this.#large = 'asked';
-    if (packets.ask(this, bytes) === 'has-place') return true;
+    if (packets.request(this, bytes) === 'has-place') return true;
     const { clientId, peer } = this.#owner;
     const bound = limits.largePacketsBytesMax;
     reached.reached('node_packets', { clientId, address: peer.address, bytes, bound });
@@ -170,7 +170,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     return this.#large !== 'gathering' && !this.#decoder.readsLarge;
   }
 
-  onPlace(): void {
+  onReserved(): void {
     assert(this.isHeldBy(Hold.memory), 'who waits for memory is not read meanwhile');
     this.#owner.resumed();
     this.unhold(Hold.memory);
@@ -183,15 +183,15 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   /** Releases the memory reservation once the large packet has been read and stored. */
-  #leavePlace(): void {
+  #releaseReservation(): void {
     if (!this.hasRead || this.isHeldBy(Hold.engine | Hold.permission | Hold.memory)) return;
     this.#large = 'none';
-    this.#deps.packets.leave(this);
+    this.#deps.packets.release(this);
   }
 
-  takeTurn(): void {
+  onScheduled(): void {
     assert(this.isHeldBy(Hold.turn), 'who waits in line is not read meanwhile');
-    this.#turn = this.#deps.reads.number;
+    this.#iteration = this.#deps.reads.number;
     this.#decoder.allow(this.freePackets);
     this.#owner.resumed();
     this.unhold(Hold.turn);
@@ -245,7 +245,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#onServed = undefined;
     this.#holds |= Hold.end; // permanent: buffered input is never decoded
     this.#rates?.close();
-    if (this.#large !== 'none') this.#deps.packets.leave(this);
+    if (this.#large !== 'none') this.#deps.packets.release(this);
   }
 
   onRateExceeded(limit: 'message_rate' | 'byte_rate'): void {
@@ -278,7 +278,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     assert(hold !== Hold.end, 'what has ended is not read again');
     if ((this.#holds & hold) === 0) return;
     this.#holds &= ~hold;
-    if (this.#large !== 'none') this.#leavePlace();
+    if (this.#large !== 'none') this.#releaseReservation();
     if (this.#holds !== 0) return;
     this.#deps.ownership.refresh();
     try {
@@ -286,7 +286,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     } catch (error) {
       this.#owner.refuse(error);
     }
-    if (this.#large !== 'none') this.#leavePlace(); // the rest of a large packet may have been buffered
+    if (this.#large !== 'none') this.#releaseReservation(); // the rest of a large packet may have been buffered
     if (this.#holds === 0) this.#transport.resume();
     this.#checkServed();
   }
@@ -303,7 +303,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   onPublish(packet: PublishPacket): void {
     const { link } = this;
     if (link === undefined) {
-      this.#checkPlace('PUBLISH');
+      this.#checkPhase('PUBLISH');
       return;
     }
     const { counters, topics, limits, turn } = this.#deps;
@@ -313,8 +313,8 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     if (packet.qos > limits.maximumQoS) throw qosNotSupported(packet.qos, limits.maximumQoS, 'MQTT-3.2.2-11');
     const publish = packet.properties === undefined ? packet : this.#resolveAlias(packet);
     if (turn.traces.isOn) turn.traces.publish(this.#owner, 'in', publish);
-    if (topics.isFinal(publish.topicName)) this.#askToPublish(link, publish, undefined);
-    else this.#publishElsewhere(link, publish);
+    if (topics.isFinal(publish.topicName)) this.#authorizePublish(link, publish, undefined);
+    else this.#publishRewritten(link, publish);
   }
 
   onPuback(packetId: number, reason: ReasonCode): void {
@@ -338,8 +338,8 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   onSubscribe(packet: SubscribePacket): void {
-    const link = this.#count('SUBSCRIBE', packet.packetId, () => packet.subscriptions.map(subscriptionInWords));
-    if (link !== undefined) this.#askToSubscribe(link, packet);
+    const link = this.#count('SUBSCRIBE', packet.packetId, () => packet.subscriptions.map(describeSubscription));
+    if (link !== undefined) this.#authorizeSubscribe(link, packet);
   }
 
   onUnsubscribe(packet: UnsubscribePacket): void {
@@ -357,7 +357,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     if (unfit.length > 0)
       logger.warn({ clientId, unfit }, 'automatic subscriptions do not fit the names of a client: left out');
     if (subscriptions.length > 0)
-      this.#askToSubscribe(link, { packetId: NO_PACKET, subscriptions, properties: undefined });
+      this.#authorizeSubscribe(link, { packetId: NO_PACKET, subscriptions, properties: undefined });
   }
 
   onPingreq(): void {
@@ -381,17 +381,17 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   #count(name: string, packetId?: number, about?: () => readonly string[]): LinkToSession | undefined {
     this.#deps.counters.packetsReceived++;
     if (this.#deps.turn.traces.isOn) this.#trace(name, packetId, about);
-    if (this.link === undefined) this.#checkPlace('a packet');
+    if (this.link === undefined) this.#checkPhase('a packet');
     return this.link;
   }
 
   #trace(name: string, packetId?: number, about: () => readonly string[] = () => []): void {
-    const say = () => [name, ...(packetId === undefined ? [] : [`packet ${packetId}`]), ...about()].join(', ');
-    this.#deps.turn.traces.note(this.#owner, { way: 'in', say });
+    const trace = () => [name, ...(packetId === undefined ? [] : [`packet ${packetId}`]), ...about()].join(', ');
+    this.#deps.turn.traces.note(this.#owner, { way: 'in', say: trace });
   }
 
   /** Rejects a packet before CONNACK, because an authenticating client may send only AUTH and DISCONNECT. */
-  #checkPlace(what: string): void {
+  #checkPhase(what: string): void {
     if (this.#owner.phase !== 'authenticating') return;
     throw new MqttError('PROTOCOL_ERROR', `${what} before CONNACK, while the client authenticates`, {
       clause: 'MQTT-3.1.2-30',
@@ -408,16 +408,16 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   /** Resolves a rewritten or delayed topic, and authorizes the effective topic. */
-  #publishElsewhere(link: LinkToSession, packet: PublishPacket): void {
+  #publishRewritten(link: LinkToSession, packet: PublishPacket): void {
     const { topicName: topic } = packet;
     const address = this.#deps.topics.addressOf(topic, this.#owner);
     if ('why' in address) {
       reportRefused(this.#deps, this.#owner, { action: 'publish', topic, why: () => address.why });
       link.onPublish(packet, { refusal: ReasonCode.topicNameInvalid });
-    } else this.#askToPublish(link, { ...packet, topicName: address.topicName }, address.delaySeconds);
+    } else this.#authorizePublish(link, { ...packet, topicName: address.topicName }, address.delaySeconds);
   }
 
-  #askToPublish(link: LinkToSession, packet: PublishPacket, delaySeconds: number | undefined): void {
+  #authorizePublish(link: LinkToSession, packet: PublishPacket, delaySeconds: number | undefined): void {
     const verdict = mayPublish(this.#deps, this.#owner, packet);
     if (verdict instanceof Promise)
       this.#afterPermission(verdict, (live, settled) =>
@@ -428,7 +428,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     else this.#publishAs(link, { packet, verdict, delaySeconds });
   }
 
-  #publishAs(link: LinkToSession, { packet, verdict, delaySeconds }: JudgedPublish): void {
+  #publishAs(link: LinkToSession, { packet, verdict, delaySeconds }: AuthorizedPublish): void {
     if (verdict === 'deny') this.#refusePublish(link, packet);
     else if (verdict === 'undecided') this.#leaveWithClient(packet);
     else if (delaySeconds === undefined) link.onPublish(verdict);
@@ -451,21 +451,21 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#owner.disconnect(ReasonCode.serverBusy, 'whether it may publish cannot be said now: it is to send it again');
   }
 
-  #askToSubscribe(link: LinkToSession, packet: SubscribePacket): void {
+  #authorizeSubscribe(link: LinkToSession, packet: SubscribePacket): void {
     const { rights } = this.#deps;
     const asOf = rights?.changes;
-    const judged = packet.subscriptions.map((written) => judgeSubscription(this.#deps, this.#owner, written));
-    const settled = judged.filter((one): one is JudgedRequest => !(one instanceof Promise));
+    const judged = packet.subscriptions.map((written) => authorizeSubscription(this.#deps, this.#owner, written));
+    const settled = judged.filter((one): one is AuthorizedRequest => !(one instanceof Promise));
     if (settled.length === judged.length) this.#subscribe(link, packet, settled);
     else
       this.#afterPermission(Promise.all(judged), (live, all) => {
         // Recheck if permissions changed while the authorization was pending.
         const isStale = rights !== undefined && rights.changes !== asOf;
-        this.#subscribe(live, packet, isStale ? all.map((one) => judgedAgain(rights, this.#owner, one)) : all);
+        this.#subscribe(live, packet, isStale ? all.map((one) => reauthorized(rights, this.#owner, one)) : all);
       });
   }
 
-  #subscribe(link: LinkToSession, packet: SubscribePacket, judged: readonly JudgedRequest[]): void {
+  #subscribe(link: LinkToSession, packet: SubscribePacket, judged: readonly AuthorizedRequest[]): void {
     assert(judged.length === packet.subscriptions.length, 'each filter is judged');
     const final = { ...packet, subscriptions: judged.map(({ request }) => request) };
     const refused = judged.filter(({ answer }) => answer !== 'allow');
@@ -492,7 +492,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 }
 
-interface JudgedPublish {
+interface AuthorizedPublish {
   /** The packet as the client sent it. */
   readonly packet: PublishPacket;
   readonly verdict: PublishVerdict;

@@ -5,7 +5,7 @@
 import type { Decision } from '../access/authorizer.js';
 import type { DeniedRequest } from '../access/denial-cause.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
-import type { PolicyRights } from '../access/permission-recheck.js';
+import type { PolicyPermissions } from '../access/permission-recheck.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -14,19 +14,19 @@ import type { ConnectionDeps } from './connection-deps.js';
 import type { Checked } from './extension.js';
 
 /** The dependencies that take part in authorization. */
-type Askable = Pick<ConnectionDeps, 'hooks' | 'permission' | 'topics' | 'extension'>;
+type AuthorizationDeps = Pick<ConnectionDeps, 'hooks' | 'permission' | 'topics' | 'extension'>;
 
 /** The packet to publish, or the reason why it may not be published. */
 export type PublishVerdict = Changed<PublishPacket>;
 
-export interface JudgedRequest {
+export interface AuthorizedRequest {
   readonly request: SubscriptionRequest;
   /** The authorizer's decision, or `invalid` if the rewrite rules produce no valid filter. */
   readonly answer: Decision | 'invalid';
 }
 
 export function mayPublish(
-  deps: Askable,
+  deps: AuthorizationDeps,
   client: SessionPort,
   packet: PublishPacket,
 ): PublishVerdict | Promise<PublishVerdict> {
@@ -37,12 +37,12 @@ export function mayPublish(
   return typeof changed === 'string' ? changed : permitted(deps, client, changed);
 }
 
-export function mayLeaveWill(deps: Askable, client: SessionPort, will: PublishPacket): Checked<PublishPacket> {
+export function maySetWill(deps: AuthorizationDeps, client: SessionPort, will: PublishPacket): Checked<PublishPacket> {
   const authorize = (packet: PublishPacket) => authorized(deps, client, packet);
   return deps.extension.current?.will(client, will, authorize) ?? authorize(will);
 }
 
-function permitted(deps: Askable, client: SessionPort, packet: PublishPacket): Checked<PublishPacket> {
+function permitted(deps: AuthorizationDeps, client: SessionPort, packet: PublishPacket): Checked<PublishPacket> {
   const { current } = deps.extension;
   if (current === undefined) return authorized(deps, client, packet);
   // a closure would allocate on every call
@@ -50,7 +50,7 @@ function permitted(deps: Askable, client: SessionPort, packet: PublishPacket): C
 }
 
 function authorized(
-  { permission }: Askable,
+  { permission }: AuthorizationDeps,
   client: SessionPort,
   packet: PublishPacket,
 ): PublishVerdict | Promise<PublishVerdict> {
@@ -61,11 +61,11 @@ function authorized(
 }
 
 /** Applies the rewrite rules and the hook, and then authorizes the resulting subscription. */
-export function judgeSubscription(
-  deps: Askable,
+export function authorizeSubscription(
+  deps: AuthorizationDeps,
   client: SessionPort,
   written: SubscriptionRequest,
-): JudgedRequest | Promise<JudgedRequest> {
+): AuthorizedRequest | Promise<AuthorizedRequest> {
   const { hooks, topics } = deps;
   const asked = topics.requestOf(written, client);
   if (asked === undefined) return { request: written, answer: 'invalid' };
@@ -76,17 +76,17 @@ export function judgeSubscription(
 }
 
 function maySubscribe(
-  { permission, extension }: Askable,
+  { permission, extension }: AuthorizationDeps,
   client: SessionPort,
   { asked, changed }: { readonly asked: SubscriptionRequest; readonly changed: Changed<SubscriptionRequest> },
-): JudgedRequest | Promise<JudgedRequest> {
+): AuthorizedRequest | Promise<AuthorizedRequest> {
   if (typeof changed === 'string') return { request: asked, answer: changed };
   const authorize = (request: SubscriptionRequest): Checked<SubscriptionRequest> => {
     const read = (decision: Decision) => (decision === 'allow' ? request : decision);
     const decision = permission.maySubscribe(client, request);
     return typeof decision === 'string' ? read(decision) : decision.then(read);
   };
-  const judged = (outcome: Changed<SubscriptionRequest>): JudgedRequest =>
+  const judged = (outcome: Changed<SubscriptionRequest>): AuthorizedRequest =>
     typeof outcome === 'string' ? { request: changed, answer: outcome } : { request: outcome, answer: 'allow' };
   const checked = extension.current?.subscribe(client, changed, authorize) ?? authorize(changed);
   return checked instanceof Promise ? checked.then(judged) : judged(checked);
@@ -96,14 +96,18 @@ function maySubscribe(
  * Rechecks an allowed subscription after permissions changed during its authorization. A denial is not rechecked, so
  * the client must subscribe again.
  */
-export function judgedAgain(rights: PolicyRights, client: SessionPort, judged: JudgedRequest): JudgedRequest {
+export function reauthorized(
+  rights: PolicyPermissions,
+  client: SessionPort,
+  judged: AuthorizedRequest,
+): AuthorizedRequest {
   const { request, answer } = judged;
   if (answer !== 'allow') return judged;
   return { request, answer: rights.maySubscribe(client, withoutPrefix(request.topicFilter), request) };
 }
 
 /** Returns the reason code for a rejected subscription, or undefined if it is allowed. */
-export function refusalOf({ answer }: JudgedRequest): ReasonCode | undefined {
+export function refusalOf({ answer }: AuthorizedRequest): ReasonCode | undefined {
   return answer === 'allow' ? undefined : REFUSALS[answer];
 }
 

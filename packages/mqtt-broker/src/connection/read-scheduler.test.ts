@@ -1,19 +1,19 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { FREE_PACKETS, PACKETS_MAX, ReadTurn, type TurnReader } from './read-scheduler.js';
+import { FREE_PACKETS, PACKETS_MAX, ReadScheduler, type ScheduledReader } from './read-scheduler.js';
 
 const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
 
 /** Reads packets that take so long each, as far as it may. */
-class Reader implements TurnReader {
+class Reader implements ScheduledReader {
   freePackets = FREE_PACKETS;
   read = 0;
-  readonly #turn: ReadTurn;
+  readonly #turn: ReadScheduler;
   readonly #clock: ManualClock;
   readonly #packetMs: number;
   #has: number;
 
-  constructor({ turn, clock }: { turn: ReadTurn; clock: ManualClock }, packetMs: number, has = 1_000_000) {
+  constructor({ turn, clock }: { turn: ReadScheduler; clock: ManualClock }, packetMs: number, has = 1_000_000) {
     this.#turn = turn;
     this.#clock = clock;
     this.#packetMs = packetMs;
@@ -25,14 +25,14 @@ class Reader implements TurnReader {
     this.#has = this.read;
   }
 
-  takeTurn(): void {
+  onScheduled(): void {
     let allowed = this.freePackets;
     while (allowed > 0) {
       const packets = Math.min(allowed, this.#has - this.read);
       this.read += packets;
       this.#clock.advance(packets * this.#packetMs);
       if (this.read >= this.#has) return;
-      allowed = this.#turn.ask(this);
+      allowed = this.#turn.requestQuota(this);
     }
   }
 }
@@ -44,7 +44,7 @@ afterEach(() => {
 
 function start() {
   const clock = new ManualClock();
-  const turn = new ReadTurn(clock);
+  const turn = new ReadScheduler(clock);
   const reader = (packetMs: number, has?: number) => {
     const made = new Reader({ turn, clock }, packetMs, has);
     readers.push(made);
@@ -57,7 +57,7 @@ describe('ReadTurn', () => {
   it('lets a connection go on for a turn, and then in the next', async () => {
     const at = start();
     const reader = at.reader(0.001);
-    reader.takeTurn();
+    reader.onScheduled();
     expect(at.clock.now()).toBeGreaterThan(3);
     expect(at.clock.now()).toBeLessThan(10);
     expect(at.turn.waiting).toBe(1);
@@ -71,7 +71,7 @@ describe('ReadTurn', () => {
     const cheap = Array.from({ length: 20 }, () => at.reader(0.001));
     const dear = Array.from({ length: 20 }, () => at.reader(0.5));
     const all = [...cheap, ...dear];
-    for (const reader of all) reader.takeTurn();
+    for (const reader of all) reader.onScheduled();
     const begun = all.map(({ read }) => read);
     for (let turns = 0; turns < 60; turns++) {
       const fromMs = at.clock.now();
@@ -85,10 +85,10 @@ describe('ReadTurn', () => {
 
   it('asks nothing of who sends little while others wait in line', () => {
     const at = start();
-    for (let readers = 0; readers < 10; readers++) at.reader(0.01).takeTurn();
+    for (let readers = 0; readers < 10; readers++) at.reader(0.01).onScheduled();
     const { waiting } = at.turn;
     const little = at.reader(0.01, FREE_PACKETS);
-    little.takeTurn();
+    little.onScheduled();
     expect(little.read).toBe(FREE_PACKETS);
     expect(at.turn.waiting).toBe(waiting);
   });
@@ -96,7 +96,7 @@ describe('ReadTurn', () => {
   it('counts packets where no time passes', () => {
     const at = start();
     const reader = at.reader(0);
-    reader.takeTurn();
+    reader.onScheduled();
     expect(reader.read).toBeGreaterThanOrEqual(PACKETS_MAX);
     expect(reader.read).toBeLessThan(2 * PACKETS_MAX);
   });

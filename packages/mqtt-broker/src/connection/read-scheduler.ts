@@ -8,7 +8,7 @@
 //     depends on the cost of its packets, not on the iteration's elapsed time, which other processes can inflate.
 //   - A connection continues while the queue is empty and the iteration has time left. Queued connections get SLICE_MS
 //     each, round-robin.
-//   - An iteration has a budget of TURN_MS. Queued connections get a minimum share even if that budget is used up.
+//   - An iteration has a budget of ITERATION_MS. Queued connections get a minimum share even if that budget is used up.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
@@ -21,36 +21,36 @@ export const PACKETS_MAX = 8192;
 const SMALL_PACKETS = 256;
 const SMALL_MS = 2;
 
-const TURN_MS = 6;
-const LINE_MS_MIN = 2;
+const ITERATION_MS = 6;
+const QUEUE_MS_MIN = 2;
 const SLICE_MS = 1;
 /** The target interval between clock checks. */
-const LOOK_MS = 0.2;
+const CHECK_MS = 0.2;
 const STRIDE_MAX = 256;
 const FIRST_STRIDE = 8;
 
 assert(FREE_PACKETS < SMALL_PACKETS && SMALL_PACKETS < PACKETS_MAX, 'who sends little never waits for who sends much');
-assert(SLICE_MS < LINE_MS_MIN && LINE_MS_MIN < TURN_MS, 'of those in line more than one is served in a turn');
+assert(SLICE_MS < QUEUE_MS_MIN && QUEUE_MS_MIN < ITERATION_MS, 'of those in line more than one is served in a turn');
 
 /** The inbound side of a connection. */
-export interface TurnReader {
+export interface ScheduledReader {
   /**
    * The packets that the connection may read in the next iteration without a budget. Lower if its packets are
    * expensive.
    */
   freePackets: number;
   /** Called when the connection is dequeued. It resumes reading and requests a new budget. */
-  takeTurn(): void;
+  onScheduled(): void;
 }
 
-export class ReadTurn {
+export class ReadScheduler {
   readonly #clock: Clock;
   /** A connection is queued at most once, so the number of connections bounds the length. */
-  readonly #line = new BoundedQueue<TurnReader>(Number.MAX_SAFE_INTEGER);
+  readonly #queue = new BoundedQueue<ScheduledReader>(Number.MAX_SAFE_INTEGER);
   #phase: 'quiet' | 'reading' | 'serving' = 'quiet';
   #endsAtMs = 0;
   /** The connection being read, when it started, and how many packets it has been granted since. */
-  #reader: TurnReader | undefined;
+  #reader: ScheduledReader | undefined;
   #sinceMs = 0;
   #packets = 0;
   /** Incremented for each iteration in which a connection requested a budget. */
@@ -64,11 +64,11 @@ export class ReadTurn {
 
   /** The number of queued connections. */
   get waiting(): number {
-    return this.#line.length;
+    return this.#queue.length;
   }
 
-  /** Returns how many more packets the connection may read. 0 means that it is queued until takeTurn() is called. */
-  ask(reader: TurnReader): number {
+  /** Returns how many more packets the connection may read. 0 means that it is queued until onScheduled() is called. */
+  requestQuota(reader: ScheduledReader): number {
     const nowMs = this.#clock.now();
     if (this.#phase === 'quiet') this.#begin(nowMs);
     if (this.#reader !== reader) {
@@ -77,7 +77,7 @@ export class ReadTurn {
       this.#packets = 0;
     }
     const tookMs = nowMs - this.#sinceMs;
-    if (!this.#mayGoOn(nowMs, tookMs)) {
+    if (!this.#mayContinue(nowMs, tookMs)) {
       this.#postpone(reader, tookMs);
       return 0;
     }
@@ -88,34 +88,34 @@ export class ReadTurn {
     return stride;
   }
 
-  #mayGoOn(nowMs: number, tookMs: number): boolean {
+  #mayContinue(nowMs: number, tookMs: number): boolean {
     // A light sender never waits for a heavy one.
     if (this.#packets < SMALL_PACKETS && tookMs < SMALL_MS) return true;
     if (this.#packets >= PACKETS_MAX) return false;
-    if (this.#line.length === 0) return nowMs < this.#endsAtMs;
+    if (this.#queue.length === 0) return nowMs < this.#endsAtMs;
     return this.#phase === 'serving' && tookMs < SLICE_MS;
   }
 
   /** Returns the number of packets that take LOOK_MS at the observed rate, capped at four times the number so far. */
   #stride(tookMs: number): number {
     if (this.#packets === 0) return FIRST_STRIDE;
-    const atPace = tookMs === 0 ? STRIDE_MAX : Math.ceil((this.#packets * LOOK_MS) / tookMs);
+    const atPace = tookMs === 0 ? STRIDE_MAX : Math.ceil((this.#packets * CHECK_MS) / tookMs);
     return Math.min(atPace, 4 * this.#packets, STRIDE_MAX);
   }
 
-  #postpone(reader: TurnReader, tookMs: number): void {
+  #postpone(reader: ScheduledReader, tookMs: number): void {
     if (this.#packets > 0)
       reader.freePackets = Math.min(FREE_PACKETS, tookMs === 0 ? FREE_PACKETS : Math.ceil(this.#packets / tookMs));
     this.postponed++;
     assert(reader.freePackets > 0, 'who has waited in line reads a packet in its next turn');
     this.#reader = undefined;
-    this.#line.push(reader);
+    this.#queue.push(reader);
   }
 
   #begin(nowMs: number): void {
     assert(this.#phase === 'quiet', 'a turn begins when the one before has ended');
     this.#phase = 'reading';
-    this.#endsAtMs = nowMs + TURN_MS;
+    this.#endsAtMs = nowMs + ITERATION_MS;
     this.#clock.setImmediate(() => this.#serve());
   }
 
@@ -127,13 +127,13 @@ export class ReadTurn {
     this.#reader = undefined;
     let nowMs = this.#clock.now();
     // Queued connections get a minimum share even if the budget is used up.
-    this.#endsAtMs = Math.max(this.#endsAtMs, nowMs + LINE_MS_MIN);
-    for (let left = this.#line.length; left > 0 && nowMs < this.#endsAtMs; left--) {
-      this.#line.shift()?.takeTurn();
+    this.#endsAtMs = Math.max(this.#endsAtMs, nowMs + QUEUE_MS_MIN);
+    for (let left = this.#queue.length; left > 0 && nowMs < this.#endsAtMs; left--) {
+      this.#queue.shift()?.onScheduled();
       nowMs = this.#clock.now();
     }
     this.#reader = undefined;
     this.#phase = 'quiet';
-    if (this.#line.length > 0) this.#begin(nowMs);
+    if (this.#queue.length > 0) this.#begin(nowMs);
   }
 }

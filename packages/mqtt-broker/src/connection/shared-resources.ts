@@ -3,9 +3,9 @@ import { FlushScheduler } from '../delivery/flush-scheduler.js';
 import { InboundMemory } from '../delivery/inbound-memory.js';
 import type { OutboundMemory } from '../delivery/outbound-memory.js';
 import { DeadlineWheel } from '../limits/deadline-wheel.js';
-import { PortionedQueue } from '../limits/time-sliced-queue.js';
+import { TimeSlicedQueue } from '../limits/time-sliced-queue.js';
 import type { ConnectionDeps } from './connection-deps.js';
-import { ReadTurn } from './read-scheduler.js';
+import { ReadScheduler } from './read-scheduler.js';
 
 /** Creates the timer wheel, I/O schedulers and packet memory that all connections share. */
 export function sharedByConnections(
@@ -15,8 +15,8 @@ export function sharedByConnections(
   return {
     wheel: new DeadlineWheel(clock),
     turn: new FlushScheduler(clock, memory.waiting),
-    reads: new ReadTurn(clock),
-    ends: new PortionedQueue(clock),
+    reads: new ReadScheduler(clock),
+    ends: new TimeSlicedQueue(clock),
     packets: new InboundMemory(clock, memory.packetBytesMax),
   };
 }

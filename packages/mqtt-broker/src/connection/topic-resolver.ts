@@ -18,7 +18,7 @@ export interface NoAddress {
   readonly why: string;
 }
 
-export interface ClientTopicsOptions {
+export interface TopicResolverOptions {
   readonly rewrite: TopicRewrite | undefined;
   readonly autoSubscribe: AutoSubscribe | undefined;
   /** The maximum delay that a client may request, in seconds. */
@@ -31,12 +31,12 @@ const QUEUE = '$queue/';
 const NOT_DELAYED: NoAddress = { why: 'a delayed topic is $delayed/<seconds>/<topic>, within the longest delay' };
 const NOT_REWRITTEN: NoAddress = { why: 'the rewrite rule for it makes no valid topic name for this client' };
 
-export class ClientTopics {
+export class TopicResolver {
   readonly autoSubscribe: AutoSubscribe | undefined;
   readonly #rewrite: TopicRewrite | undefined;
   readonly #delayMaxSeconds: number;
 
-  constructor({ rewrite, autoSubscribe, delayMaxSeconds }: ClientTopicsOptions) {
+  constructor({ rewrite, autoSubscribe, delayMaxSeconds }: TopicResolverOptions) {
     this.autoSubscribe = autoSubscribe;
     this.#rewrite = rewrite;
     this.#delayMaxSeconds = delayMaxSeconds;
@@ -60,17 +60,17 @@ export class ClientTopics {
 
   /** Returns the request with its effective filter, or undefined if the filter cannot be rewritten. */
   requestOf(request: SubscriptionRequest, client: ClientNames): SubscriptionRequest | undefined {
-    const topicFilter = this.#filterInForce(request.topicFilter, client);
+    const topicFilter = this.#effectiveFilter(request.topicFilter, client);
     if (topicFilter === undefined) return undefined;
     return topicFilter === request.topicFilter ? request : { ...request, topicFilter };
   }
 
   /** Resolves an UNSUBSCRIBE filter as for SUBSCRIBE. A filter that cannot be rewritten was never subscribed. */
   filterOf(topicFilter: string, client: ClientNames): string {
-    return this.#filterInForce(topicFilter, client) ?? topicFilter;
+    return this.#effectiveFilter(topicFilter, client) ?? topicFilter;
   }
 
-  #filterInForce(written: string, client: ClientNames): string | undefined {
+  #effectiveFilter(written: string, client: ClientNames): string | undefined {
     const topicFilter = written.startsWith(QUEUE) ? `$share/${written}` : written;
     return this.#rewrite === undefined ? topicFilter : this.#rewrite.topicFilter(topicFilter, client);
   }

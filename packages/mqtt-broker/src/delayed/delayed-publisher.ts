@@ -30,7 +30,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Producer } from '@robustmq/storage-adapter';
-import type { CurrentRights } from '../access/permission-recheck.js';
+import type { CurrentPermissions } from '../access/permission-recheck.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { LocalMessage } from '../delivery/local-message.js';
 import type { PendingAck } from '../delivery/pending-ack.js';
@@ -53,7 +53,7 @@ import { TopicRetryQueue } from './topic-retry-queue.js';
 
 export interface DelayedPublisherDeps {
   readonly store: DelayedStore;
-  readonly rights: CurrentRights;
+  readonly rights: CurrentPermissions;
   readonly retained: RetainedStore;
   readonly publishPath: PublishPath;
   readonly stats: DeliveryStats;
@@ -76,7 +76,7 @@ export interface DelayedDuty {
  * Persists the packet id of a delayed message before the message is deleted, because the client may resend the packet.
  * Resolves when the packet id is durable or the client has released it.
  */
-export type KeepIncoming = (clientId: string, packetId: number, at: StoredAt) => Promise<void>;
+export type StoreIncoming = (clientId: string, packetId: number, at: StoredAt) => Promise<void>;
 
 interface LateRetained {
   readonly dueAtMs: number;
@@ -108,13 +108,13 @@ export class DelayedPublisher {
   #armedForMs = Number.POSITIVE_INFINITY;
   /** By topic, the last late message that was retained, and the last one whose write is in flight. */
   readonly #lateRetained = new Map<string, LateRetained>();
-  readonly #lateComing = new Map<string, LateRetained>();
+  readonly #lateInTransit = new Map<string, LateRetained>();
   #firing: Promise<void> | undefined;
-  readonly #held = new TopicRetryQueue();
+  readonly #retryQueue = new TopicRetryQueue();
   /** Pending deletions of published messages. They run concurrently with the next publishes. */
   #removals: Promise<void>[] = [];
   readonly #failures: LimitedLog;
-  readonly #unkept: LimitedLog;
+  readonly #unstored: LimitedLog;
   readonly #forgotten: LimitedLog;
   #state: 'new' | 'open' | 'closed' = 'new';
   readonly #producers = new WeakMap<DelayedEntry, Producer>();
@@ -125,7 +125,7 @@ export class DelayedPublisher {
    * message limit.
    */
   readonly #unrecorded = new Set<string>();
-  #keepIncoming: KeepIncoming = () => Promise.resolve();
+  #storeIncoming: StoreIncoming = () => Promise.resolve();
   #duty: DelayedDuty | undefined;
   fired = 0;
 
@@ -133,25 +133,25 @@ export class DelayedPublisher {
     this.#deps = deps;
     this.#refusals = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
     this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
-    this.#unkept = new LimitedLog(deps.clock, deps.logger, { level: 'error' });
+    this.#unstored = new LimitedLog(deps.clock, deps.logger, { level: 'error' });
     this.#forgotten = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 1 });
   }
 
   /** Starts publishing due messages. Call it after sessions are restored. `duty` is set in a cluster. */
-  start(keepIncoming: KeepIncoming, duty?: DelayedDuty): void {
+  start(storeIncoming: StoreIncoming, duty?: DelayedDuty): void {
     assert(this.#state === 'new', 'sessions are back once');
-    this.#keepIncoming = keepIncoming;
+    this.#storeIncoming = storeIncoming;
     this.#duty = duty;
     this.#state = 'open';
     this.#dropMarks();
-    if (duty !== undefined) this.#deps.store.follow(duty.epoch, () => this.look());
+    if (duty !== undefined) this.#deps.store.follow(duty.epoch, () => this.reschedule());
     this.#arm();
   }
 
   /**
    * Reschedules the timer. Called when new messages arrive or this broker may have become responsible for publishing.
    */
-  look(): void {
+  reschedule(): void {
     this.#dropMarks();
     if ((this.#deps.store.nextDueAtMs ?? Number.POSITIVE_INFINITY) < this.#armedForMs) this.#arm();
   }
@@ -172,23 +172,23 @@ export class DelayedPublisher {
     // The origin identifies a resent packet.
     const origin = qos === 2 && session.lifetime === 'durable' ? { packetId, sessionEpoch: session.epoch } : undefined;
     const key = store.nextKey;
-    const isKept = this.#keep(message, origin);
+    const isStored = this.#store(message, origin);
     store.backlog.holdIfFull(link);
     if (qos === 0) {
-      isKept.catch((error: unknown) => this.#logStoreFailure(message, error));
+      isStored.catch((error: unknown) => this.#logStoreFailure(message, error));
       return;
     }
     const ack: PendingAck = { packetId, qos, answer: undefined, acks: link.acks };
     if (qos === 2) session.incoming.set(packetId, { kind: 'storing', ack });
-    if (origin !== undefined && this.#duty !== undefined) this.#awaitNote(key);
+    if (origin !== undefined && this.#duty !== undefined) this.#awaitRecorded(key);
     link.acks.push(ack);
-    isKept.then(
+    isStored.then(
       (at) => {
         if (qos === 2 && session.incoming.isStoring(ack))
           session.incoming.set(packetId, { kind: 'received', at: origin && at });
         else ack.onForgottenStored?.(at);
-        if (origin === undefined || this.#duty === undefined) this.#answer(ack);
-        else void this.#noteAndAnswer(ack, { clientId: session.clientId, at, key });
+        if (origin === undefined || this.#duty === undefined) this.#acknowledge(ack);
+        else void this.#recordAndAcknowledge(ack, { clientId: session.clientId, at, key });
       },
       (error: unknown) => {
         this.#logStoreFailure(message, error);
@@ -209,7 +209,7 @@ export class DelayedPublisher {
    * Tracks a message until its packet id is recorded. Entries can leak if the append gets no response or the recording
    * fails, so the oldest entry is evicted at the limit.
    */
-  #awaitNote(key: string): void {
+  #awaitRecorded(key: string): void {
     const { messagesMax } = this.#deps.store;
     assert(messagesMax > 0, 'a message was admitted');
     const { done, value: oldest } = this.#unrecorded.keys().next();
@@ -224,21 +224,21 @@ export class DelayedPublisher {
     assert(this.#unrecorded.size <= messagesMax, 'as many packets wait to be noted as messages may wait');
   }
 
-  #answer(ack: PendingAck): void {
+  #acknowledge(ack: PendingAck): void {
     assert(ack.answer === undefined, 'a delayed message is answered once');
     ack.answer = ReasonCode.success; // the message is stored
     ack.acks?.release();
   }
 
-  async #noteAndAnswer(
+  async #recordAndAcknowledge(
     ack: PendingAck,
     { clientId, at, key }: { readonly clientId: string; readonly at: StoredAt; readonly key: string },
   ): Promise<void> {
     try {
-      await this.#keepIncoming(clientId, ack.packetId, at);
+      await this.#storeIncoming(clientId, ack.packetId, at);
       this.#unrecorded.delete(key);
       this.#dropMarks();
-      this.#answer(ack);
+      this.#acknowledge(ack);
     } catch {
       // The session log reports the error. The client resends the packet, which is recognized as a duplicate.
       ack.acks?.disconnect(ReasonCode.unspecifiedError);
@@ -256,7 +256,7 @@ export class DelayedPublisher {
         'QUOTA_EXCEEDED',
         'no more delayed messages are kept: wait until some are due, or raise the limit',
       );
-    await this.#keep(delayed, undefined);
+    await this.#store(delayed, undefined);
   }
 
   /** Stops publishing. Pending messages stay in storage. */
@@ -266,13 +266,13 @@ export class DelayedPublisher {
     this.#deps.store.unfollow();
     await this.#firing;
     assert(this.#firing === undefined, 'nothing is published when this has closed');
-    await this.#deps.store.quiet();
+    await this.#deps.store.whenIdle();
   }
 
-  async #keep(message: Message, origin: PacketOrigin | undefined): Promise<StoredAt> {
-    const place = await this.#deps.store.keep(message, origin);
-    this.look(); // it may be due before all others
-    return place;
+  async #store(message: Message, origin: PacketOrigin | undefined): Promise<StoredAt> {
+    const position = await this.#deps.store.store(message, origin);
+    this.reschedule(); // it may be due before all others
+    return position;
   }
 
   #messageOf(
@@ -303,7 +303,7 @@ export class DelayedPublisher {
    */
   #logStoreFailure({ topicName, qos }: Message, error: unknown): void {
     const advice = qos > 0 ? ': its client is to send it again' : '';
-    this.#unkept.say(
+    this.#unstored.say(
       { topic: topicName, qos, error: errorMessage(error) },
       mayBeApplied(error)
         ? `nobody knows whether a delayed message was stored${advice}`
@@ -319,13 +319,13 @@ export class DelayedPublisher {
     if (!isOurs) this.#release(Number.POSITIVE_INFINITY); // retry at once if the role returns
     const dueAtMs = isOurs ? (store.nextDueAtMs ?? Number.POSITIVE_INFINITY) : Number.POSITIVE_INFINITY;
     this.#armedForMs = dueAtMs;
-    const delayMs = Math.min(dueAtMs - clock.wallTime(), this.#held.nextAtMs - clock.now());
+    const delayMs = Math.min(dueAtMs - clock.wallTime(), this.#retryQueue.nextAtMs - clock.now());
     if (delayMs < Number.POSITIVE_INFINITY)
       this.#timer = clock.setTimer(Math.min(delayMs, RECHECK_MS), () => this.#onDue());
   }
 
   #release(nowMs: number): void {
-    for (const entry of this.#held.release(nowMs)) this.#deps.store.putBack(entry);
+    for (const entry of this.#retryQueue.release(nowMs)) this.#deps.store.putBack(entry);
   }
 
   #onDue(): void {
@@ -342,10 +342,10 @@ export class DelayedPublisher {
       this.#release(clock.now());
       const taken = store.takeDue(clock.wallTime(), PUBLISH_BATCH_SIZE);
       if (taken.length === 0) {
-        if (this.#held.isEmpty) this.#lateRetained.clear();
+        if (this.#retryQueue.isEmpty) this.#lateRetained.clear();
         return;
       }
-      const due = taken.filter((entry) => !this.#held.takes(entry));
+      const due = taken.filter((entry) => !this.#retryQueue.takes(entry));
       const read = await Promise.allSettled(due.map((entry) => store.read(entry)));
       const nowMs = clock.wallTime();
       // Clients of other brokers may have retained a message on the topic since the due time.
@@ -379,17 +379,17 @@ export class DelayedPublisher {
   }
 
   async #fireOrHold({ entry, read }: Due): Promise<void> {
-    if (this.#state === 'closed' || this.#held.takes(entry)) return; // it stays in storage
+    if (this.#state === 'closed' || this.#retryQueue.takes(entry)) return; // it stays in storage
     try {
       if (read.status === 'rejected') throw read.reason;
       await this.#fire(entry, read.value);
     } catch (error) {
-      this.#tryAgain(entry, error);
+      this.#retry(entry, error);
     }
   }
 
-  #tryAgain(entry: DelayedEntry, error: unknown): void {
-    this.#held.hold(entry, this.#deps.clock.now() + RETRY_MS);
+  #retry(entry: DelayedEntry, error: unknown): void {
+    this.#retryQueue.hold(entry, this.#deps.clock.now() + RETRY_MS);
     this.#failures.say({ error: errorMessage(error) }, 'delayed messages could not be published; trying again');
   }
 
@@ -412,17 +412,17 @@ export class DelayedPublisher {
       const fields = { topicName, payload, qos, retain, properties, publisherId, expiresAtMs, publishedAtMs: nowMs };
       const due = new OutgoingMessage(fields, nowMs, 'chunk');
       const isOut = publishPath.publishOnce(due, this.#producerOf(entry, tenant));
-      if (retain) this.#noteRetained(message, due.publishedAtMs, isOut);
+      if (retain) this.#recordRetained(message, due.publishedAtMs, isOut);
       await (qos === 0 ? isOut.catch((error: unknown) => this.#notRepeated(message, error)) : isOut);
       this.#published.add(entry);
       this.fired++;
     }
     if (qos > 0 && !isExpired)
-      this.#removals.push(this.#remove(entry, message).catch((error: unknown) => this.#tryAgain(entry, error)));
+      this.#removals.push(this.#remove(entry, message).catch((error: unknown) => this.#retry(entry, error)));
   }
 
   #notRepeated({ topicName }: StoredMessage, error: unknown): void {
-    this.#unkept.say(
+    this.#unstored.say(
       { topic: topicName, error: errorMessage(error) },
       'publishing a delayed message of QoS 0 failed: it has left its store, and is not tried again',
     );
@@ -435,7 +435,7 @@ export class DelayedPublisher {
   #isNewest({ topicName, publishedAtMs: dueAtMs }: StoredMessage): boolean {
     const changedAtMs = this.#deps.retained.lastChangeMs(topicName);
     if (changedAtMs === undefined || changedAtMs <= dueAtMs) return true;
-    return [this.#lateComing.get(topicName), this.#lateRetained.get(topicName)].some(
+    return [this.#lateInTransit.get(topicName), this.#lateRetained.get(topicName)].some(
       (late) => late !== undefined && late.dueAtMs <= dueAtMs && late.retainedAtMs === changedAtMs,
     );
   }
@@ -443,15 +443,15 @@ export class DelayedPublisher {
   /**
    * Records that a late message is being retained. The topic's next message may need this before the write completes.
    */
-  #noteRetained(
+  #recordRetained(
     { topicName, publishedAtMs: dueAtMs }: StoredMessage,
     retainedAtMs: number,
     isOut: Promise<void>,
   ): void {
     const late = { dueAtMs, retainedAtMs };
-    this.#lateComing.set(topicName, late);
+    this.#lateInTransit.set(topicName, late);
     const onSettled = () => {
-      if (this.#lateComing.get(topicName) === late) this.#lateComing.delete(topicName);
+      if (this.#lateInTransit.get(topicName) === late) this.#lateInTransit.delete(topicName);
       if (this.#deps.retained.changedAtMs(topicName) === retainedAtMs) this.#lateRetained.set(topicName, late);
     };
     isOut.then(onSettled, onSettled);
@@ -494,7 +494,7 @@ export class DelayedPublisher {
     const { store } = this.#deps;
     const at = { shard: DELAYED_SHARD, offset: entry.offset };
     if (message?.origin !== undefined && this.#duty === undefined)
-      await this.#keepIncoming(message.publisherId, message.origin.packetId, at);
+      await this.#storeIncoming(message.publisherId, message.origin.packetId, at);
     if (message?.origin !== undefined && this.#needsMark(entry)) await store.mark(entry, message, message.origin);
     else await store.remove(entry);
   }

@@ -79,16 +79,16 @@ export class DelayedStore {
   /** Makes keys unique across restarts (the shard end has grown by then) and across brokers. */
   #keyPrefix: string;
   #keys = 0;
-  #onCome = () => {};
+  #onAdded = () => {};
   readonly #marks = new Map<string, PublishedMark>();
   #messages = 0;
   #bytes = 0;
 
-  private constructor(deps: DelayedStoreDeps, place: ShardDescription) {
+  private constructor(deps: DelayedStoreDeps, position: ShardDescription) {
     this.#deps = deps;
-    this.id = place.shard;
-    this.#keyPrefix = `${place.end}-`;
-    this.#shard = new MirroredShard(deps, place, {
+    this.id = position.shard;
+    this.#keyPrefix = `${position.end}-`;
+    this.#shard = new MirroredShard(deps, position, {
       recordsAre: 'delayed messages',
       unusedKey: '$fence',
       successorOf,
@@ -96,10 +96,10 @@ export class DelayedStore {
       mirror: {
         onRecord: (record) => this.#onRecord(record),
         onPage: () => {
-          this.#dropGone();
-          this.#onCome();
+          this.#dropPublished();
+          this.#onAdded();
         },
-        onKept: ({ bytes, resolve }, offset) => {
+        onStored: ({ bytes, resolve }, offset) => {
           if (bytes > 0) this.#uncount(bytes); // now counted as a record
           resolve({ shard: DELAYED_SHARD, offset });
         },
@@ -122,12 +122,12 @@ export class DelayedStore {
   }
 
   /**
-   * Starts following the changes that peers make. `epoch` is this broker's epoch. `onCome` is called when new messages
+   * Starts following the changes that peers make. `epoch` is this broker's epoch. `onAdded` is called when new messages
    * arrive, whichever broker accepted them.
    */
-  follow(epoch: number, onCome: () => void): void {
+  follow(epoch: number, onAdded: () => void): void {
     this.#keyPrefix = `${epoch}-`;
-    this.#onCome = onCome;
+    this.#onAdded = onAdded;
     this.#shard.share();
   }
 
@@ -151,7 +151,7 @@ export class DelayedStore {
   }
 
   /** Removes the entries that a peer has published. They were due, so they are at the top of the heap. */
-  #dropGone(): void {
+  #dropPublished(): void {
     for (let first = this.#heap.peek(); first !== undefined && !this.#waits(first); first = this.#heap.peek())
       this.#heap.shift();
   }
@@ -220,7 +220,7 @@ export class DelayedStore {
   }
 
   /** Stores a message that is due at `publishedAtMs`, and resolves to its position. Errors: StorageError. */
-  keep(message: Message, origin: PacketOrigin | undefined): Promise<StoredAt> {
+  store(message: Message, origin: PacketOrigin | undefined): Promise<StoredAt> {
     const payload = encodeStoredMessage(message, origin);
     const key = this.nextKey;
     this.#keys++;
@@ -294,13 +294,13 @@ export class DelayedStore {
     });
   }
 
-  get hasGivenUp(): boolean {
-    return this.#shard.hasGivenUp;
+  get hasAbandonedAppend(): boolean {
+    return this.#shard.hasAbandonedAppend;
   }
 
   /** Resolves when no append is in flight. */
-  quiet(): Promise<void> {
-    return this.#shard.quiet();
+  whenIdle(): Promise<void> {
+    return this.#shard.whenIdle();
   }
 
   #count(bytes: number): void {

@@ -4,7 +4,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { HeldPublisher } from '../limits/backlog.js';
+import type { PausablePublisher } from '../limits/backlog.js';
 import { ackFirstByte, encodeAck } from '../protocol/encode.js';
 import { PacketType } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -17,7 +17,7 @@ const PUBREC_FIRST_BYTE = ackFirstByte(PacketType.pubrec);
 
 /** The ordered acknowledgements of one connection. */
 export class AckQueue implements OrderedAcks {
-  readonly #link: DeliveryLink & HeldPublisher;
+  readonly #link: DeliveryLink & PausablePublisher;
   #waiting: PendingAck[] | undefined;
   #head = 0;
   /** Number of queued QoS 1 acks. */
@@ -30,7 +30,7 @@ export class AckQueue implements OrderedAcks {
    */
   refusal: unknown;
 
-  constructor(link: DeliveryLink & HeldPublisher) {
+  constructor(link: DeliveryLink & PausablePublisher) {
     this.#link = link;
   }
 
@@ -38,7 +38,7 @@ export class AckQueue implements OrderedAcks {
     return this.#link.port.version;
   }
 
-  get publisher(): HeldPublisher {
+  get publisher(): PausablePublisher {
     return this.#link;
   }
 
@@ -56,7 +56,7 @@ export class AckQueue implements OrderedAcks {
    * Sends the ack, or queues it after the pending acks. MQTT 3 treats every ack as success, so use a failure code only
    * for an unauthorized publish that the client must not retry. [MQTT311-3.3.5-2]
    */
-  answer(packetId: number, qos: 1 | 2, reason: ReasonCode): void {
+  acknowledge(packetId: number, qos: 1 | 2, reason: ReasonCode): void {
     assert(packetId !== 0, 'what is answered has a packet id');
     if (this.#waiting === undefined) this.#write(packetId, qos, reason);
     else this.push({ packetId, qos, answer: reason, acks: this });
@@ -71,7 +71,7 @@ export class AckQueue implements OrderedAcks {
     reason: ReasonCode,
     text?: string,
   ): void {
-    if (this.version === 5) this.answer(packetId, qos, reason);
+    if (this.version === 5) this.acknowledge(packetId, qos, reason);
     else this.#link.port.disconnect(reason, text);
   }
 

@@ -43,10 +43,10 @@ export class DeferredPublishes implements Holder {
   /** The QoS 0 portion of `heldBytes`. */
   qos0Bytes = 0;
 
-  constructor(turn: FlushScheduler, giveUp: Holder['giveUp']) {
+  constructor(turn: FlushScheduler, onEvicted: Holder['giveUp']) {
     this.#turn = turn;
     this.#memory = turn.waiting;
-    this.giveUp = giveUp;
+    this.giveUp = onEvicted;
     this.#memory.behind.add(this);
   }
 

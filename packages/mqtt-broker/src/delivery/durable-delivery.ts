@@ -31,7 +31,7 @@ import { PacketIdState } from './packet-id-table.js';
 import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
 import { applyDeliveryHook, type Handshakes, type Sending, sendPublish, shapeFor } from './send-publish.js';
 import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
-import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionTerms } from './session-delivery.js';
+import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from './session-delivery.js';
 import { sourceOf } from './session-log-position.js';
 import { withStreamOffset } from './stream-offset-property.js';
 
@@ -43,19 +43,19 @@ export interface DurableDeliveryDeps {
   readonly stats: DeliveryStats;
   readonly clock: Clock;
   readonly reader: MessageReader;
-  readonly note: DurableInflightDeps['note'];
+  readonly logStep: DurableInflightDeps['logStep'];
   readonly log: LogPositionsDeps;
   /** Returns the delivery options for a stored message, or undefined if no subscription matches. */
-  readonly termsFor: (message: OutgoingMessage, at: StoredAt) => SubscriptionTerms | undefined;
+  readonly grantFor: (message: OutgoingMessage, at: StoredAt) => SubscriptionGrant | undefined;
   /** Returns the delivery options for a message that a share group assigned before a restart. */
-  readonly groupTermsFor: (message: OutgoingMessage) => SubscriptionTerms | undefined;
+  readonly groupGrantFor: (message: OutgoingMessage) => SubscriptionGrant | undefined;
   /** Returns the delivery options for a message that a replay sent before a restart. */
-  readonly replayTermsFor: (message: OutgoingMessage) => SubscriptionTerms | undefined;
+  readonly replayGrantFor: (message: OutgoingMessage) => SubscriptionGrant | undefined;
   /** Checks read permission before a resend, because the permission may have been revoked. */
   readonly mayRead: (client: ClientIdentity, topicName: string) => boolean;
   /** Returns true if the broker crashed while the client was connected, and may have sent this message. */
-  readonly isPerhapsSent: (at: StoredAt) => boolean;
-  readonly onRoom: () => void;
+  readonly mayHaveBeenSent: (at: StoredAt) => boolean;
+  readonly onCapacity: () => void;
   /** Called when a message outside the message shards (a retained message) is acknowledged. */
   readonly onRetainedTaken: () => void;
   /** Called when the cursor of a message shard has advanced since the last commit. */
@@ -86,7 +86,7 @@ interface Flight {
 /** Immutable list shared by all offline sessions. start() creates a new list. */
 const NOTHING_TO_RESEND = Object.freeze([] as Inflight[]) as Inflight[];
 const NOTHING = { deliveries: [], done: [] } as const;
-const PLAIN_TERMS = { retainAsPublished: false, subscriptionIdentifiers: undefined } as const;
+const PLAIN_GRANT = { retainAsPublished: false, subscriptionIdentifiers: undefined } as const;
 /** Maximum ranges per shard that migrate with a session, which amounts to a few kilobytes. */
 const RANGES_MOVED_MAX = 256;
 /** Limit of received QoS 2 messages tracked after an unacknowledged message, as a multiple of `inflightMax`. */
@@ -123,10 +123,10 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   }
 
   #begin(from: Pick<DeliveryOrigin, 'deliveries' | 'done'>): Flight {
-    const note: DurableInflightDeps['note'] = (step, outcome) => this.#deps.note(step, outcome);
-    const onUnsentKept = (entry: Inflight) => this.#onUnsentKept(entry);
+    const logStep: DurableInflightDeps['logStep'] = (step, outcome) => this.#deps.logStep(step, outcome);
+    const onPacketIdStored = (entry: Inflight) => this.#onPacketIdStored(entry);
     const onReleased = (entry: Inflight) => this.#onReleased(entry);
-    const inflight = new DurableInflight({ note, onUnsentKept, onReleased }, from);
+    const inflight = new DurableInflight({ logStep, onPacketIdStored, onReleased }, from);
     const window = new SendWindow(this.#deps.options.inflightMax, this.#deps.stats);
     for (const { packetId, stage } of inflight.values())
       window.ids.occupy(packetId, stage === 'sent' ? PacketIdState.qos2 : PacketIdState.released);
@@ -147,14 +147,14 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     return this.#deps.generation();
   }
 
-  get room(): number {
+  get capacity(): number {
     if (this.#link === undefined || this.#resend.length > 0 || this.#link.port.congested) return 0;
     return this.#window.quota;
   }
 
-  get roomForAssignments(): number {
-    const { room } = this;
-    return room > 0 && this.#inflight.assignedBytes > this.#deps.options.queuedBytesMax ? 0 : room;
+  get assignmentCapacity(): number {
+    const { capacity } = this;
+    return capacity > 0 && this.#inflight.assignedBytes > this.#deps.options.queuedBytesMax ? 0 : capacity;
   }
 
   get inflight(): number {
@@ -184,8 +184,8 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   }
 
   /** Returns the offsets of QoS 2 messages that a share group or replay assigned before a restart or migration. */
-  sentAgain(shard: number): ReadonlySet<number> {
-    return new Set(this.#flight?.inflight.restoredOfOthers(shard));
+  resentOffsets(shard: number): ReadonlySet<number> {
+    return new Set(this.#flight?.inflight.restoredAssignments(shard));
   }
 
   /** Returns the lowest in-flight or unread offset of each shard. Delivery resumes there after a crash. */
@@ -196,9 +196,9 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   }
 
   /** Returns those `places` (offsets by shard) below which the client still has unacknowledged messages. */
-  waitingBelow(places: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
+  waitingBelow(positionsByShard: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
     const cursors = this.cursors();
-    return new Map(Array.from(places).filter(([shard, offset]) => (cursors[shard] ?? 0) < offset));
+    return new Map(Array.from(positionsByShard).filter(([shard, offset]) => (cursors[shard] ?? 0) < offset));
   }
 
   /** Reads everything below these offsets, because the offline index covers only current QoS 1 and 2 grants. */
@@ -219,7 +219,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   }
 
   /** Returns the ranges that contain all unacknowledged messages, for a migration. The client must be offline. */
-  left(): readonly UnreadRange[] {
+  unackedRanges(): readonly UnreadRange[] {
     assert(this.#link === undefined, 'a session goes to another broker when its client has left this one');
     const byShard = new Map<number, OffsetRanges>();
     // Skip released messages. They are acknowledged and may be below the cursor, where later deliveries are no longer
@@ -227,7 +227,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     const inflight = [...this.#inflight.values()].flatMap(({ source, at, stage }) =>
       source === 'own' && at !== undefined && stage !== 'released' ? [{ ...at, to: at.offset + 1 }] : [],
     );
-    for (const { shard, offset, to } of [...this.#positions.left(), ...inflight]) {
+    for (const { shard, offset, to } of [...this.#positions.unreadRanges(), ...inflight]) {
       const ranges = byShard.get(shard) ?? new OffsetRanges();
       byShard.set(shard, ranges);
       ranges.merge([{ from: offset, to }]);
@@ -248,18 +248,18 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   }
 
   /** Returns the QoS 2 deliveries for a session log snapshot. */
-  kept(): Iterable<QoS2SnapshotEntry> {
-    return this.#flight?.inflight.kept() ?? [];
+  qos2Snapshot(): Iterable<QoS2SnapshotEntry> {
+    return this.#flight?.inflight.qos2Snapshot() ?? [];
   }
 
   /** Returns the offset from which the session relies on the offline index, or undefined if it is online. */
-  awaySince(shard: number): number | undefined {
-    return this.#positions.awaySince(shard);
+  offlineSince(shard: number): number | undefined {
+    return this.#positions.offlineSince(shard);
   }
 
   /** Called when the backlog scan that follows broker startup has finished. */
   onSearched(): void {
-    if (this.#link === undefined || !this.#positions.isAway || this.#positions.awaitsSearch) return;
+    if (this.#link === undefined || !this.#positions.isOffline || this.#positions.awaitsScan) return;
     this.#positions.arrive();
     this.#maybeRead();
   }
@@ -268,7 +268,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     assert(this.#link === undefined, 'a client has one connection: the one before has ended');
     assert(this.#resend === NOTHING_TO_RESEND, 'what a connection had to send again has gone with it');
     this.#link = link;
-    if (!this.#positions.awaitsSearch) this.#positions.arrive();
+    if (!this.#positions.awaitsScan) this.#positions.arrive();
     this.#window.open(link.port.receiveMaximum);
     assert(this.#window.ids.inUse === this.#inflight.size, 'a packet id is taken for each message in flight');
     this.#resend = [];
@@ -277,7 +277,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
       if (entry.stage === 'released' || entry.stage === 'releasing')
         this.#window.spend(); // an unfinished handshake uses send quota
       else this.#resend.push(entry);
-      if (entry.step === 'failed') this.#inflight.noteStage(entry);
+      if (entry.step === 'failed') this.#inflight.logStage(entry);
     }
     this.#maybeRead();
   }
@@ -310,11 +310,11 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     this.#flight?.inflight.clear();
   }
 
-  deliver(message: OutgoingMessage, terms: SubscriptionTerms): void {
+  deliver(message: OutgoingMessage, terms: SubscriptionGrant): void {
     assert(message.qos > 0 && terms.qos > 0, 'what nobody acknowledges goes another way');
     const link = this.#link;
     if (link === undefined || link.port.isLeaving) return;
-    if (this.room === 0) {
+    if (this.capacity === 0) {
       const { clientId: client } = link.port;
       const { topicName: topic } = message;
       this.#deps.stats.onQueueFull('queue', { client, topic }, () => ({ consumer: this.#deps.consumer, topic }));
@@ -324,20 +324,21 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     this.#send(link, { message, terms, at: undefined, assignment: undefined });
   }
 
-  deliverStored(message: OutgoingMessage, terms: SubscriptionTerms, at: StoredAt): void {
+  deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, at: StoredAt): void {
     const link = this.#link;
     if (message.qos === 0 || terms.qos === 0) return;
-    if (link === undefined || this.#positions.isAway) {
+    if (link === undefined || this.#positions.isOffline) {
       // The offline index records offsets for offline clients (offline-index.ts). If this client disconnected during
       // the dispatch of this message, the session must record the offset itself.
-      if (at.offset < (this.awaySince(at.shard) ?? 0)) this.#positions.markUnread(at);
-    } else if (this.room === 0 || this.isDeferred || !this.#positions.isLive(at.shard)) this.#positions.markUnread(at);
+      if (at.offset < (this.offlineSince(at.shard) ?? 0)) this.#positions.markUnread(at);
+    } else if (this.capacity === 0 || this.isDeferred || !this.#positions.isLive(at.shard))
+      this.#positions.markUnread(at);
     else this.#send(link, { message, terms, at, assignment: undefined });
   }
 
   deliverAssigned(assignment: Assignment): 'taken' | 'refused' {
     const link = this.#link;
-    if (link === undefined || this.roomForAssignments === 0) return 'refused';
+    if (link === undefined || this.assignmentCapacity === 0) return 'refused';
     const { message, terms, at } = assignment;
     message.own(); // may be reassigned later
     if (this.#send(link, { message, terms, at, assignment }) === 'dropped') assignment.owner.settled(at);
@@ -394,10 +395,10 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
 
   onWritable(): void {
     this.#maybeRead();
-    if (this.room > 0) this.#deps.onRoom();
+    if (this.capacity > 0) this.#deps.onCapacity();
   }
 
-  #onUnsentKept(entry: Inflight): void {
+  #onPacketIdStored(entry: Inflight): void {
     const link = this.#link;
     if (link !== undefined) {
       for (const next of this.#inflight.takeOutgoing()) write(link, next.entry, next.frame);
@@ -415,8 +416,8 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     if (entry?.assignment) entry.assignment.owner.settled(entry.at);
     else if (entry?.at !== undefined) this.#deps.onProgress(entry.at.shard);
     else if (entry !== undefined) this.#deps.onRetainedTaken();
-    if (this.#positions.isBehind || this.#resend.length > 0) this.#maybeRead();
-    this.#deps.onRoom();
+    if (this.#positions.hasUnread || this.#resend.length > 0) this.#maybeRead();
+    this.#deps.onCapacity();
   }
 
   #send({ port }: DeliveryLink, sending: DurableSending): 'sent' | 'dropped' {
@@ -434,9 +435,9 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     this.#inflight.add(entry);
     const link = this.#link;
     assert(link, 'a handshake has a connection');
-    if (this.#inflight.lineUp(entry, frame) === 'later') {
+    if (this.#inflight.enqueue(entry, frame) === 'later') {
       link.port.lineUp ??= (next) => {
-        for (const leaving of this.#inflight.lineUpQoS0(next)) write(link, leaving.entry, leaving.frame);
+        for (const leaving of this.#inflight.enqueueQoS0(next)) write(link, leaving.entry, leaving.frame);
       };
       return 0; // queued without a topic alias, which could be overtaken
     }
@@ -448,7 +449,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   /** Returns whether a crashed broker may have sent the message. The session log decides for non-shared QoS 2. */
   #attemptOf({ at, assignment }: Pick<DurableSending, 'at' | 'assignment'>, qos: 1 | 2): Inflight['attempt'] {
     const isKnown = assignment === undefined ? qos === 2 : assignment.onDetach === 'return';
-    return at === undefined || isKnown || !this.#deps.isPerhapsSent(at) ? 'first' : 'perhaps-again';
+    return at === undefined || isKnown || !this.#deps.mayHaveBeenSent(at) ? 'first' : 'perhaps-again';
   }
 
   #maybeRead(): void {
@@ -475,7 +476,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     if (this.#link === undefined || this.#window.quota === 0 || this.#link.port.congested) return false;
     const [first] = this.#resend;
     // An unsent entry is waiting for the session log.
-    return first === undefined ? this.#positions.isBehind && !this.isDeferred : first.stage !== 'unsent';
+    return first === undefined ? this.#positions.hasUnread && !this.isDeferred : first.stage !== 'unsent';
   }
 
   beforeReading(): Promise<void> | undefined {
@@ -500,7 +501,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   onIdle(): void {
     if (this.#canRead())
       this.#maybeRead(); // the client reconnected during the read
-    else if (this.room > 0) this.#deps.onRoom();
+    else if (this.capacity > 0) this.#deps.onCapacity();
   }
 
   async #resendOne(link: DeliveryLink, entry: Inflight): Promise<void> {
@@ -544,19 +545,19 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     found: OutgoingMessage,
     entry: Inflight,
     { port }: DeliveryLink,
-  ): { readonly message: OutgoingMessage; readonly terms: SubscriptionTerms } {
+  ): { readonly message: OutgoingMessage; readonly terms: SubscriptionGrant } {
     const { source, at, qos } = entry;
     const isRestored = source === 'group' && entry.terms === undefined;
-    const replayed = isRestored ? this.#deps.replayTermsFor(found) : undefined;
-    const terms = entry.terms ?? replayed ?? this.#termsAgain(found, entry) ?? { ...PLAIN_TERMS, qos };
+    const replayed = isRestored ? this.#deps.replayGrantFor(found) : undefined;
+    const terms = entry.terms ?? replayed ?? this.#grantForResend(found, entry) ?? { ...PLAIN_GRANT, qos };
     const wasNumbered = (source === 'replay' || replayed !== undefined) && port.version === 5;
     if (entry.message !== undefined || at === undefined || !wasNumbered) return { message: found, terms };
     return { message: withStreamOffset(found, at.offset, this.#deps.clock.wallTime()), terms };
   }
 
-  #termsAgain(message: OutgoingMessage, { source, at }: Inflight): SubscriptionTerms | undefined {
-    if (source === 'group') return this.#deps.groupTermsFor(message);
-    return at && this.#deps.termsFor(message, at);
+  #grantForResend(message: OutgoingMessage, { source, at }: Inflight): SubscriptionGrant | undefined {
+    if (source === 'group') return this.#deps.groupGrantFor(message);
+    return at && this.#deps.grantFor(message, at);
   }
 
   /**
@@ -576,11 +577,11 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
 
   /** Handles a message read from the log. */
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {
-    const terms = this.#inflight.isKnown(at) ? undefined : this.#deps.termsFor(message, at);
+    const terms = this.#inflight.isKnown(at) ? undefined : this.#deps.grantFor(message, at);
     if (terms === undefined || terms.qos === 0 || message.qos === 0) return 'taken'; // not for this session
     const link = this.#link;
     if (!checkExpiry(message, nowMs, this.#deps.stats, link?.port.clientId)) return 'taken';
-    if (link === undefined || this.room === 0) return 'refused';
+    if (link === undefined || this.capacity === 0) return 'refused';
     this.#send(link, { message, terms, at, assignment: undefined });
     return 'taken';
   }

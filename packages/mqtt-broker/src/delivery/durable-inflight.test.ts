@@ -6,7 +6,7 @@ import { FlushScheduler } from './flush-scheduler.js';
 import { Outbox } from './outbox.js';
 
 const unused = () => {};
-const deps = { note: unused, onUnsentKept: unused, onReleased: unused };
+const deps = { logStep: unused, onPacketIdStored: unused, onReleased: unused };
 
 it.each([
   ['completed', [], false],
@@ -28,7 +28,7 @@ it('a large payload holds nothing of its page while it waits for the session log
   const inflight = new DurableInflight(deps, { deliveries: [], done: [] });
   const entry = { packetId: 1, qos: 2, source: 'own', at: { shard: 0, offset: 0 }, stage: 'unsent' } as Inflight; // as far as it is asked
   inflight.add(entry);
-  expect(inflight.lineUp(entry, unsent)).toBe('later');
+  expect(inflight.enqueue(entry, unsent)).toBe('later');
   const written: Buffer[] = [];
   const transport = { pendingBytes: 0, writeAll: (chunks: Buffer[]) => written.push(...chunks.slice(1)) };
   const outbox = new Outbox(transport as never, { turn: new FlushScheduler(new ManualClock()) } as never); // all that is asked

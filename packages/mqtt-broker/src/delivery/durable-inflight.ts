@@ -18,7 +18,7 @@ import { OffsetSets } from '../log/offset-sets.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
 import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
-import type { Assignment, SubscriptionTerms } from './session-delivery.js';
+import type { Assignment, SubscriptionGrant } from './session-delivery.js';
 import {
   type DeliverySource,
   fromLoggedPosition,
@@ -45,7 +45,7 @@ export interface Inflight {
   /**
    * Delivery options for a resend. Undefined for an entry restored after a restart, whose options are looked up again.
    */
-  readonly terms: SubscriptionTerms | undefined;
+  readonly terms: SubscriptionGrant | undefined;
   /** The share group or replay assignment. Cleared when it is settled or the session takes ownership of the message. */
   assignment: Assignment | undefined;
   /** unsent → sent → releasing → released; `unsent` and `releasing` wait for the session log. */
@@ -67,12 +67,12 @@ export interface RestoredDelivery {
 
 export interface DurableInflightDeps {
   /** Writes a handshake step to the session log. If the write fails, the client is disconnected. */
-  readonly note: (
+  readonly logStep: (
     step: { readonly kind: OutboundStep; readonly packetId: number; readonly at: LoggedPosition },
     outcome?: StepOutcome,
   ) => void;
   /** Called when the packet id is persisted, so PUBLISH may be sent or resent. */
-  readonly onUnsentKept: (entry: Inflight) => void;
+  readonly onPacketIdStored: (entry: Inflight) => void;
   /** Called when PUBREC is persisted, so PUBREL may be sent. */
   readonly onReleased: (entry: Inflight) => void;
 }
@@ -144,7 +144,7 @@ export class DurableInflight {
   }
 
   /** Yields the offsets of messages that a share group or replay assigned before a restart. */
-  *restoredOfOthers(shard: number): Generator<number> {
+  *restoredAssignments(shard: number): Generator<number> {
     for (const { source, at, terms } of this.#entries.values())
       if (source === 'group' && terms === undefined && at?.shard === shard) yield at.offset;
   }
@@ -157,18 +157,18 @@ export class DurableInflight {
   }
 
   /** Returns `now` if the caller may write the frame immediately. Otherwise queues the frame. */
-  lineUp(entry: Inflight, frame: PublishFrame): 'now' | 'later' {
+  enqueue(entry: Inflight, frame: PublishFrame): 'now' | 'later' {
     assert(entry.qos === 1 || entry.stage === 'unsent', 'QoS 2 leaves when the session log has its packet id');
     assert(this.#entries.get(entry.packetId) === entry, 'what lines up is in flight');
     if (entry.qos === 1 && this.#outgoing.length === 0) return 'now';
     if (frame.payload !== undefined) frame.tightPayload(frame.payload); // the session log may be slow
     this.#outgoing.push({ entry, frame });
-    if (entry.qos === 2) this.noteStage(entry);
+    if (entry.qos === 2) this.logStage(entry);
     return 'later';
   }
 
   /** Queues a QoS 0 frame. Returns the frames that must be sent now because the queue is over its limit. */
-  lineUpQoS0(frame: PublishFrame): readonly Outgoing[] {
+  enqueueQoS0(frame: PublishFrame): readonly Outgoing[] {
     assert(this.#outgoing.length > 0, 'QoS 0 waits for nothing but earlier messages');
     this.#outgoing.push({ entry: QOS_0, frame });
     this.#outgoingBytes += frame.bytes;
@@ -204,14 +204,14 @@ export class DurableInflight {
     entry.stage = 'releasing';
     this.#entries.delete(entry.packetId); // move to the end: PUBRELs are resent in PUBREC order [MQTT-4.6.0-4]
     this.#entries.set(entry.packetId, entry);
-    this.noteStage(entry);
+    this.logStage(entry);
     this.#rememberDone(entry);
   }
 
   /** Records the end of a QoS 2 handshake. */
   complete(entry: Inflight): void {
     if (entry.qos !== 2) return;
-    this.#deps.note({ kind: 'completed', packetId: entry.packetId, at: toLoggedPosition(entry) });
+    this.#deps.logStep({ kind: 'completed', packetId: entry.packetId, at: toLoggedPosition(entry) });
     this.#rememberDone(entry);
   }
 
@@ -253,12 +253,12 @@ export class DurableInflight {
    * Writes the current stage to the session log. PUBREC is not logged for a message that cannot be resent, because a
    * restart releases that message anyway.
    */
-  noteStage(entry: Inflight): void {
+  logStage(entry: Inflight): void {
     entry.step = 'fine';
     const { packetId, stage } = entry;
     assert(stage === 'unsent' || stage === 'releasing', 'the session log is told what a stage waits for');
     const at = toLoggedPosition(entry);
-    const then = () => this.#onKept(entry);
+    const then = () => this.#onStored(entry);
     if (at === NO_POSITION && stage === 'releasing') {
       then();
       return;
@@ -266,7 +266,7 @@ export class DurableInflight {
     const failed = () => {
       entry.step = 'failed'; // retried on the next connection
     };
-    this.#deps.note({ kind: stage === 'unsent' ? 'sent' : 'received', packetId, at }, { then, failed });
+    this.#deps.logStep({ kind: stage === 'unsent' ? 'sent' : 'received', packetId, at }, { then, failed });
   }
 
   /**
@@ -293,7 +293,7 @@ export class DurableInflight {
   }
 
   /** Yields the QoS 2 deliveries for a session log snapshot. */
-  *kept(): Generator<QoS2SnapshotEntry> {
+  *qos2Snapshot(): Generator<QoS2SnapshotEntry> {
     for (const entry of this.#entries.values()) {
       if (entry.qos !== 2) continue;
       const isReleased = entry.stage === 'released' || entry.stage === 'releasing';
@@ -315,11 +315,11 @@ export class DurableInflight {
     }
   }
 
-  #onKept(entry: Inflight): void {
+  #onStored(entry: Inflight): void {
     if (entry.stage === 'unsent') {
       entry.stage = 'sent';
       if (entry.source === 'group' || entry.source === 'replay') this.#makeOwn(entry);
-      this.#deps.onUnsentKept(entry);
+      this.#deps.onPacketIdStored(entry);
     } else {
       assert(entry.stage === 'releasing', 'the session log keeps what waits for it');
       entry.stage = 'released';

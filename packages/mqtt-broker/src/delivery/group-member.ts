@@ -13,5 +13,5 @@ export interface GroupMember extends ShareMember {
    */
   take(assignment: Assignment, stats: DeliveryStats): 'taken' | 'refused';
   /** Called when the group's queue is nearly full (send-pace.ts). */
-  hurry?(): void;
+  expedite?(): void;
 }

@@ -22,7 +22,7 @@ assert(CHECK_INTERVAL_MS < TIME_MS, 'who is too slow is noticed soon');
 /** The reading side of a connection. */
 export interface LargeReader {
   /** Called when memory has been reserved for the packet. */
-  onPlace(): void;
+  onReserved(): void;
   /** Called when the packet arrives too slowly. Not called once the packet is being processed. */
   onTooSlow(): void;
   /** Whether the whole packet has been received. */
@@ -54,12 +54,12 @@ export class InboundMemory {
   }
 
   /**
-   * Requests a reservation. If the result is `waits`, onPlace() is called later. An existing reservation stays valid.
+   * Requests a reservation. If the result is `waits`, onReserved() is called later. An existing one stays valid.
    */
-  ask(reader: LargeReader, bytes: number): 'has-place' | 'waits' {
+  request(reader: LargeReader, bytes: number): 'has-place' | 'waits' {
     assert(bytes > 0, 'a packet has bytes');
     if (this.#reservations.has(reader)) return 'has-place';
-    if (this.#waiting.size === 0 && this.#hasRoomFor(bytes)) {
+    if (this.#waiting.size === 0 && this.#hasCapacityFor(bytes)) {
       this.#reserve(reader, bytes);
       return 'has-place';
     }
@@ -70,12 +70,12 @@ export class InboundMemory {
   }
 
   /** Releases the reservation of a packet that was processed or aborted. */
-  leave(reader: LargeReader): void {
+  release(reader: LargeReader): void {
     this.#waiting.delete(reader);
-    const place = this.#reservations.get(reader);
-    if (place === undefined) return;
+    const reservation = this.#reservations.get(reader);
+    if (reservation === undefined) return;
     this.#reservations.delete(reader);
-    this.bytes -= place.bytes;
+    this.bytes -= reservation.bytes;
     assert(this.bytes >= 0, 'a place is given back once');
     assert(this.#reservations.size > 0 || this.bytes === 0, 'memory is taken for packets that have a place');
     this.#clock.setImmediate(() => this.#admit());
@@ -85,7 +85,7 @@ export class InboundMemory {
     this.#timer?.cancel();
   }
 
-  #hasRoomFor(bytes: number): boolean {
+  #hasCapacityFor(bytes: number): boolean {
     return this.bytes === 0 || this.bytes + bytes <= this.#bytesMax; // a single packet always fits
   }
 
@@ -97,10 +97,10 @@ export class InboundMemory {
 
   #admit(): void {
     for (const [reader, bytes] of this.#waiting) {
-      if (!this.#hasRoomFor(bytes)) return;
+      if (!this.#hasCapacityFor(bytes)) return;
       this.#waiting.delete(reader);
       this.#reserve(reader, bytes);
-      reader.onPlace();
+      reader.onReserved();
     }
   }
 

@@ -17,7 +17,7 @@ const HOLDING_BYTES = 8 * MiB;
  * Time spent waiting for a subscriber that reads at least this fast is not charged to the publisher's pause allowance.
  */
 const READ_BYTES_PER_MS = 10_000;
-const NO_ROOM = { bytesMax: 0, messagesMax: 0 } as const;
+const NO_CAPACITY = { bytesMax: 0, messagesMax: 0 } as const;
 
 /** One instance serves all clients of a broker. */
 export class LargeMessages {
@@ -43,7 +43,7 @@ export class LargeMessages {
   }
 
   #add(port: SessionPort, bytes: number): Backlog {
-    const socket = new Backlog(this.#queueBudget.kinds.subscriber, NO_ROOM, bytes / READ_BYTES_PER_MS);
+    const socket = new Backlog(this.#queueBudget.kinds.subscriber, NO_CAPACITY, bytes / READ_BYTES_PER_MS);
     socket.add(bytes);
     this.#full.set(port, socket);
     port.onceWritable = () => {

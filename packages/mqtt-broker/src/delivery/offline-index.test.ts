@@ -37,7 +37,7 @@ it('Who has a filter is asked in portions what is needed, and who leaves meanwhi
     setImmediate: (fire) => {
       most = Math.max(most, asked - before);
       before = asked;
-      if (asked < 100) places.note([wide], { shard: 0, offset: 50 + asked });
+      if (asked < 100) places.record([wide], { shard: 0, offset: 50 + asked });
       setImmediate(fire);
     },
   };
@@ -45,7 +45,7 @@ it('Who has a filter is asked in portions what is needed, and who leaves meanwhi
     { clock: clock as Clock, logger: nullLogger },
     { starts: [0], ends: [0] },
   );
-  places.note([wide], { shard: 0, offset: 7 });
+  places.record([wide], { shard: 0, offset: 7 });
   await places.dropUnneeded();
   expect(asked).toBe(1000);
   expect(most).toBeLessThan(10);
@@ -65,7 +65,7 @@ it('More places than fit are thinned out in portions', async () => {
     },
   };
   const places = new OfflineIndex({ clock: clock as Clock, logger: nullLogger }, { starts: [0], ends: [0] });
-  places.note(
+  places.record(
     Array.from({ length: 50 }, () => new ManyPlaces()),
     { shard: 0, offset: 1 },
   );
@@ -79,23 +79,23 @@ it('Who has come before a search waits for that one, and not for the next, which
   const places = new OfflineIndex(deps, { starts: [0], ends: [0] });
   const reader = places.of(() => []);
   const waits = (search: number) => [
-    reader.awaitsSearch([0], search),
+    reader.awaitsScan([0], search),
     [...reader.valuesFrom({ shard: 0, offset: 0 }, search)],
   ];
   const log = { shard: 0, offset: 0, to: 1000 };
   const all = [{ from: 0, to: 1000 }];
-  const first = places.of(() => []).nextSearch;
-  places.addUnexplored([log]);
+  const first = places.of(() => []).nextScan;
+  places.addUnscanned([log]);
   expect(places.beginNext()).toBe(true);
-  places.beginSearch();
+  places.beginScan();
   expect(waits(first)).toEqual([true, all]);
-  const second = places.of(() => []).nextSearch;
-  places.addUnexplored([log]);
-  places.explored(0, 1000);
+  const second = places.of(() => []).nextScan;
+  places.addUnscanned([log]);
+  places.scanned(0, 1000);
   expect(places.beginNext()).toBe(true);
   expect(waits(first)).toEqual([false, []]);
   expect(waits(second)).toEqual([true, all]);
-  places.explored(0, 1000);
+  places.scanned(0, 1000);
   expect(places.beginNext()).toBe(false);
   expect(waits(second)).toEqual([false, []]);
 });

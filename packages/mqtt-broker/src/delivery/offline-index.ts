@@ -22,16 +22,16 @@ const RANGES_MAX = 4_194_304;
 /** A reader never waits for the scan if it has at most this many unexplored records (one page). */
 const SELF_READ_RECORDS_MAX = 256;
 /**
- * A reader may also read this fraction of the remaining `readAlone` budget, so that all readers together never read
+ * A reader may also read this fraction of the remaining `selfReadBudget`, so that all readers together never read
  * more than the scan does.
  */
 const SELF_READ_FRACTION = 1 / 8;
 
-interface Search {
+interface Scan {
   /** Aborted when a client starts waiting for the scan. */
   readonly awaited: AbortController;
   /** Remaining budget of records for readers that do not wait for the scan. */
-  readAlone: number;
+  selfReadBudget: number;
 }
 
 /** The offline index of one broker. */
@@ -45,9 +45,9 @@ export class OfflineIndex {
   /** Unscanned ranges of sessions that were added after the current scan started. The next scan covers them. */
   #unscannedNext: OffsetRanges[] | undefined;
   /** Sequence number of the current or most recent scan. */
-  #searches = 0;
+  #scans = 0;
   /** The scan in progress. */
-  #search: Search | undefined;
+  #scan: Scan | undefined;
 
   /** Marks the current contents of all message shards as unexplored. */
   constructor(
@@ -65,7 +65,7 @@ export class OfflineIndex {
   }
 
   /** Records the position of a dispatched message under each matching filter. */
-  note(filters: readonly FilterOffsets[], at: StoredAt): void {
+  record(filters: readonly FilterOffsets[], at: StoredAt): void {
     for (const places of filters) {
       if (places.isEmpty) this.#indexed.add(places);
       places.add(at);
@@ -76,15 +76,15 @@ export class OfflineIndex {
    * Adds the unread ranges of sessions adopted from a stopped broker. Messages in these ranges have not been matched
    * against those sessions.
    */
-  addUnexplored(ranges: Iterable<UnreadRange>): void {
+  addUnscanned(ranges: Iterable<UnreadRange>): void {
     this.#unscannedNext ??= this.#unscanned.map(() => new OffsetRanges());
     for (const { shard, offset, to } of ranges)
       if (offset < to) this.#unscannedNext[shard]?.merge([{ from: offset, to }]);
   }
 
   /** Whether too many records are unexplored for a session to read them itself. */
-  get needsSearch(): boolean {
-    return this.#unexploredFrom([], this.#searches + 1) > SELF_READ_RECORDS_MAX;
+  get needsScan(): boolean {
+    return this.#unscannedFrom([], this.#scans + 1) > SELF_READ_RECORDS_MAX;
   }
 
   /** Returns whether another scan is needed. If so, moves the ranges added meanwhile into that scan. */
@@ -92,17 +92,17 @@ export class OfflineIndex {
     const next = this.#unscannedNext;
     this.#unscannedNext = undefined;
     if (next === undefined) return false;
-    this.#searches++;
+    this.#scans++;
     for (const [shard, ranges] of next.entries()) this.#unscanned[shard]?.merge(ranges.values());
     return true;
   }
 
-  unexplored(shard: number): OffsetRange | undefined {
+  unscanned(shard: number): OffsetRange | undefined {
     return this.#unscanned[shard]?.first;
   }
 
   /** Called when all messages below `to` have been matched, or no offline session needs them. */
-  explored(shard: number, to: number, found: ReadonlyMap<FilterOffsets, OffsetRanges> = new Map()): void {
+  scanned(shard: number, to: number, found: ReadonlyMap<FilterOffsets, OffsetRanges> = new Map()): void {
     for (const [places, ranges] of found) {
       this.#indexed.add(places);
       places.merge(shard, ranges.values());
@@ -111,25 +111,25 @@ export class OfflineIndex {
     assert((this.#unscanned[shard]?.first?.from ?? to) >= to, 'what was searched is not searched again');
   }
 
-  /** Lets clients wait for the scan until endSearch(). The returned signal aborts when a client starts waiting. */
-  beginSearch(): AbortSignal {
-    this.#search ??= { awaited: new AbortController(), readAlone: this.#unexploredFrom([], this.#searches + 1) };
-    return this.#search.awaited.signal;
+  /** Lets clients wait for the scan until endScan(). The returned signal aborts when a client starts waiting. */
+  beginScan(): AbortSignal {
+    this.#scan ??= { awaited: new AbortController(), selfReadBudget: this.#unscannedFrom([], this.#scans + 1) };
+    return this.#scan.awaited.signal;
   }
 
   /** Ends the scan. The caller must notify the waiting sessions. */
-  endSearch(): void {
-    this.#search = undefined;
+  endScan(): void {
+    this.#scan = undefined;
   }
 
-  #awaitsSearch(since: readonly number[], last: number): boolean {
-    const search = this.#search;
+  #awaitsScan(since: readonly number[], last: number): boolean {
+    const search = this.#scan;
     if (search === undefined) return false;
-    const records = this.#unexploredFrom(since, last);
+    const records = this.#unscannedFrom(since, last);
     if (records <= SELF_READ_RECORDS_MAX) return false;
-    if (records <= search.readAlone * SELF_READ_FRACTION) {
-      search.readAlone -= records;
-      assert(search.readAlone >= 0, 'those who do not wait read a part of the log');
+    if (records <= search.selfReadBudget * SELF_READ_FRACTION) {
+      search.selfReadBudget -= records;
+      assert(search.selfReadBudget >= 0, 'those who do not wait read a part of the log');
       return false;
     }
     search.awaited.abort();
@@ -139,18 +139,18 @@ export class OfflineIndex {
   /**
    * Counts the unscanned records from the offsets `since`, for a reader that is covered by scans up to number `last`.
    */
-  #unexploredFrom(since: readonly number[], last: number): number {
+  #unscannedFrom(since: readonly number[], last: number): number {
     let records = 0;
     for (let shard = 0; shard < this.#unscanned.length; shard++)
-      for (const ranges of this.#unexploredIn(shard, last))
+      for (const ranges of this.#unscannedIn(shard, last))
         for (const { from, to } of ranges.valuesFrom(since[shard] ?? 0)) records += to - from;
     return records;
   }
 
-  #unexploredIn(shard: number, last: number): OffsetRanges[] {
+  #unscannedIn(shard: number, last: number): OffsetRanges[] {
     const lists: OffsetRanges[] = [];
-    const now = last >= this.#searches ? this.#unscanned[shard] : undefined;
-    const next = last > this.#searches ? this.#unscannedNext?.[shard] : undefined;
+    const now = last >= this.#scans ? this.#unscanned[shard] : undefined;
+    const next = last > this.#scans ? this.#unscannedNext?.[shard] : undefined;
     if (now !== undefined && !now.isEmpty) lists.push(now);
     if (next !== undefined && !next.isEmpty) lists.push(next);
     return lists;
@@ -160,9 +160,9 @@ export class OfflineIndex {
    * Returns one reader's view of the index. `filters` receives all filters with recorded offsets and returns the
    * reader's filters.
    */
-  of(filters: (noted: ReadonlySet<FilterOffsets>) => Iterable<FilterOffsets>): OfflineIndexView {
+  of(filters: (indexed: ReadonlySet<FilterOffsets>) => Iterable<FilterOffsets>): OfflineIndexView {
     const listsIn = (shard: number, search: number): OffsetRanges[] => {
-      const lists = this.#unexploredIn(shard, search);
+      const lists = this.#unscannedIn(shard, search);
       for (const places of filters(this.#indexed)) {
         const ranges = places.in(shard);
         if (ranges !== undefined) lists.push(ranges);
@@ -170,8 +170,8 @@ export class OfflineIndex {
       return lists;
     };
     return {
-      nextSearch: this.#searches + 1,
-      awaitsSearch: (since, search) => this.#awaitsSearch(since, search),
+      nextScan: this.#scans + 1,
+      awaitsScan: (since, search) => this.#awaitsScan(since, search),
       firstFrom: ({ shard, offset }, search) => {
         let first: number | undefined;
         for (const ranges of listsIn(shard, search)) {
@@ -191,12 +191,12 @@ export class OfflineIndex {
   /** Drops offsets that no session needs any more. */
   async dropUnneeded(): Promise<void> {
     let ranges = 0;
-    const noted = this.#indexed;
+    const indexed = this.#indexed;
     const steps = function* (): Generator<void> {
-      for (const places of noted) {
+      for (const places of indexed) {
         yield* places.dropUnneeded();
         ranges += places.size;
-        if (places.isEmpty) noted.delete(places);
+        if (places.isEmpty) indexed.delete(places);
         yield;
       }
     };

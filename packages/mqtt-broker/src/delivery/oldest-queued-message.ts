@@ -1,14 +1,14 @@
 import type { StoredAt } from '../log/message-position.js';
 import type { MessageReader } from '../log/message-reader.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { SubscriptionTerms } from './session-delivery.js';
+import type { SubscriptionGrant } from './session-delivery.js';
 
 /** Maximum number of records read per shard to find a client's oldest queued message. */
 const SCAN_RECORDS_MAX = 256;
 
 interface Reading {
   readonly reader: MessageReader;
-  readonly termsFor: (message: OutgoingMessage, at: StoredAt) => SubscriptionTerms | undefined;
+  readonly grantFor: (message: OutgoingMessage, at: StoredAt) => SubscriptionGrant | undefined;
 }
 
 /**
@@ -22,7 +22,7 @@ export async function oldestPublishTime(
 ): Promise<number | undefined> {
   const found = Array.from(places, async ({ shard, offset: from }) => {
     const { messages } = await deps.reader.read(shard, { from, maxRecords: SCAN_RECORDS_MAX, consumer });
-    return messages.find(({ message, offset }) => deps.termsFor(message, { shard, offset }) !== undefined);
+    return messages.find(({ message, offset }) => deps.grantFor(message, { shard, offset }) !== undefined);
   });
   return earliest((await Promise.all(found)).map((one) => one?.message.publishedAtMs));
 }

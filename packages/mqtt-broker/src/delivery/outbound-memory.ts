@@ -99,8 +99,8 @@ export class OutboundMemory {
     return Math.max(spare, Math.min(ordinaryBytes, this.share));
   }
 
-  get clientsBehind(): number {
-    return new Set(Array.from(this.behind, ({ giveUp }) => giveUp)).size;
+  get blockedClients(): number {
+    return new Set(Array.from(this.behind, ({ giveUp: onEvicted }) => onEvicted)).size;
   }
 
   /** Number of allocated slabs. */

@@ -58,7 +58,7 @@ export class Outbox implements Flushable, BatchMember {
   #shared: JoinedBatch | undefined;
   #sharedFrom = 0;
   /** Bytes buffered in this event-loop iteration, excluding shared batches. */
-  #gathered = 0;
+  #buffered = 0;
   /** Size of the largest buffered or unsent segment, typically a large message. */
   #largest = 0;
   /** Bytes queued for the transport. Undefined while the transport keeps up. */
@@ -82,7 +82,7 @@ export class Outbox implements Flushable, BatchMember {
   /** Bytes of non-PUBLISH packets written since the socket became full. */
   #responseBytes = 0;
   #flushedBytes = 0;
-  #giveUp: ((bytes: number) => void) | undefined;
+  #onEvicted: ((bytes: number) => void) | undefined;
   /** Number of messages written, excluding retransmissions. */
   messages = 0;
   /** The shared batch's message count when this outbox joined it. */
@@ -121,7 +121,7 @@ export class Outbox implements Flushable, BatchMember {
 
   /** Total of buffered, deferred and unsent bytes, excluding the open shared batch. */
   get pendingBytes(): number {
-    return this.#gathered + this.#waitingBytes + (this.#deferred?.heldBytes ?? 0);
+    return this.#buffered + this.#waitingBytes + (this.#deferred?.heldBytes ?? 0);
   }
 
   /** Bytes accepted by the kernel. Increases while the client reads, even in the middle of a large write. */
@@ -158,8 +158,8 @@ export class Outbox implements Flushable, BatchMember {
   }
 
   /** Must be called when the queue that feeds this outbox is nearly full. */
-  hurry(): void {
-    this.#pace?.hurry();
+  expedite(): void {
+    this.#pace?.expedite();
   }
 
   /** Returns whether a QoS 0 message of this size may be written despite congestion. */
@@ -188,7 +188,7 @@ export class Outbox implements Flushable, BatchMember {
     assert(start <= end && end <= source.length, 'what is copied lies in its buffer');
     if (this.#state === 'closed') return;
     this.#copy(source, start, end);
-    if (this.#gathered > FLUSH_EARLY_BYTES) this.flush(); // bounds the buffer
+    if (this.#buffered > FLUSH_EARLY_BYTES) this.flush(); // bounds the buffer
   }
 
   #copy(source: Buffer, start: number, end: number): void {
@@ -243,7 +243,7 @@ export class Outbox implements Flushable, BatchMember {
       assert(slab !== undefined, 'what is reserved lies in a slab');
       copyFrame(frame, slab, at);
       if (packetIdAt !== 0) writePacketId(slab, at + packetIdAt, packetId);
-      if (this.#gathered > FLUSH_EARLY_BYTES) this.flush(); // bounds the buffer
+      if (this.#buffered > FLUSH_EARLY_BYTES) this.flush(); // bounds the buffer
     }
     if (frame.payload !== undefined) this.#appendReference(frame.tightPayload(frame.payload));
   }
@@ -280,7 +280,7 @@ export class Outbox implements Flushable, BatchMember {
 
   #newPace(): SendPace {
     const { clock } = this.turn;
-    const earlier = { bytes: this.#flushedBytes + this.#gathered, ms: clock.now() - this.#pacedSinceMs };
+    const earlier = { bytes: this.#flushedBytes + this.#buffered, ms: clock.now() - this.#pacedSinceMs };
     const { isKnownSlow } = this;
     return new SendPace({
       clock,
@@ -294,7 +294,7 @@ export class Outbox implements Flushable, BatchMember {
   #defer(frame: PublishFrame, packetId: number): void {
     if (this.#state === 'closed') return;
     this.#closeShared(); // later frames of the batch must not overtake this one
-    this.#deferred ??= new DeferredPublishes(this.turn, this.#giveUpOnce());
+    this.#deferred ??= new DeferredPublishes(this.turn, this.#onEvictedOnce());
     this.#deferred.push(frame, packetId);
     const { highWaterBytes } = this.#limits;
     const bytesMax = Math.min(highWaterBytes * DEFERRED_HIGH_WATERS, this.turn.waiting.deferredShare(highWaterBytes));
@@ -306,23 +306,24 @@ export class Outbox implements Flushable, BatchMember {
     while (this.#unsent === undefined) {
       const next = this.#deferred?.first;
       if (next === undefined || (next.packetId !== 0 && !this.#passes(next.packetId, next.bytes))) break;
-      this.#gatherDeferred();
-      if (this.#gathered < Math.min(FLUSH_EARLY_BYTES, this.#limits.highWaterBytes)) continue;
+      this.#bufferDeferred();
+      if (this.#buffered < Math.min(FLUSH_EARLY_BYTES, this.#limits.highWaterBytes)) continue;
       this.flush();
-      this.#isBehind(); // if blocked, drained() resumes
+      this.#isBackpressured(); // if blocked, drained() resumes
     }
-    if (!this.#isCongested || this.#deferred !== undefined || this.#state === 'closed' || this.#isBehind()) return;
+    if (!this.#isCongested || this.#deferred !== undefined || this.#state === 'closed' || this.#isBackpressured())
+      return;
     this.#isCongested = false;
     this.#burst = undefined;
     this.#owner.onWritable();
   }
 
-  #gatherDeferred(): void {
+  #bufferDeferred(): void {
     const deferred = this.#deferred;
     const next = deferred?.first;
     if (deferred === undefined || next === undefined) return;
     this.#copy(next.block.slab.memory, next.start, next.end);
-    for (const part of next.parts) this.#gatherReference(part);
+    for (const part of next.parts) this.#bufferReference(part);
     deferred.shift();
     if (deferred.first === undefined) this.#discardDeferred();
   }
@@ -334,7 +335,7 @@ export class Outbox implements Flushable, BatchMember {
 
   /** Buffers all deferred packets regardless of pacing. Used just before the connection closes. */
   releaseDeferred(): void {
-    while (this.#deferred !== undefined) this.#gatherDeferred();
+    while (this.#deferred !== undefined) this.#bufferDeferred();
   }
 
   /** Writes the head of a large frame. Only the bytes up to and including the packet id are copied per client. */
@@ -370,11 +371,11 @@ export class Outbox implements Flushable, BatchMember {
     const segments = this.#segments;
     if (segments === undefined) {
       const only = this.#takeShared() ?? this.#takeRange();
-      this.#endTurn();
+      this.#endIteration();
       if (only === undefined || only.length === 0) return;
       this.turn.bytesWritten += only.length;
       this.#flushedBytes += only.length;
-      if (this.#isBehind()) this.#unsent?.add(only);
+      if (this.#isBackpressured()) this.#unsent?.add(only);
       else {
         this.#transport.write(only);
         if (only.length >= COUNTED_BYTES_MIN) this.#countWritten([only]);
@@ -383,12 +384,12 @@ export class Outbox implements Flushable, BatchMember {
       this.#closeShared();
       this.#closeRange();
       this.#segments = undefined;
-      this.#endTurn();
+      this.#endIteration();
       for (const { length } of segments) {
         this.turn.bytesWritten += length;
         this.#flushedBytes += length;
       }
-      if (this.#isBehind()) for (const segment of segments) this.#unsent?.add(segment);
+      if (this.#isBackpressured()) for (const segment of segments) this.#unsent?.add(segment);
       else {
         this.#transport.writeAll(segments);
         if (segments.some(({ length }) => length >= COUNTED_BYTES_MIN)) this.#countWritten(segments);
@@ -417,7 +418,7 @@ export class Outbox implements Flushable, BatchMember {
     this.#state = 'closed';
     this.#slab = undefined;
     this.#segments = undefined;
-    this.#gathered = 0;
+    this.#buffered = 0;
     this.#discardDeferred();
     this.#pace?.close();
     const unsent = this.#unsent;
@@ -431,23 +432,23 @@ export class Outbox implements Flushable, BatchMember {
   }
 
   /** Returns whether the transport has pending bytes. If so, further bytes are queued in `#unsent`. */
-  #isBehind(): boolean {
+  #isBackpressured(): boolean {
     if (this.#unsent !== undefined) return true;
     if (this.#transport.pendingBytes === 0) return false;
-    this.#unsent = new UnsentBytes(this.turn.waiting, this.#giveUpOnce());
+    this.#unsent = new UnsentBytes(this.turn.waiting, this.#onEvictedOnce());
     this.#transport.reportDrain?.();
     return true;
   }
 
   /** Returns the one-shot out-of-memory callback that the unsent and deferred queues share. */
-  #giveUpOnce(): (bytes: number) => void {
-    if (this.#giveUp !== undefined) return this.#giveUp;
-    let isGivenUp = false;
-    this.#giveUp = (bytes) => {
-      if (!isGivenUp) this.#overflow(bytes, 'node_queue');
-      isGivenUp = true;
+  #onEvictedOnce(): (bytes: number) => void {
+    if (this.#onEvicted !== undefined) return this.#onEvicted;
+    let isEvicted = false;
+    this.#onEvicted = (bytes) => {
+      if (!isEvicted) this.#overflow(bytes, 'node_queue');
+      isEvicted = true;
     };
-    return this.#giveUp;
+    return this.#onEvicted;
   }
 
   #overflow(bytes: number, limit: 'unread' | 'node_queue'): void {
@@ -457,7 +458,7 @@ export class Outbox implements Flushable, BatchMember {
 
   /** Accounts for a large write that the kernel did not accept immediately. */
   #countWritten(segments: readonly Buffer[]): void {
-    if (this.#isBehind()) this.#unsent?.holdWritten(segments);
+    if (this.#isBackpressured()) this.#unsent?.holdWritten(segments);
   }
 
   #writeUnsent(unsent: UnsentBytes): 'behind' | 'written' {
@@ -479,7 +480,7 @@ export class Outbox implements Flushable, BatchMember {
     assert(this.#end - this.#position >= length, 'a range has room for what it was opened for');
     const at = this.#position;
     this.#position += length;
-    this.#gathered += length;
+    this.#buffered += length;
     return at;
   }
 
@@ -505,16 +506,16 @@ export class Outbox implements Flushable, BatchMember {
 
   #appendReference(bytes: Buffer): void {
     if (this.#state === 'closed') return;
-    this.#gatherReference(bytes);
-    if (this.#gathered > FLUSH_EARLY_BYTES) this.flush(); // bounds the buffer
+    this.#bufferReference(bytes);
+    if (this.#buffered > FLUSH_EARLY_BYTES) this.flush(); // bounds the buffer
   }
 
-  #gatherReference(bytes: Buffer): void {
+  #bufferReference(bytes: Buffer): void {
     this.#closeShared(); // preserves write order
     this.#closeRange();
     this.#push(bytes);
     this.#schedule();
-    this.#gathered += bytes.length;
+    this.#buffered += bytes.length;
     this.#largest = Math.max(this.#largest, bytes.length);
   }
 
@@ -554,12 +555,12 @@ export class Outbox implements Flushable, BatchMember {
     if (bytes !== undefined) this.#push(bytes);
   }
 
-  #endTurn(): void {
+  #endIteration(): void {
     // Use the larger of this flush and half the previous estimate, so that the estimate rises immediately and decays
     // gradually.
-    const wanted = Math.max(this.#gathered, this.#expected >>> 1);
+    const wanted = Math.max(this.#buffered, this.#expected >>> 1);
     this.#expected = Math.min(LARGEST_RANGE_BYTES, Math.max(FIRST_RANGE_BYTES, wanted));
-    this.#gathered = 0;
+    this.#buffered = 0;
   }
 
   #checkWaiting(bytes: number): void {

@@ -4,7 +4,7 @@
 // slow subscribers together can exhaust the node's memory, so publishers are paused before the budget is used up
 // (limits/backlog.ts). If they resume and exceed the budget, messages are dropped and counted.
 
-import { Backlog, type BacklogKinds, type HeldPublisher } from '../limits/backlog.js';
+import { Backlog, type BacklogKinds, type PausablePublisher } from '../limits/backlog.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { OutboundMemory } from './outbound-memory.js';
 
@@ -35,20 +35,20 @@ export class QueueBudget {
     this.#backlog = new Backlog(kinds.queues, { bytesMax, messagesMax: Number.POSITIVE_INFINITY });
   }
 
-  /** Whether holdIfTight() needs to be called. Checked for every message. */
+  /** Whether pauseIfTight() needs to be called. Checked for every message. */
   get isTight(): boolean {
     return this.#crowding !== undefined || this.#backlog.isFull;
   }
 
   /** Reserves memory for a message. Returns `full` if the message must be dropped. */
-  take(messageBytes: number): 'room' | 'full' {
+  reserve(messageBytes: number): 'room' | 'full' {
     if (this.bytes + this.#sockets.bytes >= this.#bytesMax) return 'full'; // exceeded by one message at most
     this.#count(messageBytes + ENTRY_BYTES);
     return 'room';
   }
 
   /** Releases the memory reserved by take(). */
-  give(messageBytes: number): void {
+  release(messageBytes: number): void {
     this.#count(-messageBytes - ENTRY_BYTES);
   }
 
@@ -66,7 +66,7 @@ export class QueueBudget {
   }
 
   /** Pauses the publisher if memory is low. Must be called after its message has been dispatched. */
-  holdIfTight(publisher: HeldPublisher, message: OutgoingMessage): void {
+  pauseIfTight(publisher: PausablePublisher, message: OutgoingMessage): void {
     const crowding = this.#crowding;
     this.#crowding = undefined;
     if (crowding?.message === message) crowding.backlog.holdIfFull(publisher);

@@ -23,7 +23,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 const SLOWEST_BYTES_PER_MS = 1.25;
 const SLOWEST_ROUND_TRIP_MS = 1500;
 /** Shorter than the one second for which publishers are paused for a full queue (limits/backlog.ts). */
-const HURRIED_MS = 600;
+const EXPEDITED_MS = 600;
 const INITIAL_BYTES_MAX = 32 * KiB;
 /** Client libraries commonly wait ten seconds for a response, whatever their keep alive. */
 const PREFERRED_TARGET_MS = 5000;
@@ -94,7 +94,7 @@ export class SendPace {
   #pattern: 'unknown' | 'batched' | 'withheld' | 'spread' = 'unknown';
   #isMeasured: boolean;
   #isBlocked = false;
-  #isHurried = false;
+  #isExpedited = false;
   #silence: Timer | undefined;
 
   constructor(options: SendPaceOptions) {
@@ -158,9 +158,9 @@ export class SendPace {
    * Shortens the silence timeout of a client that may be batching acks. Called when its messages are about to be
    * dropped.
    */
-  hurry(): void {
-    if (this.#isHurried || !this.#isBlocked || !this.#mayBatch) return;
-    this.#isHurried = true;
+  expedite(): void {
+    if (this.#isExpedited || !this.#isBlocked || !this.#mayBatch) return;
+    this.#isExpedited = true;
     this.#silence?.cancel();
     this.#watchSilence();
   }
@@ -188,13 +188,13 @@ export class SendPace {
 
   /** Detects a client that acks on a timer. Returns true if the limit was set. */
   #probe({ startMs, bytes, isLimited, half }: Sample, tookMs: number): boolean {
-    if (this.#pattern === 'spread' || tookMs <= HURRIED_MS || half === undefined) return false;
+    if (this.#pattern === 'spread' || tookMs <= EXPEDITED_MS || half === undefined) return false;
     if (half.atMs - startMs < (1 - BATCHED_SHARE) * tookMs) {
       if (isLimited) this.#pattern = 'spread';
       return false;
     }
     const wasBatched = this.#pattern !== 'unknown';
-    this.#pattern = tookMs > bytes / SLOWEST_BYTES_PER_MS + HURRIED_MS ? 'withheld' : 'batched';
+    this.#pattern = tookMs > bytes / SLOWEST_BYTES_PER_MS + EXPEDITED_MS ? 'withheld' : 'batched';
     if (!isLimited || tookMs <= SLOWEST_ROUND_TRIP_MS) return false;
     const factor = Math.min(PROBE_FACTOR_MAX, (PROBE_SHARE * this.#options.keepAliveMs) / tookMs);
     if (wasBatched && half.restBytes > RECORD_BYTES) this.#limit = Number.POSITIVE_INFINITY;
@@ -228,7 +228,7 @@ export class SendPace {
     const { keepAliveMs, earlier } = this.#options;
     // Clients wait one keep alive before they ping, and one for the response.
     const transferMs = (bytes: number) => Math.min(2 * keepAliveMs, bytes / SLOWEST_BYTES_PER_MS);
-    if (this.#isHurried) return HURRIED_MS;
+    if (this.#isExpedited) return EXPEDITED_MS;
     if (this.#acknowledged > 0 || this.#isMeasured) {
       const outageMs = this.#isMeasured ? keepAliveMs : this.#targetMsMax;
       return transferMs(this.#sent - this.#acknowledged) + SLOWEST_ROUND_TRIP_MS + outageMs;
@@ -245,7 +245,7 @@ export class SendPace {
       clock.setImmediate(() => {
         if (this.#silence !== timer) return;
         this.#silence = undefined;
-        this.#isHurried &&= this.#isBlocked && this.#mayBatch;
+        this.#isExpedited &&= this.#isBlocked && this.#mayBatch;
         if (!this.#isBlocked) return;
         if (this.#acknowledged > acknowledged) this.#watchSilence();
         else this.#lift();

@@ -8,12 +8,12 @@ import type { PublishFrame } from '../protocol/publish-frame.js';
 import type { SessionPort } from './client-port.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import { lowerQoS } from './lower-qos.js';
-import type { Assignment, SubscriptionTerms } from './session-delivery.js';
+import type { Assignment, SubscriptionGrant } from './session-delivery.js';
 
 /** A message and its delivery options for one client. */
 export interface Sending {
   readonly message: OutgoingMessage;
-  readonly terms: SubscriptionTerms;
+  readonly terms: SubscriptionGrant;
   /** Undefined for a message that is not in the log. */
   readonly at?: StoredAt | undefined;
 }

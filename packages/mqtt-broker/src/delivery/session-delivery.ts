@@ -9,7 +9,7 @@ import type { SessionPort } from './client-port.js';
  * The delivery options of a message for one client, merged from its matching subscriptions
  * (routing/subscription-index.ts).
  */
-export interface SubscriptionTerms {
+export interface SubscriptionGrant {
   readonly qos: QoS;
   readonly retainAsPublished: boolean;
   readonly subscriptionIdentifiers: readonly number[] | undefined;
@@ -36,7 +36,7 @@ export interface AssignmentOwner {
 export interface Assignment {
   readonly owner: AssignmentOwner;
   readonly message: OutgoingMessage;
-  readonly terms: SubscriptionTerms;
+  readonly terms: SubscriptionGrant;
   /** Undefined for a message that was not stored. */
   readonly at: StoredAt | undefined;
   /** On disconnect, either `return` the message for reassignment or `keep` it until the client reconnects. */
@@ -51,7 +51,7 @@ export interface Assignment {
  */
 export interface SessionDelivery {
   /** The part of `room` available to share groups and replays, whose in-flight messages are also limited in bytes. */
-  readonly roomForAssignments: number;
+  readonly assignmentCapacity: number;
   /** Attaches a new connection, after its CONNACK has been written. */
   start(link: DeliveryLink): void;
   /**
@@ -63,8 +63,8 @@ export interface SessionDelivery {
   /** Ends the session and releases all its messages. */
   end(): void;
   /** Delivers a message of QoS 1 or 2 that was not stored. */
-  deliver(message: OutgoingMessage, terms: SubscriptionTerms): void;
-  deliverStored(message: OutgoingMessage, terms: SubscriptionTerms, at: StoredAt): void;
+  deliver(message: OutgoingMessage, terms: SubscriptionGrant): void;
+  deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, at: StoredAt): void;
   /** Returns `refused` if the client has no capacity. The group then tries another member. */
   deliverAssigned(assignment: Assignment): 'taken' | 'refused';
   /** Drops messages queued in memory that the client may no longer read. Called after an ACL change. */
@@ -74,7 +74,7 @@ export interface SessionDelivery {
   onPubcomp(packetId: number): void;
   onWritable(): void;
   /** Number of further QoS 1 and 2 messages that may be sent now. */
-  readonly room: number;
+  readonly capacity: number;
   readonly inflight: number;
   /** The unsent backlog. It is costly to count, so use it only for administrative queries. */
   readonly waiting: Waiting;

@@ -70,7 +70,7 @@ export class SharedBatch<Member extends BatchMember> {
   /** Appends the frame for every member that is not deferring messages. */
   append(frame: FrameLocation): void {
     const length = frame.headBytes;
-    this.#makeRoom(length);
+    this.#ensureCapacity(length);
     if (this.#apart.length > 0) this.#rejoin();
     if (this.#skipped.length > 0) this.#onSkipped?.(this.#skipped);
     if (this.#joined === 0) return;
@@ -110,7 +110,7 @@ export class SharedBatch<Member extends BatchMember> {
     }
   }
 
-  #makeRoom(length: number): void {
+  #ensureCapacity(length: number): void {
     // No outbox is joined after a flush, so retry the outboxes that were skipped.
     if (this.#joined === 0 && this.#skipped.length > 0) {
       for (const outbox of this.#skipped) this.#apart.push(outbox);
@@ -124,7 +124,7 @@ export class SharedBatch<Member extends BatchMember> {
     }
     if (this.#length + length > BYTES_MAX) {
       this.#turn.flushAll(); // all joined outboxes are scheduled, so all leave
-      this.#makeRoom(length);
+      this.#ensureCapacity(length);
       return;
     }
     const larger = Buffer.allocUnsafeSlow(Math.max(this.#buffer.length * 2, this.#length + length));

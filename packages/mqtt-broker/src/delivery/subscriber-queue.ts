@@ -82,8 +82,8 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     const { bytes: queuedBytes } = this.#backlog;
     const fits = queuedBytes === 0 && options.queuedBytesMax > 0; // a single message always fits
     const { queuedMessagesMax: messagesMax, queuedBytesMax: bytesMax } = options;
-    const isUnderWay = queueBudget.arriving === 'from afar' && this.#backlog.isAwaited;
-    const more = isUnderWay ? PEER_HEADROOM : NO_HEADROOM;
+    const isInFlight = queueBudget.arriving === 'from afar' && this.#backlog.isAwaited;
+    const more = isInFlight ? PEER_HEADROOM : NO_HEADROOM;
     const isFull = !fits && queuedBytes + bytes > bytesMax + more.bytes;
     if (messagesMax === 0 || this.length >= messagesMax + more.messages || isFull) {
       stats.onQueueFull('queue', droppedFor(who, message), () => {
@@ -92,7 +92,7 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
       });
       return 'dropped';
     }
-    if (queueBudget.take(bytes) === 'full') {
+    if (queueBudget.reserve(bytes) === 'full') {
       stats.onQueueFull('node_queue', droppedFor(who, message), () => {
         return { ...who, topic: message.topicName, bytes, queuedBytes: queueBudget.bytes };
       });
@@ -108,19 +108,19 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
 
   shift(): T | undefined {
     const item = this.#waiting.shift();
-    if (item !== undefined) this.#give(item);
+    if (item !== undefined) this.#release(item);
     return item;
   }
 
   /** Removes the items that fail the predicate, preserving order. Returns the number removed. */
-  keepWhere(isWanted: (item: T) => boolean): number {
+  retainWhere(isWanted: (item: T) => boolean): number {
     let dropped = 0;
     for (let left = this.length; left > 0; left--) {
       const item = this.#waiting.shift();
       assert(item !== undefined, 'as many wait as were counted');
       if (isWanted(item)) this.#waiting.push(item);
       else {
-        this.#give(item);
+        this.#release(item);
         dropped++;
       }
     }
@@ -137,10 +137,10 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
   }
 
   /** Releases the memory accounted for a removed item. */
-  #give({ message }: T): void {
+  #release({ message }: T): void {
     const bytes = message.heldBytes;
     this.#backlog.remove(bytes);
     assert(this.length > 0 || this.#backlog.bytes === 0, 'an empty queue holds nothing');
-    this.#deps.queueBudget.give(bytes);
+    this.#deps.queueBudget.release(bytes);
   }
 }

@@ -12,14 +12,14 @@ import type { ReasonCode } from '../protocol/reason-codes.js';
 import { lowerQoS } from './lower-qos.js';
 import { type Handshakes, type Sending, sendPublish } from './send-publish.js';
 import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
-import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionTerms } from './session-delivery.js';
+import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from './session-delivery.js';
 import { SubscriberQueue, type SubscriberQueueDeps } from './subscriber-queue.js';
 
 export interface TransientDeliveryDeps<Session> extends SubscriberQueueDeps {
   readonly options: SubscriberQueueDeps['options'] & { readonly inflightMax: number };
   readonly clock: Clock;
   /** Called when the session has capacity again, so that retained messages and share groups can resume. */
-  readonly onRoom: (session: Session) => void;
+  readonly onCapacity: (session: Session) => void;
 }
 
 interface Waiting extends Sending {
@@ -47,13 +47,13 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
     this.#window = new SendWindow(deps.options.inflightMax, deps.stats);
   }
 
-  get room(): number {
+  get capacity(): number {
     if (this.#link === undefined || this.#link.port.congested || this.#waiting > 0) return 0;
     return this.#window.quota;
   }
 
-  get roomForAssignments(): number {
-    return this.#assignedBytes > this.#deps.options.queuedBytesMax ? 0 : this.room;
+  get assignmentCapacity(): number {
+    return this.#assignedBytes > this.#deps.options.queuedBytesMax ? 0 : this.capacity;
   }
 
   get inflight(): number {
@@ -100,7 +100,7 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
     }
   }
 
-  deliver(message: OutgoingMessage, terms: SubscriptionTerms): void {
+  deliver(message: OutgoingMessage, terms: SubscriptionGrant): void {
     assert(message.qos > 0 && terms.qos > 0, 'what nobody acknowledges goes another way');
     const link = this.#link;
     if (link === undefined || link.port.isLeaving) return;
@@ -109,13 +109,13 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
     else sendPublish(link.port, sending, this.#deps.stats, this);
   }
 
-  deliverStored(message: OutgoingMessage, terms: SubscriptionTerms, _at: StoredAt): void {
+  deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, _at: StoredAt): void {
     this.deliver(message, terms);
   }
 
   deliverAssigned(assignment: Assignment): 'taken' | 'refused' {
     const link = this.#link;
-    if (link === undefined || this.roomForAssignments === 0) return 'refused';
+    if (link === undefined || this.assignmentCapacity === 0) return 'refused';
     const { message, terms } = assignment;
     assert(lowerQoS(message.qos, terms.qos) !== 0, 'an assignment is of QoS 1 or 2');
     message.own(); // may be reassigned later
@@ -135,7 +135,7 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
   }
 
   revoke(mayRead: (topicName: string) => boolean): void {
-    const dropped = this.#queue?.keepWhere(({ message }) => mayRead(message.topicName)) ?? 0;
+    const dropped = this.#queue?.retainWhere(({ message }) => mayRead(message.topicName)) ?? 0;
     if (dropped > 0) this.#deps.stats.drop('revoked', { client: this.#session.clientId }, dropped);
   }
 
@@ -160,7 +160,7 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
 
   onWritable(): void {
     this.#drain();
-    if (this.room > 0) this.#deps.onRoom(this.#session);
+    if (this.capacity > 0) this.#deps.onCapacity(this.#session);
   }
 
   #settled(packetId: number): void {
@@ -174,7 +174,7 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
       }
     }
     if (this.#waiting > 0) this.#drain();
-    this.#deps.onRoom(this.#session);
+    this.#deps.onCapacity(this.#session);
   }
 
   #drain(): void {
@@ -201,6 +201,6 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
   #wait(waiting: Waiting): void {
     this.#queue ??= new SubscriberQueue(this.#deps);
     this.#queue.push(waiting, { clientId: this.#session.clientId });
-    if (this.#queue.isCrowded) this.#link?.port.outbox.hurry();
+    if (this.#queue.isCrowded) this.#link?.port.outbox.expedite();
   }
 }

@@ -6,7 +6,7 @@ const SHARED_BYTES_MIN = 128 * 1024;
 /** Minimum size at which a buffer still pending in the socket is accounted for. */
 export const COUNTED_BYTES_MIN = 16 * 1024;
 /** Bytes passed to a socket in one write. */
-const PORTION_BYTES = 256 * 1024;
+const WRITE_BYTES = 256 * 1024;
 
 type Piece =
   | { readonly kind: 'block'; readonly block: Block; readonly bytes: Buffer }
@@ -69,8 +69,8 @@ export class UnsentBytes {
   }
 
   /** Returns the next bytes to write. Call only after the bytes from the previous call have been written. */
-  next(bytesMax = PORTION_BYTES): readonly Buffer[] {
-    this.left();
+  next(bytesMax = WRITE_BYTES): readonly Buffer[] {
+    this.freeWritten();
     this.#endBlock();
     let bytes = 0;
     let pieces = 0;
@@ -86,7 +86,7 @@ export class UnsentBytes {
   }
 
   /** Frees the pieces that the socket has written. */
-  left(): void {
+  freeWritten(): void {
     for (const piece of this.#sent) this.#free(piece);
     this.#sent = [];
   }
@@ -102,7 +102,7 @@ export class UnsentBytes {
 
   /** Frees all memory after the socket has closed. */
   close(): void {
-    this.left();
+    this.freeWritten();
     this.#endBlock();
     for (const piece of this.#waiting.splice(0)) this.#free(piece);
     this.bytes = 0;

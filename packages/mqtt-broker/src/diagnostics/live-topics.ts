@@ -90,7 +90,7 @@ export class LiveTopics {
   #touched: TopicNode[] = [];
   /** Topics whose newest message has not been copied yet. */
   #unread: TopicCount[] = [];
-  readonly #keepValues = (): void => this.#keepNewest();
+  readonly #storeValues = (): void => this.#storeNewest();
   #passed = 0;
   #seenInRound = 0;
   /** Open topics and filters. Their recent messages are buffered, and the values of open topics are stored in full. */
@@ -114,7 +114,7 @@ export class LiveTopics {
   }
 
   /** Starts counting, or extends it to a minute from now. The state is `begun` if counting was off. */
-  look(): { readonly counting: Counting; readonly state: 'begun' | 'goes on' } {
+  view(): { readonly counting: Counting; readonly state: 'begun' | 'goes on' } {
     this.#lastViewedMs = this.#clock.now();
     if (this.#counting !== undefined) {
       this.#propagate();
@@ -160,7 +160,7 @@ export class LiveTopics {
     this.#passed = 0;
     this.#seenInRound += counting.sampleRatio;
     if (message.topicName.startsWith('$')) return;
-    if (this.#open.size > 0) this.#keepRecent(message, counting.sampleRatio);
+    if (this.#open.size > 0) this.#storeRecent(message, counting.sampleRatio);
     if (kept.counted?.by !== counting) kept.counted = this.#slotOf(message.topicName, counting);
     const { node, counts, kind } = kept.counted;
     if (node.pending === 0) this.#touched.push(node);
@@ -170,7 +170,7 @@ export class LiveTopics {
       counting.uncounted.add(message.topicName);
       return;
     }
-    if (counts.newest === undefined && this.#unread.push(counts) === 1) this.#clock.setImmediate(this.#keepValues);
+    if (counts.newest === undefined && this.#unread.push(counts) === 1) this.#clock.setImmediate(this.#storeValues);
     counts.newest = message;
   }
 
@@ -182,23 +182,23 @@ export class LiveTopics {
     const { node, counts, kind } = this.#slotOf(message.topicName, counting);
     if (counting.topics > before) for (const one of node.selfAndAncestors()) one.retained++;
     if (kind === 'branch') counting.uncounted.add(message.topicName);
-    else if (counts.last === undefined) this.#keep(counts, message, { counting, atMs: message.publishedAtMs });
+    else if (counts.last === undefined) this.#store(counts, message, { counting, atMs: message.publishedAtMs });
     for (const one of node.selfAndAncestors()) one.changed = counting.round;
   }
 
   /** Copies the newest message of each topic, because a message is valid only during its event-loop iteration. */
-  #keepNewest(): void {
+  #storeNewest(): void {
     const counting = this.#counting;
     if (counting === undefined || this.#unread.length === 0) return;
     const atMs = this.#clock.wallTime();
     for (const own of this.#unread) {
-      if (own.newest !== undefined) this.#keep(own, own.newest, { counting, atMs });
+      if (own.newest !== undefined) this.#store(own, own.newest, { counting, atMs });
       own.newest = undefined;
     }
     this.#unread = [];
   }
 
-  #keep(
+  #store(
     own: TopicCount,
     message: Message,
     { counting, atMs }: { readonly counting: Counting; readonly atMs: number },
@@ -208,10 +208,10 @@ export class LiveTopics {
     const closedBytesMax = isWhole ? SMALL_TREE.valueBytesMax : VALUE_BYTES_MAX;
     const bytesMax = isOpen ? OPEN_VALUE_BYTES_MAX : closedBytesMax;
     const isFull = counting.bytes + Math.min(message.payload.length, VALUE_BYTES_MAX) > BYTES_MAX;
-    counting.bytes += own.keep(message, { atMs, bytesMax: isFull && !isOpen ? 0 : bytesMax });
+    counting.bytes += own.store(message, { atMs, bytesMax: isFull && !isOpen ? 0 : bytesMax });
   }
 
-  #keepRecent(message: Message, count: number): void {
+  #storeRecent(message: Message, count: number): void {
     for (const [filter, { recent, isFilter }] of this.#open)
       if (filter === message.topicName || (isFilter && topicMatches(filter, message.topicName)))
         recent.add(message, this.#clock.wallTime(), count);
@@ -255,7 +255,7 @@ export class LiveTopics {
   #propagate(): void {
     const counting = this.#counting;
     assert(counting, 'what was counted is added up while somebody looks');
-    this.#keepNewest();
+    this.#storeNewest();
     if (this.#touched.length === 0) return;
     const nowMs = this.#clock.now();
     const touched = this.#touched;

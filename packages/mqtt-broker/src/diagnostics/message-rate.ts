@@ -7,14 +7,16 @@ const NEVER = -1;
 /** Messages this far apart are too few to count per period, so the rate is derived from their interval. */
 const SPARSE = { gapMs: 2_500, timesInPeriod: 4 } as const;
 /** A publisher is considered idle after this many of its intervals without a message, or after five minutes at most. */
-const SILENT = { gaps: 3, ms: 300_000 } as const;
+const IDLE_INTERVALS = { gaps: 3, ms: 300_000 } as const;
 
 /**
  * Returns the rate of `count` messages every `gapMs`, the last of them `idleMs` ago. Returns 0 if the publisher is
  * idle.
  */
 export function intervalRate(count: number, gapMs: number, idleMs: number): number {
-  return idleMs > Math.min(SILENT.gaps * gapMs, SILENT.ms) ? 0 : (count * 1000) / Math.max(gapMs, idleMs, 1);
+  return idleMs > Math.min(IDLE_INTERVALS.gaps * gapMs, IDLE_INTERVALS.ms)
+    ? 0
+    : (count * 1000) / Math.max(gapMs, idleMs, 1);
 }
 
 /** Messages per second of one topic, branch or client. */
@@ -32,7 +34,7 @@ export class Rate {
 
   add(count: number, atMs: number): void {
     const nowMs = Math.floor(atMs);
-    this.#turnTo(nowMs);
+    this.#advanceTo(nowMs);
     this.#now += count;
     this.#lastCount = count + (nowMs === this.#lastMs ? this.#lastCount : 0);
     if (nowMs === this.#lastMs) return;
@@ -42,7 +44,7 @@ export class Rate {
 
   /** Returns messages per second. `sinceMs` is the time at which counting started. */
   perSecond(nowMs: number, sinceMs: number): number {
-    this.#turnTo(nowMs);
+    this.#advanceTo(nowMs);
     const count = this.#now + this.#before;
     if (this.#gapMs >= SPARSE.gapMs && count <= SPARSE.timesInPeriod * this.#lastCount)
       return intervalRate(this.#lastCount, this.#gapMs, nowMs - this.#lastMs);
@@ -50,7 +52,7 @@ export class Rate {
     return (count * 1000) / Math.max(nowMs - fromMs, 1000);
   }
 
-  #turnTo(nowMs: number): void {
+  #advanceTo(nowMs: number): void {
     const period = Math.floor(nowMs / PERIOD_MS);
     if (period === this.#period) return;
     this.#before = period === this.#period + 1 ? this.#now : 0;

@@ -45,8 +45,11 @@ export class RecentMessages {
     if (++this.#inSecond > PER_SECOND_MAX) return;
     const { topicName, qos, retain, publisherId, properties } = message;
     const payload = Buffer.from(message.payload.subarray(0, BYTES_MAX)); // copied: the payload is transient
-    const kept = { topicName, payload, payloadBytes: message.payload.length, qos, retain, publisherId, atMs };
-    this.#buffered.push({ number: this.#number, message: { ...kept, properties: withoutCorrelationData(properties) } });
+    const buffered = { topicName, payload, payloadBytes: message.payload.length, qos, retain, publisherId, atMs };
+    this.#buffered.push({
+      number: this.#number,
+      message: { ...buffered, properties: withoutCorrelationData(properties) },
+    });
     this.#bytes += payload.length;
     while (this.#buffered.length > PER_SECOND_MAX || (this.#bytes > BYTES_MAX && this.#buffered.length > 1)) {
       const oldest = this.#buffered.shift();
@@ -56,7 +59,7 @@ export class RecentMessages {
   }
 
   /** Returns the messages after sequence number `number`, which defaults to the current one. */
-  behind(number = this.#number): NewMessages {
+  after(number = this.#number): NewMessages {
     const from = number > this.#number ? 0 : number; // stale if the topic was reopened
     const messages = this.#buffered.filter((one) => one.number > from).map(({ message }) => message);
     return { messages, number: this.#number, more: Math.max(0, this.#number - from - messages.length) };

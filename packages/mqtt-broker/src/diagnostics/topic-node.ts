@@ -60,7 +60,7 @@ export class TopicCount {
   }
 
   /** Stores a copy of the message as the last value. Returns the change in stored bytes. */
-  keep(message: Message, { atMs, bytesMax }: { readonly atMs: number; readonly bytesMax: number }): number {
+  store(message: Message, { atMs, bytesMax }: { readonly atMs: number; readonly bytesMax: number }): number {
     const { payload, qos, retain, publisherId } = message;
     const { length: payloadBytes } = payload;
     const before = this.#value.length;

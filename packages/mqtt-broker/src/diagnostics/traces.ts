@@ -46,7 +46,7 @@ export interface TracedClient {
   readonly peer?: { readonly address: string } | undefined;
 }
 
-interface Noted {
+interface BufferedEntry {
   readonly way: TraceEntry['way'];
   readonly say: () => string;
   readonly topic?: string | undefined;
@@ -108,7 +108,7 @@ export class Traces {
     return found;
   }
 
-  note(client: TracedClient, noted: Noted): void {
+  note(client: TracedClient, noted: BufferedEntry): void {
     for (const trace of this.#running.values()) {
       if (!concerns(trace, client, noted.topic)) continue;
       const { way, topic, payload } = noted;

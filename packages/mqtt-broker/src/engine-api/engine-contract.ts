@@ -5,7 +5,7 @@
 //
 // One object, the SessionLink, joins the two. Each side sees it through a narrow interface:
 //   Connection → LinkToSession → SessionLink → SessionPort → Connection
-// publish/ and session/ see it as a LinkToClient; delivery/ sees it as a DeliveryLink and a HeldPublisher.
+// publish/ and session/ see it as a LinkToClient; delivery/ sees it as a DeliveryLink and a PausablePublisher.
 //
 // Responsibilities:
 //   - The connection resolves inbound topic aliases, checks sizes and rates, and authorizes requests. It calls the link
@@ -55,7 +55,7 @@ export type DetachReason =
   /** Any other cause: a closed socket, a keep-alive timeout, a protocol error or a server shutdown. The will is due. */
   | { readonly kind: 'lost'; readonly cause: string };
 
-export const GONE_BEFORE_CONNACK = {
+export const CLOSED_BEFORE_CONNACK = {
   kind: 'lost',
   cause: 'the connection ended before CONNACK',
 } as const satisfies DetachReason;
@@ -64,7 +64,7 @@ export const GONE_BEFORE_CONNACK = {
 export const NO_PACKET = 0;
 
 /** The connection's decisions about a PUBLISH; empty for most packets. */
-export interface PublishTerms {
+export interface PublishDecisions {
   /** If set, the message is discarded and its ack carries this reason code. */
   readonly refusal?: ReasonCode;
   /** The delay before the message is published; 0 publishes it immediately. */
@@ -82,7 +82,7 @@ export interface LinkToSession {
    * The payload may be a view of the read buffer, so the session copies any data that it retains. The topic name is
    * final and never empty.
    */
-  onPublish(packet: PublishPacket, terms?: PublishTerms): void;
+  onPublish(packet: PublishPacket, terms?: PublishDecisions): void;
   onPuback(packetId: number, reason: ReasonCode): void;
   onPubrec(packetId: number, reason: ReasonCode): void;
   onPubrel(packetId: number, reason: ReasonCode): void;

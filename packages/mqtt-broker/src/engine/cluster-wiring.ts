@@ -11,7 +11,7 @@ import type { JoinedCluster } from '../cluster/joined-cluster.js';
 import type { PeerSysStats } from '../cluster/peer-sys-stats.js';
 import type { DelayedDuty } from '../delayed/delayed-publisher.js';
 import type { ClusterNumbers, ServingTogether } from '../engine-api/engine-contract.js';
-import type { EngineMessages } from '../pipeline/message-pipeline.js';
+import type { MessagePipeline } from '../pipeline/message-pipeline.js';
 import { BEFORE } from '../session/session-record.js';
 import type { EngineSessions } from './engine-sessions.js';
 
@@ -21,7 +21,7 @@ export interface ClusterWiringDeps {
   readonly clock: Clock;
   /** The message shards. */
   readonly ids: readonly ShardId[];
-  readonly messages: EngineMessages;
+  readonly messages: MessagePipeline;
   readonly sessions: EngineSessions;
 }
 
@@ -32,38 +32,38 @@ export interface ClusterWiringDeps {
 const RECHECK_MS = 5;
 
 export class ClusterWiring {
-  readonly #parts: ClusterWiringDeps;
+  readonly #deps: ClusterWiringDeps;
   readonly #stops: (() => void)[] = [];
   #onChange = () => {};
   #state: 'open' | 'closed' = 'open';
 
-  constructor(parts: ClusterWiringDeps) {
-    this.#parts = parts;
+  constructor(deps: ClusterWiringDeps) {
+    this.#deps = deps;
   }
 
   get admitsPeers(): boolean {
-    return this.#parts.cluster.others.admitsPeers;
+    return this.#deps.cluster.others.admitsPeers;
   }
 
   get readings(): PeerSysStats {
-    return this.#parts.cluster.others.readings;
+    return this.#deps.cluster.others.readings;
   }
 
   get numbers(): ClusterNumbers {
-    const { cluster, messages, sessions } = this.#parts;
-    const { peers, messagesReceived, questions, told } = cluster.others;
-    const { sentElsewhere: messagesSent, awaitsOthers } = messages.path;
+    const { cluster, messages, sessions } = this.#deps;
+    const { peers, messagesReceived, takeover: questions, announcer: told } = cluster.others;
+    const { forwarded: messagesSent, awaitingPeers } = messages.path;
     return {
       peers,
       messagesSent,
       messagesReceived,
       sessions: { given: questions.given, taken: questions.taken, adopted: sessions.adoption.taken },
-      waiting: { messages: awaitsOthers, filters: told.telling, sessions: questions.asking },
+      waiting: { messages: awaitingPeers, filters: told.announcing, sessions: questions.pendingRequests },
     };
   }
 
-  get together(): ServingTogether {
-    const { node: here, listed, silent, peers } = this.#parts.cluster.others;
+  get servingBrokers(): ServingTogether {
+    const { node: here, listed, unreachable: silent, peers } = this.#deps.cluster.others;
     const skewed = peers.flatMap(({ node, isHeard, clockSkewMs: aheadMs }) =>
       isHeard && aheadMs ? [{ node, aheadMs }] : [],
     );
@@ -83,7 +83,7 @@ export class ClusterWiring {
    * it.
    */
   listen(topicFilter: string): () => void {
-    const { told } = this.#parts.cluster.others;
+    const { announcer: told } = this.#deps.cluster.others;
     void told.hold(topicFilter, 'live');
     let state: 'told' | 'taken back' = 'told';
     return () => {
@@ -92,35 +92,35 @@ export class ClusterWiring {
     };
   }
 
-  takeClients(answer: 'yes' | 'no'): void {
-    this.#parts.cluster.others.takeClients(answer);
+  acceptClients(answer: 'yes' | 'no'): void {
+    this.#deps.cluster.others.acceptClients(answer);
   }
 
   /** Resolves when the broker may accept clients. Errors: MetaError. */
   async start(): Promise<void> {
-    const { cluster, messages, sessions } = this.#parts;
-    const { others, floors } = cluster;
-    await floors.publish(messages.handedOut.ends());
+    const { cluster, messages, sessions } = this.#deps;
+    const { others, lowWatermarks } = cluster;
+    await lowWatermarks.publish(messages.dispatched.ends());
     const duty = others.admitsPeers ? this.#followPeers() : undefined;
     others.start({
-      onMessage: (...given) => messages.path.onElsewhere(...given),
+      onMessage: (...given) => messages.path.onPeerMessage(...given),
       onFilterChanged: (filter) => messages.index.forgetMatches(filter),
-      give: (question, hand) => sessions.registry.give(question, hand),
+      give: (question, hand) => sessions.registry.handOver(question, hand),
       ticketOf: (clientId) => sessions.registry.ticketOf(clientId),
-      ends: () => messages.handedOut.ends(),
+      ends: () => messages.dispatched.ends(),
       sessions: () => sessions.registry.durable,
-      retaining: () => messages.retained.keeping(),
+      retaining: () => messages.retained.pendingWrites(),
       publisher: (clientId) => sessions.registry.get(clientId)?.link,
       onGroupFrame: (frame, from) => sessions.groups.onFrame(frame, from),
       onChange: () => {
-        sessions.groups.look();
-        sessions.adoption.look();
-        messages.delayed.look();
+        sessions.groups.onBrokersChanged();
+        sessions.adoption.check();
+        messages.delayed.reschedule();
         this.#onChange();
       },
-      onLook: () => {
-        messages.shares.onRoomSomewhere(); // remote members may have capacity again
-        sessions.metaSilence.look();
+      onCheck: () => {
+        messages.shares.onAnyCapacity(); // remote members may have capacity again
+        sessions.metaTimeout.check();
       },
     });
     await sessions.adoption.run(BEFORE);
@@ -132,15 +132,15 @@ export class ClusterWiring {
     });
     if (this.#state === 'closed') return;
     await others.serve();
-    messages.delayed.start((clientId, packetId, at) => sessions.keepIncoming(clientId, packetId, at), duty);
+    messages.delayed.start((clientId, packetId, at) => sessions.storeIncoming(clientId, packetId, at), duty);
   }
 
   /** Starts following the writes of peers. Returns this broker's role in publishing delayed messages. */
   #followPeers(): DelayedDuty {
-    const { cluster, messages, ids } = this.#parts;
+    const { cluster, messages, ids } = this.#deps;
     const { others } = cluster;
     for (const [shard, id] of ids.entries()) this.#follow(shard, id);
-    messages.retained.follow(() => others.keepRetained());
+    messages.retained.follow(() => others.awaitRetainedWrites());
     this.#stops.push(() => messages.retained.unfollow());
     return {
       epoch: others.epoch,
@@ -154,18 +154,18 @@ export class ClusterWiring {
     this.#state = 'closed';
     this.#onChange();
     for (const stop of this.#stops) stop();
-    await this.#parts.cluster.others.close();
+    await this.#deps.cluster.others.close();
   }
 
   /** Dispatches the messages that peers append to the shard. */
   #follow(shard: number, id: ShardId): void {
-    const { storage, clock, messages } = this.#parts;
-    const { path, handedOut } = messages;
+    const { storage, clock, messages } = this.#deps;
+    const { path, dispatched: dispatched } = messages;
     let state: 'quiet' | 'looking' = 'quiet';
     const look = () => {
       state = 'quiet';
-      const grownTo = handedOut.knownEndOf(shard);
-      if (this.#state === 'closed' || grownTo <= handedOut.endOf(shard)) return;
+      const grownTo = dispatched.knownEndOf(shard);
+      if (this.#state === 'closed' || grownTo <= dispatched.endOf(shard)) return;
       if (!path.log.isBusy(shard)) path.onGrown(shard, grownTo);
       else {
         state = 'looking';
@@ -174,7 +174,7 @@ export class ClusterWiring {
     };
     this.#stops.push(
       storage.onEnd(id, (end) => {
-        handedOut.noteEnd({ shard, offset: end });
+        dispatched.recordEnd({ shard, offset: end });
         if (state === 'quiet') look();
       }),
     );

@@ -13,7 +13,7 @@ import type { StoredSession } from '../session/session-store.js';
 import { MetaTimeout } from '../session-lifecycle/meta-timeout.js';
 import { Adoption } from '../session-lifecycle/migration/adoption.js';
 import { SessionFetcher } from '../session-lifecycle/migration/session-fetcher.js';
-import { SessionMoves } from '../session-lifecycle/migration/session-moves.js';
+import { SessionMigration } from '../session-lifecycle/migration/session-moves.js';
 import type { OpenedLog } from '../session-lifecycle/session-logs.js';
 import { SessionRegistry } from '../session-lifecycle/session-registry.js';
 import { SessionServices, type SessionServicesDeps } from '../session-lifecycle/session-services.js';
@@ -32,22 +32,31 @@ assert(ENTRIES_WORTH_A_SNAPSHOT < SESSION_OPTIONS.sessionLogEntriesMax.standard,
 export class EngineSessions {
   readonly registry: SessionRegistry;
   readonly adoption: Adoption;
-  readonly metaSilence: MetaTimeout;
+  readonly metaTimeout: MetaTimeout;
   readonly #deps: SessionServicesDeps;
-  readonly #surroundings: SessionServices;
+  readonly #services: SessionServices;
 
   constructor(deps: SessionServicesDeps) {
     this.#deps = deps;
-    this.#surroundings = new SessionServices(deps);
-    this.registry = new SessionRegistry(this.#surroundings);
+    this.#services = new SessionServices(deps);
+    this.registry = new SessionRegistry(this.#services);
     const { clock, store, messages } = deps;
-    const { others, floors } = deps.cluster;
+    const { others, lowWatermarks } = deps.cluster;
     const { registry } = this;
     const { factory } = registry;
-    const { search, subscriptions, catchUp } = this.#surroundings;
-    const metaSilence = new MetaTimeout({ clock, others, store });
-    const parts = { ...deps, ...messages, others, floors, registry, factory, subscriptions, catchUp };
-    const moves = new SessionMoves({ ...parts, silence: metaSilence });
+    const { backlogScan: search, subscriptions, catchUp } = this.#services;
+    const metaTimeout = new MetaTimeout({ clock, others, store });
+    const parts = {
+      ...deps,
+      ...messages,
+      others,
+      lowWatermarks: lowWatermarks,
+      registry,
+      factory,
+      subscriptions,
+      catchUp,
+    };
+    const moves = new SessionMigration({ ...parts, metaTimeout });
     const onAdopted = () => void search.run(); // reports its own failures
     const adoption = new Adoption({
       ...parts,
@@ -55,39 +64,40 @@ export class EngineSessions {
       consumerOf: (clientId) => factory.consumerOf(clientId),
       onAdopted,
       onReturned: () => {
-        if (messages.awayPlaces.needsSearch) onAdopted();
+        if (messages.offlineIndex.needsScan) onAdopted();
       },
     });
-    registry.elsewhere = new SessionFetcher({ ...parts, moves, adoption, silence: metaSilence });
+    registry.remote = new SessionFetcher({ ...parts, moves, adoption, metaTimeout });
     this.adoption = adoption;
-    this.metaSilence = metaSilence;
+    this.metaTimeout = metaTimeout;
   }
 
   get groups(): GroupCoordinator {
-    return this.#surroundings.groups;
+    return this.#services.groups;
   }
 
   /** Restores inherited sessions. Wills and timers start only after all sessions are restored. Errors: StorageError. */
   async start({ inherited, sessions: recovered, places }: OpenedLog): Promise<void> {
     const { messages, sessionLog, onProgress } = this.#deps;
-    const { groups, handshakes, search, unreleased } = this.#surroundings;
+    const { groups, handshakes, backlogScan: search, unreleased } = this.#services;
     if (inherited !== undefined) await this.#restore(inherited, recovered);
     if (places === 'lowered') await sessionLog.snapshot(this.#logEnds(), handshakes.states());
     await this.#takeFromMany();
     await this.registry.startTimers(onProgress);
     messages.cursors.start({
       groups: () => groups.owners(),
-      sessions: () => this.#surroundings.deliveries(),
+      sessions: () => this.#services.deliveries(),
       settledEnds: () => messages.path.settledEnds(),
-      areComplete: () => groups.hasPlaces,
+      areComplete: () => groups.hasAllCursors,
       onInterval: () => {
         groups.review();
         return this.#snapshotIfDue();
       },
       beforeTrim: async (offsets) => {
-        if (messages.hasGivenUp()) throw new MqttError('ENGINE_CLOSED', 'the next start looks for a message there');
-        await messages.awayPlaces.dropUnneeded();
-        return await unreleased.keepBelow(offsets);
+        if (messages.hasAbandonedAppend())
+          throw new MqttError('ENGINE_CLOSED', 'the next start looks for a message there');
+        await messages.offlineIndex.dropUnneeded();
+        return await unreleased.persistBelow(offsets);
       },
     });
     this.#skipUnneeded();
@@ -124,16 +134,16 @@ export class EngineSessions {
   ): Promise<void> {
     const { clientId, record } = stored;
     const { positions, recovered } = found;
-    const { cursors, owedRetained, replays } = this.#deps.messages;
+    const { cursors, pendingRetained: pendingRetained, replays } = this.#deps.messages;
     const subscriptions = await replays.pinned(clientId, stored.subscriptions);
     const session = this.registry.factory.restore(stored, { positions, recovered: recovered.get(clientId) });
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
-    const dropped = await this.#surroundings.subscriptions.restore(session, subscriptions);
+    const dropped = await this.#services.subscriptions.restore(session, subscriptions);
     if (stored.subscriptionsAre === 'apart') {
       session.takeUnsaved(); // unchanged since they were stored
-      if (dropped.length > 0) session.giveBackUnsaved(new Map(dropped.map((number) => [number, undefined])));
+      if (dropped.length > 0) session.restoreUnsaved(new Map(dropped.map((number) => [number, undefined])));
     }
-    if (subscriptions.some(({ retained }) => retained === 'owed')) owedRetained.restored(session);
+    if (subscriptions.some(({ retained }) => retained === 'owed')) pendingRetained.restored(session);
     this.registry.restored(session, record);
   }
 
@@ -159,44 +169,44 @@ export class EngineSessions {
   /** Stops all delivery to clients. This is the first phase of shutdown; in-flight work must finish before close(). */
   async closeLinks(): Promise<void> {
     const { store, clock, logger, messages } = this.#deps;
-    const { search, groups, borrowed, exclusive, endedRecords } = this.#surroundings;
+    const { backlogScan: search, groups, forwarded: borrowed, exclusive, recordCleanup } = this.#services;
     this.adoption.close();
     search.close();
-    store.hurry(clock, () => {
+    store.expedite(clock, () => {
       logger.warn('it is not written which clients have left: the metadata does not answer');
     });
     await groups.close();
     await this.registry.close();
     borrowed.close();
     await exclusive.close();
-    endedRecords.close();
+    recordCleanup.close();
     messages.close();
   }
 
   async close(): Promise<void> {
     assert(this.registry.isClosed, 'what sessions hold is written down when nobody gets one any more');
-    await this.#deps.sessionLog.quiet();
+    await this.#deps.sessionLog.whenIdle();
     await this.#snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT); // so that the next startup reads no messages
-    const { ahead, groups } = this.#surroundings;
+    const { ahead, groups } = this.#services;
     await ahead.leave(groups.owners());
     await this.#deps.messages.cursors.close();
   }
 
   /** Removes the subscriptions that connected clients may no longer read. Messages already sent are not recalled. */
   recheckSubscriptions(): void {
-    this.#surroundings.recheck.begin();
+    this.#services.recheck.begin();
   }
 
-  /** Implements KeepIncoming of delayed-publisher.ts. Rejects if the packet id cannot be stored. */
-  async keepIncoming(clientId: string, packetId: number, at: StoredAt): Promise<void> {
+  /** Implements StoreIncoming of delayed-publisher.ts. Rejects if the packet id cannot be stored. */
+  async storeIncoming(clientId: string, packetId: number, at: StoredAt): Promise<void> {
     const session = this.registry.get(clientId);
-    if (session !== undefined) await this.#surroundings.unreleased.keep(session, packetId, at);
+    if (session !== undefined) await this.#services.unreleased.persist(session, packetId, at);
   }
 
   async #snapshotIfDue(entriesMax?: number): Promise<void> {
     const { messages, sessionLog } = this.#deps;
-    if (messages.hasGivenUp()) return; // a snapshot would claim that all appends are accounted for
-    await sessionLog.snapshotIfDue(this.#logEnds(), () => this.#surroundings.handshakes.states(), entriesMax);
+    if (messages.hasAbandonedAppend()) return; // a snapshot would claim that all appends are accounted for
+    await sessionLog.snapshotIfDue(this.#logEnds(), () => this.#services.handshakes.states(), entriesMax);
   }
 
   #logEnds() {
@@ -206,14 +216,14 @@ export class EngineSessions {
 
   /** Skips the log search over ranges that no session needs. */
   #skipUnneeded(): void {
-    const { handedOut, awayPlaces } = this.#deps.messages;
-    const lowest = [...handedOut.ends()];
-    const lower = (reader: Pick<DurableDelivery, 'awaySince'>) => {
+    const { dispatched: dispatched, offlineIndex: offlineIndex } = this.#deps.messages;
+    const lowest = [...dispatched.ends()];
+    const lower = (reader: Pick<DurableDelivery, 'offlineSince'>) => {
       for (let shard = 0; shard < lowest.length; shard++)
-        lowest[shard] = Math.min(at(lowest, shard), reader.awaySince(shard) ?? Number.POSITIVE_INFINITY);
+        lowest[shard] = Math.min(at(lowest, shard), reader.offlineSince(shard) ?? Number.POSITIVE_INFINITY);
     };
-    for (const delivery of this.#surroundings.deliveries()) lower(delivery);
-    for (const backlog of this.#surroundings.groups.owners()) lower(backlog);
-    for (const [shard, offset] of lowest.entries()) awayPlaces.explored(shard, offset);
+    for (const delivery of this.#services.deliveries()) lower(delivery);
+    for (const backlog of this.#services.groups.owners()) lower(backlog);
+    for (const [shard, offset] of lowest.entries()) offlineIndex.scanned(shard, offset);
   }
 }

@@ -6,10 +6,10 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { ShardStorage } from '@robustmq/storage-adapter';
-import type { CurrentRights } from '../access/permission-recheck.js';
+import type { CurrentPermissions } from '../access/permission-recheck.js';
 import { endClient } from '../admin/disconnect-client.js';
-import { EngineInsight } from '../admin/engine-queries.js';
-import { clusterOfOne } from '../cluster/cluster-of-one.js';
+import { EngineQueries } from '../admin/engine-queries.js';
+import { singleNodeCluster } from '../cluster/cluster-of-one.js';
 import type { ClusterView } from '../cluster/cluster-view.js';
 import type { JoinedCluster } from '../cluster/joined-cluster.js';
 import { LowWatermarks } from '../cluster/low-watermarks.js';
@@ -18,13 +18,13 @@ import { DelayedStore } from '../delayed/delayed-store.js';
 import type { OutboundMemory } from '../delivery/outbound-memory.js';
 import type { EngineStats, SessionEngine } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import { Backlog, heldTimes } from '../limits/backlog.js';
+import { Backlog, pauseCounts } from '../limits/backlog.js';
 import { LimitReport } from '../limits/limit-report.js';
 import { type MessageShards, openMessageShards } from '../log/message-shards.js';
 import { allStorages } from '../log/shard-slots.js';
 import { LossReport } from '../losses/loss-report.js';
 import type { OwnershipCheck } from '../metadata/ownership-check.js';
-import { createMessages, type EngineMessages } from '../pipeline/message-pipeline.js';
+import { createMessagePipeline, type MessagePipeline } from '../pipeline/message-pipeline.js';
 import { parseDelayedTopic } from '../protocol/delayed-topic.js';
 import { MqttError } from '../protocol/errors.js';
 import { RetainedStore } from '../retained/retained-store.js';
@@ -37,7 +37,7 @@ import { EngineSessions } from './engine-sessions.js';
 
 /** An engine that also serves admin queries. */
 export interface ObservedEngine extends SessionEngine {
-  readonly insight: EngineInsight;
+  readonly insight: EngineQueries;
 }
 
 export interface EngineDeps {
@@ -54,7 +54,7 @@ export interface EngineDeps {
    * recheckSubscriptions(); wills and delayed messages are rechecked when due. Default: a granted permission is never
    * revoked.
    */
-  readonly rights?: CurrentRights;
+  readonly rights?: CurrentPermissions;
   /** Records which limits were reached. Default: a new report. */
   readonly reached?: LimitReport;
   /** Detects whether another process may have taken over. Default: the check provided by `others`. */
@@ -69,7 +69,7 @@ export interface EngineDeps {
   readonly others?: ClusterView | undefined;
 }
 
-const STAYS_ALLOWED: CurrentRights = {
+const STAYS_ALLOWED: CurrentPermissions = {
   changes: 0,
   mayPublish: () => 'allow',
   maySubscribe: () => 'allow',
@@ -89,7 +89,7 @@ export async function createEngine(
   const logger = deps.logger ?? nullLogger;
   const reached = deps.reached ?? new LimitReport(deps.clock, logger);
   const { appendingBytesMax: bytesMax, appendingMessagesMax: messagesMax } = options;
-  const { clock, rights = STAYS_ALLOWED, others = clusterOfOne({ clock, logger, reached }) } = deps;
+  const { clock, rights = STAYS_ALLOWED, others = singleNodeCluster({ clock, logger, reached }) } = deps;
   const { backlogs } = others;
   const newBacklog = () => new Backlog(backlogs.storage, { bytesMax, messagesMax });
   const openMirrors = async () => {
@@ -104,12 +104,12 @@ export async function createEngine(
     others.admitsPeers ? mirrors.then(join) : join(),
     mirrors,
   ]);
-  const store = new SessionStore(others.behindFence(deps.sessions ?? deps.meta), options.tenant, { clock, logger });
+  const store = new SessionStore(others.fencedMeta(deps.sessions ?? deps.meta), options.tenant, { clock, logger });
   const logs = new SessionLogs({ ...deps, logger, tenant: options.tenant, shards, delayedShard: delayed.id, losses });
   const opened = await logs.open(others.epoch, store);
   const ownership = deps.ownership ?? others.ownershipCheck();
   const common = { ...deps, options, logger, reached, losses, rights, shards, cluster, ownership };
-  const messages = createMessages({
+  const messages = createMessagePipeline({
     ...common,
     backlogs,
     newBacklog,
@@ -123,7 +123,7 @@ export async function createEngine(
   await sessions.start(opened);
   const clusterWiring = new ClusterWiring({ ...deps, cluster, ids: shards.ids, messages, sessions });
   const { registry } = sessions;
-  const insight = new EngineInsight({
+  const insight = new EngineQueries({
     ...{ clock, reached, sessions: registry, endClient: (clientId, what) => endClient(registry, clientId, what) },
     ...messages,
     streams: shards.streams,
@@ -153,7 +153,7 @@ async function openShardsAndJoin(
     clock,
     logger,
     beforeNewSlots: (shard) => resetOffsetsFrom(shard, kept, deps.onProgress),
-    answers: (broker) => others.answers(broker),
+    isReachable: (broker) => others.isReachable(broker),
   });
   for (;;) {
     const shards = await openMessageShards(options, { storage, otherStorages: storages, agreement: layout });
@@ -166,25 +166,25 @@ async function openShardsAndJoin(
       );
     return {
       shards,
-      cluster: { others, floors: new LowWatermarks({ meta: others.meta, tenant: options.tenant, others }) },
+      cluster: { others, lowWatermarks: new LowWatermarks({ meta: others.meta, tenant: options.tenant, others }) },
     };
   }
 }
 
 interface EngineComponents {
-  readonly messages: EngineMessages;
+  readonly messages: MessagePipeline;
   readonly sessions: EngineSessions;
   readonly losses: LossReport;
   readonly clusterWiring: ClusterWiring;
-  readonly insight: EngineInsight;
+  readonly insight: EngineQueries;
 }
 
 class Engine implements ObservedEngine {
-  readonly insight: EngineInsight;
+  readonly insight: EngineQueries;
   readonly #losses: LossReport;
-  readonly #messages: EngineMessages;
+  readonly #messages: MessagePipeline;
   readonly #sessions: EngineSessions;
-  readonly #amongOthers: ClusterWiring;
+  readonly #clusterWiring: ClusterWiring;
   readonly #delayMaxSeconds: number;
 
   constructor(parts: EngineComponents, { delayMaxSeconds }: ResolvedEngineOptions) {
@@ -193,7 +193,7 @@ class Engine implements ObservedEngine {
     this.#losses = losses;
     this.#messages = messages;
     this.#sessions = sessions;
-    this.#amongOthers = clusterWiring;
+    this.#clusterWiring = clusterWiring;
     this.#delayMaxSeconds = delayMaxSeconds;
   }
 
@@ -201,7 +201,7 @@ class Engine implements ObservedEngine {
     const { stats, path, index, cursors, retained, delayed, delayedStore, replays, queueBudget } = this.#messages;
     const { registry, groups } = this.#sessions;
     const { foreign } = groups; // remote share group members, which their own brokers count
-    const messagesKept = cursors.keptMessages;
+    const messagesKept = cursors.storedMessages;
     return {
       sessions: registry.size,
       sessionsOnline: registry.online,
@@ -217,7 +217,7 @@ class Engine implements ObservedEngine {
       delayedBytes: delayedStore.bytes,
       delayedFired: delayed.fired,
       queuedBytes: queueBudget.bytes,
-      publishersHeld: heldTimes(queueBudget.kinds),
+      publishersHeld: pauseCounts(queueBudget.kinds),
       messagesReceived: path.received,
       messagesFromClients: path.received - path.readings,
       payloadBytesReceived: path.receivedBytes,
@@ -234,11 +234,11 @@ class Engine implements ObservedEngine {
 
   /** Undefined if no peer can join, so that the API, metrics and `$SYS` topics report no cluster. */
   get #shown(): ClusterWiring | undefined {
-    return this.#amongOthers.admitsPeers ? this.#amongOthers : undefined;
+    return this.#clusterWiring.admitsPeers ? this.#clusterWiring : undefined;
   }
 
   get cluster(): SessionEngine['cluster'] {
-    return this.#shown?.together;
+    return this.#shown?.servingBrokers;
   }
 
   get clusterNumbers(): SessionEngine['clusterNumbers'] {
@@ -250,7 +250,7 @@ class Engine implements ObservedEngine {
   }
 
   takeClients(answer: 'yes' | 'no'): void {
-    this.#amongOthers.takeClients(answer);
+    this.#clusterWiring.acceptClients(answer);
   }
 
   drawTicket: SessionEngine['drawTicket'] = () => this.#sessions.registry.drawTicket();
@@ -272,10 +272,10 @@ class Engine implements ObservedEngine {
 
   subscribe: SessionEngine['subscribe'] = (topicFilter, listener, from = 'all brokers') => {
     const end = this.#messages.dispatcher.listen(topicFilter, listener);
-    const endElsewhere = from === 'all brokers' ? this.#amongOthers.listen(topicFilter) : undefined;
+    const endRemote = from === 'all brokers' ? this.#clusterWiring.listen(topicFilter) : undefined;
     return () => {
       end();
-      endElsewhere?.();
+      endRemote?.();
     };
   };
 
@@ -287,12 +287,12 @@ class Engine implements ObservedEngine {
   }
 
   async close(): Promise<void> {
-    void this.#messages.quiet(); // wills queue after in-flight appends, which a storage outage must not block now
+    void this.#messages.whenIdle(); // wills queue after in-flight appends, which a storage outage must not block now
     await this.#sessions.closeLinks();
     await this.#messages.delayed.close();
-    await this.#messages.quiet();
+    await this.#messages.whenIdle();
     await this.#sessions.close();
-    await this.#amongOthers.close();
+    await this.#clusterWiring.close();
     this.#losses.close();
     this.insight.close();
   }

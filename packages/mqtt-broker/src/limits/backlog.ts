@@ -21,7 +21,7 @@ const FREE_SHARE = 0.5;
 assert(FREE_SHARE < FULL_SHARE, 'publishers go on when there is more room than when they were held back');
 
 /** A connection whose reading can be paused. */
-export interface HeldPublisher {
+export interface PausablePublisher {
   /** True while the publisher has unacknowledged deliveries. */
   readonly owesAcks: boolean;
   holdReading(backlog: Backlog): void;
@@ -65,7 +65,7 @@ export function backlogKinds(clock: Clock) {
 }
 
 /** Returns the number of publisher pauses, by kind. */
-export const heldTimes = ({ storage, queues, subscriber, elsewhere, brokers }: BacklogKinds) => ({
+export const pauseCounts = ({ storage, queues, subscriber, elsewhere, brokers }: BacklogKinds) => ({
   storage: storage.held,
   queues: queues.held,
   subscriber: subscriber.held,
@@ -91,7 +91,7 @@ export class Backlog {
   #state: 'free' | 'full' | 'stuck' = 'free';
   #timer: Timer | undefined;
   /** Paused publishers and the time at which each was paused, oldest first. */
-  #waiting: Map<HeldPublisher, number> | undefined;
+  #waiting: Map<PausablePublisher, number> | undefined;
   bytes = 0;
   messages = 0;
 
@@ -132,12 +132,12 @@ export class Backlog {
   }
 
   /** Pauses the publisher if the backlog is full. Call this after adding the publisher's message. */
-  holdIfFull(publisher: HeldPublisher): void {
+  holdIfFull(publisher: PausablePublisher): void {
     if (this.#state === 'full') this.hold(publisher);
   }
 
   /** Pauses the publisher until the backlog is half empty or release() is called. */
-  hold(publisher: HeldPublisher): void {
+  hold(publisher: PausablePublisher): void {
     const { clock, allowances } = this.#kind;
     if (this.#waiting?.has(publisher) || allowances?.isWaiting(publisher)) {
       publisher.sendsOn?.();
@@ -151,7 +151,7 @@ export class Backlog {
     publisher.holdReading(this);
   }
 
-  release(publisher: HeldPublisher): void {
+  release(publisher: PausablePublisher): void {
     if (this.forget(publisher) === 'waited') publisher.releaseReading(this);
   }
 
@@ -164,7 +164,7 @@ export class Backlog {
   }
 
   /** Removes a publisher without resuming it, for example when its connection has closed. */
-  forget(publisher: HeldPublisher): 'waited' | 'unknown' {
+  forget(publisher: PausablePublisher): 'waited' | 'unknown' {
     if (!this.#waiting?.delete(publisher)) return 'unknown';
     this.#kind.allowances?.end(publisher, this.#freeMs);
     return 'waited';
@@ -181,10 +181,10 @@ export class Backlog {
   #end(state: 'free' | 'stuck'): void {
     this.#timer?.cancel();
     this.#state = state;
-    if (this.isAwaited) this.#kind.clock.setImmediate(() => this.#letGo());
+    if (this.isAwaited) this.#kind.clock.setImmediate(() => this.#resume());
   }
 
-  #letGo(): void {
+  #resume(): void {
     const { clock, waitMsMax } = this.#kind;
     const nowMs = clock.now();
     for (const [publisher, sinceMs] of this.#waiting ?? []) {

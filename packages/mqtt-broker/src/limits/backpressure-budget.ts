@@ -2,11 +2,11 @@ import type { Clock } from '@robustmq/stdx/clock';
 
 const ALLOWED_MS = 1000;
 /** The budget that a publisher regains per elapsed millisecond. */
-const GIVEN_BACK = 0.1;
+const REFILL_RATE = 0.1;
 
 interface Allowance {
   /** The remaining budget. Negative after a wait that exceeded it. */
-  readonly leftMs: number;
+  readonly remainingMs: number;
   readonly atMs: number;
   readonly state: 'waits' | 'goes on';
 }
@@ -36,9 +36,11 @@ export class WaitAllowances {
   begin(publisher: object): 'waits' | 'spent' {
     const atMs = this.#clock.now();
     const known = this.#allowances.get(publisher);
-    const leftMs = known ? Math.min(ALLOWED_MS, known.leftMs + (atMs - known.atMs) * GIVEN_BACK) : ALLOWED_MS;
-    if (leftMs <= 0) return 'spent';
-    this.#allowances.set(publisher, { leftMs, atMs, state: 'waits' });
+    const remainingMs = known
+      ? Math.min(ALLOWED_MS, known.remainingMs + (atMs - known.atMs) * REFILL_RATE)
+      : ALLOWED_MS;
+    if (remainingMs <= 0) return 'spent';
+    this.#allowances.set(publisher, { remainingMs, atMs, state: 'waits' });
     return 'waits';
   }
 
@@ -47,7 +49,7 @@ export class WaitAllowances {
     const begun = this.#allowances.get(publisher);
     if (begun?.state !== 'waits') return;
     const atMs = this.#clock.now();
-    const leftMs = begun.leftMs - Math.max(0, atMs - begun.atMs - freeMs);
-    this.#allowances.set(publisher, { leftMs, atMs, state: 'goes on' });
+    const remainingMs = begun.remainingMs - Math.max(0, atMs - begun.atMs - freeMs);
+    this.#allowances.set(publisher, { remainingMs, atMs, state: 'goes on' });
   }
 }

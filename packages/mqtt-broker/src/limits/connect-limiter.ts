@@ -15,7 +15,7 @@ export interface ConnectLimits {
 }
 
 /** Why a client is refused, and the reason code for its CONNACK. */
-export interface TurnAway {
+export interface LimitRefusal {
   readonly limit: LimitName;
   readonly reasonCode: ReasonCode;
   readonly why: string;
@@ -54,19 +54,20 @@ export class ConnectLimiter {
     readonly address: string;
     readonly open: number;
     readonly load: ListenerLoad | undefined;
-  }): TurnAway | undefined {
+  }): LimitRefusal | undefined {
     const { address, open, load } = client;
     assert(open >= 0 && (load === undefined || load.open >= 0), 'a client leaves once');
     const { connectionsMax, connectsPerSecondPerAddress: perAddress } = this.#limits;
     if (perAddress > 0 && this.#bucketOf(address, perAddress).take(this.#clock.now()) === 'empty') {
-      return away('address_connect_rate', ReasonCode.connectionRateExceeded, 'its address connects too often');
+      return refusal('address_connect_rate', ReasonCode.connectionRateExceeded, 'its address connects too often');
     }
     if (load !== undefined && load.open >= load.connectionsMax) {
-      return away('listener_connections', ReasonCode.quotaExceeded, `the ${load.name} listener has all it may have`);
+      return refusal('listener_connections', ReasonCode.quotaExceeded, `the ${load.name} listener has all it may have`);
     }
-    if (open >= connectionsMax) return away('connections', ReasonCode.quotaExceeded, 'there are too many connections');
+    if (open >= connectionsMax)
+      return refusal('connections', ReasonCode.quotaExceeded, 'there are too many connections');
     if (this.#node?.take(this.#clock.now()) === 'empty') {
-      return away('connect_rate', ReasonCode.connectionRateExceeded, 'too many clients connect at once');
+      return refusal('connect_rate', ReasonCode.connectionRateExceeded, 'too many clients connect at once');
     }
     return undefined;
   }
@@ -76,17 +77,17 @@ export class ConnectLimiter {
     const known = this.#byAddress.get(address);
     if (known !== undefined) return known;
     if (this.#byAddress.size >= ADDRESSES_MAX) this.#forget(nowMs);
-    const made = new TokenBucket(perSecond, nowMs);
-    this.#byAddress.set(address, made);
+    const created = new TokenBucket(perSecond, nowMs);
+    this.#byAddress.set(address, created);
     assert(this.#byAddress.size <= ADDRESSES_MAX, 'so many addresses are remembered');
-    return made;
+    return created;
   }
 
   /** Evicts the idle addresses among the 64 oldest. If none is idle, evicts the oldest. */
   #forget(nowMs: number): void {
-    let looked = 0;
+    let checked = 0;
     for (const [address, bucket] of this.#byAddress) {
-      if (looked++ === 64) break;
+      if (checked++ === 64) break;
       if (bucket.isFull(nowMs)) this.#byAddress.delete(address);
     }
     if (this.#byAddress.size < ADDRESSES_MAX) return;
@@ -96,4 +97,4 @@ export class ConnectLimiter {
   }
 }
 
-const away = (limit: LimitName, reasonCode: ReasonCode, why: string): TurnAway => ({ limit, reasonCode, why });
+const refusal = (limit: LimitName, reasonCode: ReasonCode, why: string): LimitRefusal => ({ limit, reasonCode, why });

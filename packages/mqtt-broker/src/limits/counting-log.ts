@@ -2,7 +2,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { withShortTexts } from '@robustmq/stdx/limited-log';
 
-const LINE_EVERY_MS = 10_000;
+const LOG_INTERVAL_MS = 10_000;
 
 interface Counted {
   count: number;
@@ -15,7 +15,7 @@ interface Counted {
  * Suits a small set of known causes, where a frequent cause must not hide a rare one. To log individual events, use
  * LimitedLog.
  */
-export class CountedLines<Name extends string> {
+export class CountingLog<Name extends string> {
   readonly #clock: Clock;
   readonly #write: (name: Name, fields: object) => void;
   readonly #counted = new Map<Name, Counted>();
@@ -34,7 +34,7 @@ export class CountedLines<Name extends string> {
       this.#counted.set(name, known);
     }
     known.count++;
-    if (nowMs - known.lineAtMs < LINE_EVERY_MS) return; // rate limit
+    if (nowMs - known.lineAtMs < LOG_INTERVAL_MS) return; // rate limit
     const times = known.count - known.countAtLine;
     assert(times > 0, 'a line is about what happened since the last one');
     known.lineAtMs = nowMs;

@@ -108,10 +108,10 @@ export class DeadlineWheel {
   #arm(): void {
     assert(this.#motion === 'turning', 'a wheel at rest has no timer');
     const nextTickMs = this.#startMs + (this.tick + 1) * TICK_MS;
-    this.#timer = this.#clock.setTimer(nextTickMs - this.#clock.now(), () => this.#turn());
+    this.#timer = this.#clock.setTimer(nextTickMs - this.#clock.now(), () => this.#onTick());
   }
 
-  #turn(): void {
+  #onTick(): void {
     const missed = this.#tickOfNow() - this.tick - 1;
     if (missed < 0)
       this.#arm(); // timers can fire up to a millisecond early

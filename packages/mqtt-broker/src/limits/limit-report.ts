@@ -3,7 +3,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { EventLog } from '../diagnostics/event-log.js';
-import { CountedLines } from './counting-log.js';
+import { CountingLog } from './counting-log.js';
 
 /** Maps each limit that a client can reach to the setting that raises it. docs/reference/limits.md lists them all. */
 export const LIMIT_SETTINGS = {
@@ -37,11 +37,11 @@ export const LIMIT_NAMES = Object.keys(LIMIT_SETTINGS) as readonly LimitName[]; 
 export class LimitReport {
   /** The broker's event log, which records reached limits as well as all other client events. */
   readonly events: EventLog;
-  readonly #lines: CountedLines<LimitName>;
+  readonly #lines: CountingLog<LimitName>;
 
   constructor(clock: Clock, logger: Logger) {
     this.events = new EventLog(clock);
-    this.#lines = new CountedLines(clock, (limit, fields) =>
+    this.#lines = new CountingLog(clock, (limit, fields) =>
       logger.warn({ limit, ...fields, setting: LIMIT_SETTINGS[limit] }, `a limit is reached: ${limit}`),
     );
   }

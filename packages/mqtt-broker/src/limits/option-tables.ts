@@ -546,8 +546,8 @@ const { admissionTimeoutMs, permissionTimeoutMs, connectPacketBytesMax } = CONNE
 assert(permissionTimeoutMs.standard < admissionTimeoutMs.standard, 'CONNECT outlasts the question for its will');
 assert(connectPacketBytesMax.standard < packetBytesMax.standard, 'a stranger may send less than a client');
 const { appendingBytesMax } = SESSION_OPTIONS;
-const onTheirWay = appendingBytesMax.standard + packetNodeBytesMax.standard;
-assert(onTheirWay < STORAGE_PENDING_BYTES, 'publishers are held back before a storage refuses');
+const pendingStorageBytes = appendingBytesMax.standard + packetNodeBytesMax.standard;
+assert(pendingStorageBytes < STORAGE_PENDING_BYTES, 'publishers are held back before a storage refuses');
 const { inflightMax, queuedMessagesMax, delayedBytesMax, retainedBytesMax } = SESSION_OPTIONS;
 assert(delayedBytesMax.standard > packetBytesMax.standard, 'the largest message may be delayed');
 assert(retainedBytesMax.standard > packetBytesMax.standard, 'the largest message may be retained');

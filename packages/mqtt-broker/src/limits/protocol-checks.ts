@@ -6,7 +6,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { CountedLines } from './counting-log.js';
+import { CountingLog } from './counting-log.js';
 import type { CHECK_OPTIONS, OptionsOf } from './option-tables.js';
 
 /** A description of each violation. docs/reference/limits.md describes the effects of both modes. */
@@ -28,11 +28,11 @@ type Outcome = 'served' | 'refused';
 
 export class ProtocolChecks {
   readonly #modes: CheckOptions;
-  readonly #lines: CountedLines<`${ProtocolCheck} ${Outcome}`>;
+  readonly #lines: CountingLog<`${ProtocolCheck} ${Outcome}`>;
 
   constructor(modes: CheckOptions, { clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
     this.#modes = modes;
-    this.#lines = new CountedLines(clock, (name, fields) => {
+    this.#lines = new CountingLog(clock, (name, fields) => {
       const [check, outcome] = name.split(' ') as [ProtocolCheck, Outcome]; // the format passed to count()
       const setting = `mqtt.checks.${check}`;
       logger.warn({ check, outcome, ...fields, setting }, `a client is ${outcome}: it ${FAULTS[check]}`);

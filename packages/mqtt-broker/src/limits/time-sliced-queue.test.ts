@@ -1,12 +1,12 @@
 import { expect, it } from '@jest/globals';
 import type { Clock } from '@robustmq/stdx/clock';
-import { PortionedQueue } from './time-sliced-queue.js';
+import { TimeSlicedQueue } from './time-sliced-queue.js';
 
 it('does some at once and the rest in later turns, in the order they came', () => {
   const turns: (() => void)[] = [];
   let nowMs = 0;
   const clock = { now: () => nowMs++, setImmediate: (fire: () => void) => turns.push(fire) }; // what it calls
-  const queue = new PortionedQueue(clock as unknown as Clock);
+  const queue = new TimeSlicedQueue(clock as unknown as Clock);
   const done: number[] = [];
   for (let work = 0; work < 10; work++) queue.add(() => done.push(work));
   expect(done).toEqual([0, 1, 2]);

@@ -3,17 +3,17 @@ import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock } from '@robustmq/stdx/clock';
 
 /** The time budget per event-loop iteration, which bounds how long this queue delays client packets. */
-const PORTION_MS = 3;
+const SLICE_MS = 3;
 
 /**
  * Runs tasks in order, within a time budget per event-loop iteration. Tasks run immediately while budget remains, and
  * are otherwise deferred. Intended for non-urgent work that many clients trigger at once.
  */
-export class PortionedQueue {
+export class TimeSlicedQueue {
   readonly #clock: Clock;
   /** Each connection adds at most two tasks (end and close), which bounds the length. */
   readonly #waiting = new BoundedQueue<() => void>(Number.MAX_SAFE_INTEGER);
-  #turn: 'new' | 'begun' = 'new';
+  #iteration: 'new' | 'begun' = 'new';
   #tookMs = 0;
 
   constructor(clock: Clock) {
@@ -21,31 +21,31 @@ export class PortionedQueue {
   }
 
   add(work: () => void): void {
-    if (this.#turn === 'new') this.#begin();
-    if (this.#waiting.length > 0 || this.#tookMs >= PORTION_MS) this.#waiting.push(work);
-    else this.#do(work);
+    if (this.#iteration === 'new') this.#begin();
+    if (this.#waiting.length > 0 || this.#tookMs >= SLICE_MS) this.#waiting.push(work);
+    else this.#runTask(work);
   }
 
   #begin(): void {
-    assert(this.#turn === 'new', 'a turn begins once');
-    this.#turn = 'begun';
+    assert(this.#iteration === 'new', 'a turn begins once');
+    this.#iteration = 'begun';
     this.#tookMs = 0;
-    this.#clock.setImmediate(() => this.#goOn());
+    this.#clock.setImmediate(() => this.#continue());
   }
 
-  #goOn(): void {
-    this.#turn = 'new';
+  #continue(): void {
+    this.#iteration = 'new';
     if (this.#waiting.length === 0) return;
     this.#begin();
-    while (this.#tookMs < PORTION_MS) {
+    while (this.#tookMs < SLICE_MS) {
       const work = this.#waiting.shift();
       if (work === undefined) return;
-      this.#do(work);
+      this.#runTask(work);
     }
   }
 
-  #do(work: () => void): void {
-    assert(this.#turn === 'begun', 'what is done counts for a turn');
+  #runTask(work: () => void): void {
+    assert(this.#iteration === 'begun', 'what is done counts for a turn');
     const fromMs = this.#clock.now();
     work();
     this.#tookMs += this.#clock.now() - fromMs;

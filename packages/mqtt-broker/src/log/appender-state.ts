@@ -7,7 +7,7 @@ import type { Backlog } from '../limits/backlog.js';
 import type { SearchedRange } from './lost-append.js';
 
 /** A publication that has no record of its own, but must not overtake earlier records. */
-export interface WaitingBehind<P> {
+export interface OrderedAfter<P> {
   readonly publication: P;
   readonly bytes: number;
 }
@@ -16,7 +16,7 @@ export interface Batch<P> {
   readonly records: AppendRecord[];
   readonly publications: P[];
   /** Publications to release after publication i, keyed by i. A map, because there are few. */
-  readonly waitingBehind: Map<number, WaitingBehind<P>[]>;
+  readonly orderedAfter: Map<number, OrderedAfter<P>[]>;
   bytes: number;
   /** Set for an idempotent single-record batch (enqueueOnce). */
   readonly producer: Producer | undefined;
@@ -50,7 +50,7 @@ export interface AppenderShard<P> {
   readonly backlog: Backlog;
   /** The offset after the last record reported as stored. */
   end: Offset;
-  gathering: Batch<P> | undefined;
+  accumulating: Batch<P> | undefined;
   readonly inFlight: Batch<P>[];
   /** The last batch that had been sent when storage rejected a batch. All batches up to this one are rejected too. */
   lastRefused: Batch<P> | undefined;
@@ -86,6 +86,6 @@ export function lastSent<P>({ inFlight }: AppenderShard<P>): Batch<P> | undefine
 }
 
 /** Records that every lost batch, if it was appended, is below the fence. */
-export function noteFence<P>({ inFlight }: AppenderShard<P>, at: Offset): void {
+export function recordFence<P>({ inFlight }: AppenderShard<P>, at: Offset): void {
   for (const { outcome } of inFlight) if (outcome.kind === 'lost') outcome.before ??= at;
 }

@@ -41,7 +41,7 @@ export class DispatchedOffsets {
   }
 
   /** Records a log end offset. Notifications may arrive out of order after a lost connection. */
-  noteEnd({ shard, offset }: StoredAt): void {
+  recordEnd({ shard, offset }: StoredAt): void {
     this.#known[shard] = Math.max(this.knownEndOf(shard), offset);
   }
 

@@ -67,7 +67,7 @@ export class FollowedShard {
           return;
         }
         logger.warn({ error: errorMessage(error) }, `${holds} of other brokers cannot be followed: trying again`);
-        const timer = clock.setTimer(RETRY_MS, () => this.#followAgain());
+        const timer = clock.setTimer(RETRY_MS, () => this.#resumeFollowing());
         this.#stop = () => timer.cancel();
       },
     });
@@ -78,13 +78,13 @@ export class FollowedShard {
     this.#deps.losses.messagesLost({ shard: this.#shard.id, from: this.next, to });
     this.next = to;
     this.#onRecords([]);
-    this.#followAgain();
+    this.#resumeFollowing();
   }
 
   /**
    * Resumes tailing. Ignores CLOSED, because after a failover this broker's storage is closed before the broker itself.
    */
-  #followAgain(): void {
+  #resumeFollowing(): void {
     try {
       this.#stop = this.#follow();
     } catch (error) {

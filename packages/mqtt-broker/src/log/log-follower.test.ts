@@ -9,11 +9,11 @@ describe('A log to which others append as well', () => {
   it('hands out a message of this broker once when its answer comes while it is read', async () => {
     const reads: ((page: MessagePage) => void)[] = [];
     const messages = { clock: systemClock, read: () => new Promise((resolve) => reads.push(resolve)) };
-    const handedOut = new DispatchedOffsets([5]);
+    const dispatched = new DispatchedOffsets([5]);
     const got: number[] = [];
     const follower = new LogFollower({
       messages: messages as unknown as MessageReader, // what a reader of one shard asks of it
-      handedOut,
+      dispatched,
       onRead: (_, { offset }) => void got.push(offset),
     });
     follower.onGrown({ shard: 0, offset: 9 });
@@ -24,6 +24,6 @@ describe('A log to which others append as well', () => {
     await new Promise((resolve) => setImmediate(resolve));
     page([7, 8], 9);
     await new Promise((resolve) => setImmediate(resolve));
-    expect({ got, ends: handedOut.ends() }).toEqual({ got: [7, 8], ends: [9] });
+    expect({ got, ends: dispatched.ends() }).toEqual({ got: [7, 8], ends: [9] });
   });
 });

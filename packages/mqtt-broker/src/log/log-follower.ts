@@ -13,7 +13,7 @@ import { type LogConsumer, ShardReader } from './shard-reader.js';
 
 export interface LogFollowerDeps {
   readonly messages: MessageReader;
-  readonly handedOut: DispatchedOffsets;
+  readonly dispatched: DispatchedOffsets;
   /** Receives the next message of a shard. */
   readonly onRead: (message: OutgoingMessage, at: StoredAt, nowMs: number) => void;
 }
@@ -33,10 +33,10 @@ export class LogFollower {
    * passed to onRead in offset order.
    */
   onStored(at: StoredAt): 'now' | 'later' {
-    const { handedOut } = this.#deps;
+    const { dispatched } = this.#deps;
     const next = { shard: at.shard, offset: at.offset + 1 };
-    if (at.offset === handedOut.endOf(at.shard)) {
-      handedOut.moveTo(next);
+    if (at.offset === dispatched.endOf(at.shard)) {
+      dispatched.moveTo(next);
       return 'now';
     }
     this.onGrown(next);
@@ -45,13 +45,13 @@ export class LogFollower {
 
   /** Skips a record that no client receives, which saves a read if all earlier records have been dispatched. */
   pass({ shard, offset }: StoredAt): void {
-    const { handedOut } = this.#deps;
-    if (offset === handedOut.endOf(shard)) handedOut.moveTo({ shard, offset: offset + 1 });
+    const { dispatched } = this.#deps;
+    if (offset === dispatched.endOf(shard)) dispatched.moveTo({ shard, offset: offset + 1 });
   }
 
   /** Called when peers have appended messages up to this position, exclusive. */
   onGrown({ shard, offset }: StoredAt): void {
-    this.#deps.handedOut.noteEnd({ shard, offset });
+    this.#deps.dispatched.recordEnd({ shard, offset });
     const reading = this.#reading.get(shard) ?? new ShardConsumer(shard, this.#deps);
     this.#reading.set(shard, reading);
     reading.readTo(offset);
@@ -86,7 +86,7 @@ class ShardConsumer implements LogConsumer {
   }
 
   next(): UnreadRange | undefined {
-    const offset = this.#deps.handedOut.endOf(this.#shard);
+    const offset = this.#deps.dispatched.endOf(this.#shard);
     return offset < this.#to ? { shard: this.#shard, offset, to: this.#to } : undefined;
   }
 
@@ -97,15 +97,15 @@ class ShardConsumer implements LogConsumer {
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' {
     assert(at.shard === this.#shard, 'a reading brings what lies in its own shard');
     // Already dispatched, because its append completed while the page was being read.
-    if (at.offset < this.#deps.handedOut.endOf(at.shard)) return 'taken';
+    if (at.offset < this.#deps.dispatched.endOf(at.shard)) return 'taken';
     this.moveTo({ shard: at.shard, offset: at.offset + 1 });
     this.#deps.onRead(message, at, nowMs);
     return 'taken';
   }
 
   moveTo(at: StoredAt): void {
-    const { handedOut } = this.#deps;
+    const { dispatched } = this.#deps;
     // Local messages may have advanced the offset beyond this page.
-    if (at.offset > handedOut.endOf(at.shard)) handedOut.moveTo(at);
+    if (at.offset > dispatched.endOf(at.shard)) dispatched.moveTo(at);
   }
 }

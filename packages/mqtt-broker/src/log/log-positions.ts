@@ -14,7 +14,7 @@ export interface OfflineIndexView {
   /**
    * The number of the last backlog scan that applies to a reader created now. Ranges of later scans do not apply to it.
    */
-  readonly nextSearch: number;
+  readonly nextScan: number;
   firstFrom(at: StoredAt, search: number): number | undefined;
   /** Returns the recorded ranges from a position onward, in order. They may overlap. */
   valuesFrom(at: StoredAt, search: number): Iterable<OffsetRange>;
@@ -22,7 +22,7 @@ export interface OfflineIndexView {
    * Returns whether the reader should wait for a running scan, because too many records after these offsets are
    * unscanned.
    */
-  awaitsSearch(since: readonly number[], search: number): boolean;
+  awaitsScan(since: readonly number[], search: number): boolean;
 }
 
 /** A range of the log to read next. `to` is exclusive. */
@@ -44,7 +44,7 @@ export interface LogPositionsDeps {
 export class LogPositions {
   readonly #deps: LogPositionsDeps;
   readonly #shards: number;
-  readonly #search: number;
+  readonly #scan: number;
   /** The offsets at which the reader went offline, by shard. Undefined while it is online. */
   #offlineSince: readonly number[] | undefined;
   /** By shard, the offset below which the reader reads every record instead of relying on the offline index. */
@@ -56,41 +56,41 @@ export class LogPositions {
   constructor(offsets: readonly number[], deps: LogPositionsDeps) {
     this.#deps = deps;
     this.#shards = offsets.length;
-    this.#search = deps.places.nextSearch;
+    this.#scan = deps.places.nextScan;
     this.#offlineSince = offsets;
   }
 
-  get isAway(): boolean {
+  get isOffline(): boolean {
     return this.#offlineSince !== undefined;
   }
 
   /**
    * Whether the reader should stay offline until the shared backlog scan finishes, instead of scanning the log itself.
    */
-  get awaitsSearch(): boolean {
-    return this.#offlineSince !== undefined && this.#deps.places.awaitsSearch(this.#offlineSince, this.#search);
+  get awaitsScan(): boolean {
+    return this.#offlineSince !== undefined && this.#deps.places.awaitsScan(this.#offlineSince, this.#scan);
   }
 
   /** Returns the offset from which the reader relies on the offline index. */
-  awaySince(shard: number): number | undefined {
+  offlineSince(shard: number): number | undefined {
     return this.#offlineSince?.[shard];
   }
 
   /** Marks the reader as online, and copies its ranges from the offline index. */
   arrive(): void {
-    this.#readOn();
+    this.#continueReading();
     const since = this.#offlineSince;
     if (since === undefined) return;
     this.#offlineSince = undefined;
     for (const [shard, offset] of since.entries())
-      for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset }, this.#search))
+      for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset }, this.#scan))
         this.#open(shard).add(from, to);
   }
 
   /** Marks the reader as offline. New offsets are recorded in the offline index (offline-index.ts). */
   leave(): void {
     this.#offlineSince ??= this.#deps.ends();
-    this.#readOn();
+    this.#continueReading();
   }
 
   /**
@@ -99,10 +99,10 @@ export class LogPositions {
    */
   readBelow(offsets: ReadonlyMap<number, number>): void {
     this.#readTo = new Map([...(this.#readTo ?? []), ...offsets]);
-    this.#readOn();
+    this.#continueReading();
   }
 
-  #readOn(): void {
+  #continueReading(): void {
     const since = this.#offlineSince;
     const offsets = this.#readTo;
     if (since === undefined || offsets === undefined) return;
@@ -122,18 +122,18 @@ export class LogPositions {
   }
 
   /** Whether there are unread ranges. */
-  get isBehind(): boolean {
+  get hasUnread(): boolean {
     return this.#unread !== undefined;
   }
 
   /** Yields all unread ranges, for a migration to another broker. The reader must be offline. */
-  *left(): Generator<UnreadRange> {
-    assert(this.isAway, 'a reader goes on elsewhere when it has left');
-    this.#readOn();
+  *unreadRanges(): Generator<UnreadRange> {
+    assert(this.isOffline, 'a reader goes on elsewhere when it has left');
+    this.#continueReading();
     for (let shard = 0; shard < this.#shards; shard++) {
       for (const { from, to } of this.#unread?.get(shard)?.values() ?? []) yield { shard, offset: from, to };
       const since = this.#offlineSince?.[shard] ?? Number.POSITIVE_INFINITY;
-      for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset: since }, this.#search))
+      for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset: since }, this.#scan))
         yield { shard, offset: from, to };
     }
   }
@@ -144,7 +144,7 @@ export class LogPositions {
     for (const ranges of this.#unread?.values() ?? []) for (const { from, to } of ranges.values()) records += to - from;
     for (const [shard, offset] of this.#offlineSince?.entries() ?? []) {
       let end = offset; // ranges of several filters may overlap
-      for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset }, this.#search)) {
+      for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset }, this.#scan)) {
         records += Math.max(0, to - Math.max(from, end));
         end = Math.max(end, to);
       }
@@ -161,7 +161,7 @@ export class LogPositions {
         break;
       }
     for (const [shard, since] of this.#offlineSince?.entries() ?? [])
-      for (const { from } of places.valuesFrom({ shard, offset: since }, this.#search)) {
+      for (const { from } of places.valuesFrom({ shard, offset: since }, this.#scan)) {
         yield { shard, offset: Math.max(from, since) };
         break;
       }
@@ -169,7 +169,7 @@ export class LogPositions {
 
   /** Adds an unread range from the reader's previous broker. */
   takeOver({ shard, offset, to }: UnreadRange): void {
-    assert(this.isAway, 'what it had not been handed elsewhere is known before it is here');
+    assert(this.isOffline, 'what it had not been handed elsewhere is known before it is here');
     if (offset < to) this.#open(shard).merge([{ from: offset, to }]);
   }
 
@@ -205,7 +205,7 @@ export class LogPositions {
 
   /** Returns the lowest unread offset of each shard. */
   lowest(): number[] {
-    this.#readOn();
+    this.#continueReading();
     return Array.from({ length: this.#shards }, (_, shard) => this.#lowestIn(shard));
   }
 
@@ -213,8 +213,8 @@ export class LogPositions {
     const unread = this.#unread?.get(shard)?.first;
     if (unread !== undefined) return unread.from;
     const since = this.#offlineSince?.[shard];
-    const noted = since === undefined ? undefined : this.#deps.places.firstFrom({ shard, offset: since }, this.#search);
-    return noted ?? Math.max(this.#deps.endOf(shard), since ?? 0);
+    const indexed = since === undefined ? undefined : this.#deps.places.firstFrom({ shard, offset: since }, this.#scan);
+    return indexed ?? Math.max(this.#deps.endOf(shard), since ?? 0);
   }
 
   #firstIn(shard: number): UnreadRange {

@@ -63,8 +63,8 @@ export async function findBatch(
     const certain = await search(searched, records, { ...range, to });
     return certain.kind === 'unread' ? certain : { ...certain, before: to };
   } catch (error) {
-    const isAway = error instanceof StorageError && (error.next === 'later' || error.next === 'elsewhere');
-    return { kind: 'unread', next: isAway || isResponseLost(error) ? 'later' : 'never' };
+    const isUnavailable = error instanceof StorageError && (error.next === 'later' || error.next === 'elsewhere');
+    return { kind: 'unread', next: isUnavailable || isResponseLost(error) ? 'later' : 'never' };
   }
 }
 
@@ -81,7 +81,7 @@ async function search(
   const hasKeys = records.some(({ key }) => key !== undefined);
   const firstIn = hasKeys
     ? findLast(records, { from, until, successorOf })
-    : findWhole(records, { from, readFrom: at });
+    : findByContent(records, { from, readFrom: at });
   while (at < (successorOf === undefined ? until : end)) {
     const page = await storage.read(id, { from: at, ...PAGE });
     for (const record of page.records) {
@@ -100,7 +100,7 @@ type FirstIn = (record: StoredRecord) => number | undefined;
  * Finds a batch by comparing all its records, because messages may be identical. Retention has deleted the records
  * below `readFrom`.
  */
-function findWhole(
+function findByContent(
   records: readonly AppendRecord[],
   { from, readFrom }: { readonly from: number; readonly readFrom: number },
 ): FirstIn {
@@ -109,9 +109,9 @@ function findWhole(
     read.set(offset, payload);
     read.delete(offset - records.length);
     const first = offset - records.length + 1;
-    const isThere = (appended: AppendRecord, i: number) =>
+    const isPresent = (appended: AppendRecord, i: number) =>
       first + i < readFrom || read.get(first + i)?.equals(appended.payload) === true;
-    return first >= from && records.every(isThere) ? first : undefined;
+    return first >= from && records.every(isPresent) ? first : undefined;
   };
 }
 
@@ -127,10 +127,10 @@ function findLast(
   const last = records.at(-1);
   return ({ key, payload, offset }) => {
     if (last === undefined || key !== last.key) return undefined;
-    const isIt = offset < until && payload.equals(last.payload);
-    const place = isIt ? offset : successorOf?.(payload, last.payload);
-    if (place === 'gone') return from;
-    return place === undefined ? undefined : place - records.length + 1;
+    const isMatch = offset < until && payload.equals(last.payload);
+    const position = isMatch ? offset : successorOf?.(payload, last.payload);
+    if (position === 'gone') return from;
+    return position === undefined ? undefined : position - records.length + 1;
   };
 }
 

@@ -18,7 +18,7 @@ async function twoBrokers(ownRecords: OwnRecords) {
     const mirror = {
       onRecord: ({ key, payload }: { key: string; payload: Buffer }) => void told.push(`${key}=${payload}`),
       onPage: () => {},
-      onKept: (change: string) => void told.push(`${change} is kept`),
+      onStored: (change: string) => void told.push(`${change} is kept`),
       onFailed: (change: string) => void told.push(`${change} failed`),
     };
     const deps = { storage, clock, logger: nullLogger, losses: { messagesLost: () => {} } };

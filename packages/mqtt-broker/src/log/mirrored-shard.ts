@@ -32,7 +32,7 @@ export interface ShardMirror<C> {
   /** Called after each page of records has been read. */
   onPage(): void;
   /** Called when a local append is stored. The mirror may receive the record later. */
-  onKept(change: C, offset: Offset): void;
+  onStored(change: C, offset: Offset): void;
   onFailed(change: C, error: unknown): void;
   /** See ShardAppenderHandler. */
   onOverdue?(change: C): void;
@@ -66,7 +66,7 @@ interface Own<C> {
 export class MirroredShard<C> {
   readonly id: ShardId;
   readonly #deps: MirroredShardDeps;
-  readonly #place: ShardDescription;
+  readonly #location: ShardDescription;
   readonly #options: MirroredShardOptions;
   readonly #mirror: ShardMirror<C>;
   readonly #log: ShardAppender<Own<C>>;
@@ -80,12 +80,12 @@ export class MirroredShard<C> {
   /** `place` describes the shard at startup. The mirror is empty until load(). */
   constructor(
     deps: MirroredShardDeps,
-    place: ShardDescription,
+    location: ShardDescription,
     { mirror, ...options }: MirroredShardOptions & { readonly mirror: ShardMirror<C> },
   ) {
-    this.id = place.shard;
+    this.id = location.shard;
     this.#deps = deps;
-    this.#place = place;
+    this.#location = location;
     this.#options = options;
     this.#mirror = mirror;
     const handler = {
@@ -97,13 +97,13 @@ export class MirroredShard<C> {
     };
     const fence = { key: options.unusedKey, payload: Buffer.alloc(0) };
     this.#log = new ShardAppender({ ...deps, handler, fence, successorOf: options.successorOf }, [
-      { id: this.id, end: place.end },
+      { id: this.id, end: location.end },
     ]);
   }
 
   /** Reads the shard into the mirror. Errors: StorageError. */
   async load(): Promise<void> {
-    const { logStart, end } = this.#place;
+    const { logStart, end } = this.#location;
     for (let from = logStart; from < end; ) {
       const { records, next } = await readRecords(this.#deps, this.id, { from, ...LOAD_PAGE });
       this.#onRead(records);
@@ -115,8 +115,8 @@ export class MirroredShard<C> {
 
   /** Starts tailing the writes of peers, including those made since this broker opened the shard. */
   share(): void {
-    const place = { id: this.id, holds: this.#options.recordsAre, end: this.#place.end };
-    this.#reader ??= new FollowedShard(this.#deps, place, (records) => this.#onRead(records));
+    const location = { id: this.id, holds: this.#options.recordsAre, end: this.#location.end };
+    this.#reader ??= new FollowedShard(this.#deps, location, (records) => this.#onRead(records));
   }
 
   /** Stops tailing the writes of peers. */
@@ -148,8 +148,8 @@ export class MirroredShard<C> {
   }
 
   /** Whether the outcome of an append is left for the next startup to determine. */
-  get hasGivenUp(): boolean {
-    return this.#log.hasGivenUp;
+  get hasAbandonedAppend(): boolean {
+    return this.#log.hasAbandonedAppend;
   }
 
   append(record: KeyedAppend, change: C): void {
@@ -185,8 +185,8 @@ export class MirroredShard<C> {
   }
 
   /** Resolves when no append is in flight. */
-  quiet(): Promise<void> {
-    return this.#log.quiet();
+  whenIdle(): Promise<void> {
+    return this.#log.whenIdle();
   }
 
   #onRead(records: readonly StoredRecord[]): void {
@@ -211,7 +211,7 @@ export class MirroredShard<C> {
       if (this.isShared) this.#ahead.set(record.key, offset);
       this.#mirror.onRecord({ tags: [], ...record, offset, timestampMs: this.#deps.clock.wallTime() });
     }
-    this.#mirror.onKept(change, offset);
+    this.#mirror.onStored(change, offset);
   }
 }
 

@@ -43,17 +43,17 @@ export async function removeRetired(
   const needed = written + holds.lastIndexOf(true) + 1;
   const left = (await agreement?.agreeOnSpread(existing, needed)) ?? needed;
   assert(left >= needed && left <= existing, 'no shard goes that somebody needs');
-  await Promise.all(from(left).map((shard) => unlessGone(storage.deleteShard(idOf(shard)))));
+  await Promise.all(from(left).map((shard) => unlessDeleted(storage.deleteShard(idOf(shard)))));
   return left;
 }
 
 async function isEmpty(storage: ShardStorage, shard: ShardId): Promise<boolean> {
-  const found = await unlessGone(storage.describeShard(shard));
+  const found = await unlessDeleted(storage.describeShard(shard));
   return found === undefined || found.logStart === found.end;
 }
 
 /** Returns undefined if another starting broker has already deleted the shard. */
-async function unlessGone<T>(call: Promise<T>): Promise<T | undefined> {
+async function unlessDeleted<T>(call: Promise<T>): Promise<T | undefined> {
   try {
     return await call;
   } catch (error) {

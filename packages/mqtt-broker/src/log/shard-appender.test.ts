@@ -25,7 +25,7 @@ class SlowStorage extends MemoryShardStorage {
 
 const record = { payload: Buffer.from('x') };
 
-async function newAppender(behindRefused?: 'refused') {
+async function newAppender(failAfterRefused?: 'refused') {
   const clock = new ManualClock();
   const storage = new SlowStorage({ clock });
   const id = await storage.createShard('messages', { cleanup: 'keep' });
@@ -36,7 +36,7 @@ async function newAppender(behindRefused?: 'refused') {
     onReleased: () => {},
     onFailed: (publication: string) => void told.push(`${publication} refused`),
   };
-  const deps = { storage, clock, handler, ...(behindRefused && { behindRefused }) };
+  const deps = { storage, clock, handler, ...(failAfterRefused && { failAfterRefused }) };
   const appender = new ShardAppender<string>(deps, [{ id: id as ShardId, end: 10 as Offset }]);
   return { clock, answers: storage.answers, told, appender };
 }
@@ -99,7 +99,7 @@ it('keeps the order of what is appended by who hears of a refusal', async () => 
       if (publication === 'second') appender.enqueueOnce(0, record, will('will of its client'));
     },
   };
-  const appender = new ShardAppender<string>({ storage, clock, handler, behindRefused: 'refused' }, [
+  const appender = new ShardAppender<string>({ storage, clock, handler, failAfterRefused: 'refused' }, [
     { id: id as ShardId, end: 10 as Offset },
   ]);
   const answer = async (given: number | StorageError) => {

@@ -4,7 +4,7 @@
 // event-loop iteration form one append per shard, and storage groups appends into fewer fsyncs.
 //
 // Invariants:
-//   - onStored is called in offset order, which is the order of enqueue() and enqueueBehind().
+//   - onStored is called in offset order, which is the order of enqueue() and enqueueAfterPending().
 //   - A publication without a record (QoS 0, or no persistent subscriber) is released after everything enqueued before
 //     it, so that it does not overtake an earlier message of its publisher.
 //   - `end` advances past a record before onStored is called for it. A reader that reads up to `end` therefore sees
@@ -40,9 +40,9 @@ import {
   type BatchOutcome,
   isInDoubt,
   lastSent,
-  noteFence,
+  type OrderedAfter,
+  recordFence,
   searchedRange,
-  type WaitingBehind,
 } from './appender-state.js';
 import type { LogFollower } from './log-follower.js';
 import {
@@ -73,7 +73,7 @@ export interface ShardAppenderHandler<P> {
    * Called when the publication's record is stored. `later` means that peers have appended earlier records, so it is
    * dispatched when the shard is read.
    */
-  onStored(publication: P, shard: number, offset: Offset, handOut: 'now' | 'later'): void;
+  onStored(publication: P, shard: number, offset: Offset, dispatch: 'now' | 'later'): void;
   /** Called when an earlier attempt already stored the record. The record has been dispatched or will be read. */
   onRepeated(publication: P, shard: number, offset: Offset): void;
   /** Called for a publication without a record, once all earlier publications are settled. */
@@ -98,7 +98,7 @@ export interface ShardAppenderDeps<P> {
   /**
    * If set, a rejected record also fails the records after it. Default: each record succeeds or fails independently.
    */
-  readonly behindRefused?: 'refused';
+  readonly failAfterRefused?: 'refused';
   /** Passed to storage with each non-idempotent append. */
   readonly priority?: AppendOptions['priority'];
   /** Creates the backlog of one storage. Default: unlimited. */
@@ -116,15 +116,15 @@ export class ShardAppender<P> {
   readonly #fence: AppendRecord | undefined;
   readonly #successorOf: SearchedStorage['successorOf'];
   readonly #follower: ShardAppenderDeps<P>['follower'];
-  readonly #behindRefused: ShardAppenderDeps<P>['behindRefused'];
+  readonly #failAfterRefused: ShardAppenderDeps<P>['failAfterRefused'];
   readonly #options: AppendOptions;
   readonly #shards: readonly AppenderShard<P>[];
   #dirty: AppenderShard<P>[] = [];
   readonly #backlogs = new Map<string, Backlog>();
-  #onQuiet: (() => void)[] = [];
+  #onIdle: (() => void)[] = [];
   #searches: 'until-found-out' | 'once' = 'until-found-out';
   /** Whether the outcome of an append is left for the next startup to determine. */
-  hasGivenUp = false;
+  hasAbandonedAppend = false;
 
   constructor(
     deps: ShardAppenderDeps<P>,
@@ -137,7 +137,7 @@ export class ShardAppender<P> {
     this.#fence = deps.fence;
     this.#successorOf = deps.successorOf;
     this.#follower = deps.follower;
-    this.#behindRefused = deps.behindRefused;
+    this.#failAfterRefused = deps.failAfterRefused;
     this.#options = deps.priority === undefined ? {} : { priority: deps.priority };
     const { newBacklog = () => new Backlog(backlogKinds(deps.clock).storage, NO_LIMITS) } = deps;
     for (const { storage = '' } of shards) if (!this.#backlogs.has(storage)) this.#backlogs.set(storage, newBacklog());
@@ -145,7 +145,7 @@ export class ShardAppender<P> {
       id,
       end,
       backlog: this.#backlogs.get(storage) ?? newBacklog(),
-      gathering: undefined,
+      accumulating: undefined,
       inFlight: [],
       lastRefused: undefined,
       search: 'none',
@@ -171,16 +171,16 @@ export class ShardAppender<P> {
   }
 
   isBusy(shard: number): boolean {
-    const { gathering, inFlight: underWay } = this.#at(shard);
-    return gathering !== undefined || underWay.length > 0;
+    const { accumulating: accumulating, inFlight: inFlight } = this.#at(shard);
+    return accumulating !== undefined || inFlight.length > 0;
   }
 
   enqueue(shard: number, record: AppendRecord, publication: P): void {
     const target = this.#at(shard);
-    const gathered = target.gathering?.bytes ?? 0;
+    const accumulated = target.accumulating?.bytes ?? 0;
     // Send a large record in its own batch.
-    if (gathered > 0 && gathered + record.payload.length > BATCH_BYTES_MAX) this.#submit(target);
-    const batch = target.gathering ?? this.#open(target);
+    if (accumulated > 0 && accumulated + record.payload.length > BATCH_BYTES_MAX) this.#submit(target);
+    const batch = target.accumulating ?? this.#open(target);
     assert(batch.producer === undefined, 'a record that counts once travels alone');
     batch.records.push(record);
     batch.publications.push(publication);
@@ -214,17 +214,19 @@ export class ShardAppender<P> {
    * Releases the publication after everything pending in the shard. Requires isBusy(). `bytes` is the memory that it
    * holds until then.
    */
-  enqueueBehind(shard: number, publication: P, bytes: number): void {
+  enqueueAfterPending(shard: number, publication: P, bytes: number): void {
     const target = this.#at(shard);
-    const batch = target.gathering ?? target.inFlight.at(-1);
+    const batch = target.accumulating ?? target.inFlight.at(-1);
     assert(batch, 'a publication waits behind something');
     target.backlog.add(bytes);
-    this.#putBehind(batch, { publication, bytes });
+    this.#orderAfter(batch, { publication, bytes });
   }
 
   /** Resolves when all currently pending batches are stored or have failed. A shard's newest batch settles last. */
   async settled(): Promise<void> {
-    const newest = this.#shards.flatMap(({ gathering, inFlight: underWay }) => gathering ?? underWay.at(-1) ?? []);
+    const newest = this.#shards.flatMap(
+      ({ accumulating: accumulating, inFlight: inFlight }) => accumulating ?? inFlight.at(-1) ?? [],
+    );
     await Promise.all(newest.map((batch) => endOf(batch).promise));
   }
 
@@ -232,12 +234,12 @@ export class ShardAppender<P> {
    * Resolves when no shard has pending batches. Used at shutdown: after the first call, unavailable storage is not
    * retried.
    */
-  quiet(): Promise<void> {
+  whenIdle(): Promise<void> {
     this.#searches = 'once';
     if (!this.#shards.some((_, shard) => this.isBusy(shard))) return Promise.resolve();
     for (const target of this.#shards) this.#searchNow(target);
     return new Promise((resolve) => {
-      this.#onQuiet.push(resolve);
+      this.#onIdle.push(resolve);
     });
   }
 
@@ -248,16 +250,16 @@ export class ShardAppender<P> {
   }
 
   #open(target: AppenderShard<P>, producer?: Producer): Batch<P> {
-    assert(target.gathering === undefined, 'one batch of a shard is gathered at a time');
+    assert(target.accumulating === undefined, 'one batch of a shard is gathered at a time');
     const batch: Batch<P> = {
       records: [],
       publications: [],
-      waitingBehind: new Map(),
+      orderedAfter: new Map(),
       bytes: 0,
       producer,
       outcome: { kind: 'under-way' },
     };
-    target.gathering = batch;
+    target.accumulating = batch;
     this.#dirty.push(target);
     if (this.#dirty.length === 1) this.#clock.setImmediate(() => this.#submitAll());
     return batch;
@@ -270,12 +272,12 @@ export class ShardAppender<P> {
   }
 
   #submit(target: AppenderShard<P>): void {
-    const batch = target.gathering;
+    const batch = target.accumulating;
     if (!batch) return; // already submitted
     assert(batch.records.length > 0, 'a batch has a record');
-    target.gathering = undefined;
-    const isBehindWaiting = target.inFlight.at(-1)?.outcome.kind === 'waiting'; // preserves order
-    const mustWait = isBehindWaiting || (this.#behindRefused === 'refused' && isInDoubt(target));
+    target.accumulating = undefined;
+    const followsWaiting = target.inFlight.at(-1)?.outcome.kind === 'waiting'; // preserves order
+    const mustWait = followsWaiting || (this.#failAfterRefused === 'refused' && isInDoubt(target));
     target.inFlight.push(batch);
     if (mustWait) {
       batch.outcome = { kind: 'waiting' };
@@ -329,7 +331,7 @@ export class ShardAppender<P> {
     // Give the search some time even after a slow append, because storage may just have recovered.
     batch.overdue = this.#clock.setTimer(Math.max(afterMs, SEARCH_RETRY_MS), () => {
       this.#reportOverdue(batch, WAITING_MS_MAX);
-      const followers = [...batch.waitingBehind.values()].flat().map(({ publication }) => publication);
+      const followers = [...batch.orderedAfter.values()].flat().map(({ publication }) => publication);
       for (const publication of [...batch.publications, ...followers]) this.#handler.onOverdue?.(publication);
     });
   }
@@ -346,7 +348,7 @@ export class ShardAppender<P> {
   /** Settles batches in order, as far as their outcomes can be determined. */
   async #search(target: AppenderShard<P>): Promise<void> {
     const storage = { storage: this.#storage, fence: this.#fence, successorOf: this.#successorOf };
-    let away: SearchOutcome | undefined;
+    let unavailable: SearchOutcome | undefined;
     for (let first = target.inFlight[0]; first !== undefined; first = target.inFlight[0]) {
       const { outcome } = first;
       if (outcome.kind === 'stored') {
@@ -356,17 +358,17 @@ export class ShardAppender<P> {
       const range = outcome.kind === 'lost' ? searchedRange(target) : undefined;
       if (outcome.kind !== 'lost' || range === undefined) break; // resumes when the next batch settles
       const last = lastSent(target);
-      const found = away ?? (await findBatch(storage, first.records, range));
+      const found = unavailable ?? (await findBatch(storage, first.records, range));
       if (found.kind === 'unread' && found.next === 'later') {
         if (this.#searches === 'until-found-out') {
           target.search = this.#clock.setTimer(SEARCH_RETRY_MS, () => this.#searchNow(target));
           return;
         }
-        away = found; // reuse for later batches, since each attempt may take a full storage timeout
-        this.hasGivenUp = true;
+        unavailable = found; // reuse for later batches, since each attempt may take a full storage timeout
+        this.hasAbandonedAppend = true;
       }
       if (range.to === undefined && lastSent(target) !== last) continue; // may have matched a newer batch
-      if (found.kind === 'absent' && found.before !== undefined) noteFence(target, found.before);
+      if (found.kind === 'absent' && found.before !== undefined) recordFence(target, found.before);
       if (found.kind === 'found') this.#stored(target, first, found);
       else this.#failed(target, first, found.kind === 'absent' ? notApplied(outcome.error) : outcome.error);
       if (found.kind !== 'unread' && found.before === target.end) {
@@ -389,20 +391,20 @@ export class ShardAppender<P> {
     for (let i = 0; i < batch.publications.length; i++) {
       const offset = (firstOffset + i) as Offset; // a batch has consecutive offsets
       target.end = (offset + 1) as Offset; // advance before the callbacks; see the invariants
-      const handOut = this.#follower?.onStored({ shard, offset }) ?? 'now';
-      this.#handler.onStored(at(batch.publications, i), shard, offset, handOut);
-      if (batch.waitingBehind.size > 0) this.#release(target, batch, i);
+      const dispatch = this.#follower?.onStored({ shard, offset }) ?? 'now';
+      this.#handler.onStored(at(batch.publications, i), shard, offset, dispatch);
+      if (batch.orderedAfter.size > 0) this.#release(target, batch, i);
     }
     this.#sendWaiting(target);
     if (target.inFlight.length > 0) this.#searchNow(target);
-    else if (this.#onQuiet.length > 0) this.#checkQuiet();
+    else if (this.#onIdle.length > 0) this.#checkIdle();
   }
 
-  #checkQuiet(): void {
-    if (this.#onQuiet.length === 0 || this.#shards.some((_, shard) => this.isBusy(shard))) return;
+  #checkIdle(): void {
+    if (this.#onIdle.length === 0 || this.#shards.some((_, shard) => this.isBusy(shard))) return;
     for (const { messages } of this.#backlogs.values())
       assert(messages === 0, 'nothing waits in a quiet log', messages);
-    for (const resolve of this.#onQuiet.splice(0)) resolve();
+    for (const resolve of this.#onIdle.splice(0)) resolve();
   }
 
   /** Handles a duplicate idempotent append. The record is already stored, and readers get it from the log. */
@@ -413,12 +415,12 @@ export class ShardAppender<P> {
     this.#release(this.#at(shard), batch, 0);
     this.#sendWaiting(this.#at(shard));
     this.#searchNow(this.#at(shard));
-    this.#checkQuiet();
+    this.#checkIdle();
   }
 
   #failed(target: AppenderShard<P>, batch: Batch<P>, error: unknown): void {
     const reason = batch.producer === undefined ? errorForLaterRecords(error) : undefined;
-    const takesOthers = this.#behindRefused === 'refused' && reason !== undefined;
+    const takesOthers = this.#failAfterRefused === 'refused' && reason !== undefined;
     // Collect these first. A failure handler may append immediately (a will, for example), which would submit the
     // batched records.
     const behind = takesOthers ? this.#notSent(target) : [];
@@ -427,18 +429,18 @@ export class ShardAppender<P> {
     if (takesOthers) target.lastRefused = lastSent(target);
     this.#sendWaiting(target);
     if (target.search === 'none') this.#searchNow(target); // otherwise a search or retry is pending
-    this.#checkQuiet();
+    this.#checkIdle();
   }
 
   /** Returns the batches not yet sent to storage, except idempotent batches, which their owners retry. */
   #notSent(target: AppenderShard<P>): readonly Batch<P>[] {
-    const { gathering, inFlight: underWay } = target;
-    if (gathering !== undefined) {
-      target.gathering = undefined;
-      gathering.outcome = { kind: 'waiting' };
-      underWay.push(gathering);
+    const { accumulating: accumulating, inFlight: inFlight } = target;
+    if (accumulating !== undefined) {
+      target.accumulating = undefined;
+      accumulating.outcome = { kind: 'waiting' };
+      inFlight.push(accumulating);
     }
-    return underWay.filter(({ outcome, producer }) => outcome.kind === 'waiting' && producer === undefined);
+    return inFlight.filter(({ outcome, producer }) => outcome.kind === 'waiting' && producer === undefined);
   }
 
   /**
@@ -459,20 +461,20 @@ export class ShardAppender<P> {
     for (let i = 0; i < batch.publications.length; i++) {
       this.#handler.onFailed(at(batch.publications, i), error, shard);
       if (before === undefined) this.#release(target, batch, i);
-      else for (const waiting of batch.waitingBehind.get(i) ?? []) this.#putBehind(before, waiting);
+      else for (const waiting of batch.orderedAfter.get(i) ?? []) this.#orderAfter(before, waiting);
     }
   }
 
-  #putBehind(batch: Batch<P>, waiting: WaitingBehind<P>): void {
+  #orderAfter(batch: Batch<P>, waiting: OrderedAfter<P>): void {
     const behind = batch.records.length - 1;
     assert(behind >= 0, 'it stands behind a record: it would never be released otherwise');
-    const others = batch.waitingBehind.get(behind);
+    const others = batch.orderedAfter.get(behind);
     if (others) others.push(waiting);
-    else batch.waitingBehind.set(behind, [waiting]);
+    else batch.orderedAfter.set(behind, [waiting]);
   }
 
-  #release(target: AppenderShard<P>, { waitingBehind }: Batch<P>, behind: number): void {
-    const released = waitingBehind.get(behind);
+  #release(target: AppenderShard<P>, { orderedAfter: orderedAfter }: Batch<P>, behind: number): void {
+    const released = orderedAfter.get(behind);
     if (released === undefined) return;
     for (const { publication, bytes } of released) {
       target.backlog.remove(bytes);

@@ -29,7 +29,7 @@ export interface LogConsumer {
 
 const PAGE_RECORDS = 256;
 /** Pages per event-loop iteration. Decoding a page takes well under a millisecond. */
-const PAGES_PER_TURN = 8;
+const PAGES_PER_ITERATION = 8;
 const RETRY_MS = 1000;
 
 /** The log reader of one consumer, created when the consumer first lags. */
@@ -49,7 +49,7 @@ export class ShardReader {
   }
 
   /** Whether a read is running or a retry is scheduled. */
-  get isUnderWay(): boolean {
+  get isInFlight(): boolean {
     return this.isReading || this.#retry !== undefined;
   }
 
@@ -77,7 +77,7 @@ export class ShardReader {
   async #read(): Promise<void> {
     for (let steps = 1; this.#state === 'reading'; steps++) {
       // Yield, so that a long scan with few matches does not block the event loop.
-      if (steps % PAGES_PER_TURN === 0) await new Promise<void>((go) => this.#messages.clock.setImmediate(go));
+      if (steps % PAGES_PER_ITERATION === 0) await new Promise<void>((go) => this.#messages.clock.setImmediate(go));
       const before = this.#consumer.beforeReading?.();
       if (before !== undefined) {
         await before;

@@ -127,14 +127,14 @@ function hold(labels: string[], { slot, label }: { readonly slot: number; readon
 function withSlots(known: SlotLabels, holders: readonly SlotHolder[]): SlotLabels {
   const labels = Array.from(known); // without holes
   const isNew = (holder: SlotHolder) => !labels.includes(labelOf(holder));
-  const isFleeting = ({ config }: SlotHolder) => config.durability?.kind === 'memory';
-  for (const holder of holders.filter(isFleeting).filter(isNew)) {
+  const isVolatile = ({ config }: SlotHolder) => config.durability?.kind === 'memory';
+  for (const holder of holders.filter(isVolatile).filter(isNew)) {
     const free = labels.indexOf(undefined);
     labels[free < 0 ? labels.length : free] = labelOf(holder);
   }
   for (const holder of holders.filter(isNew)) labels.push(labelOf(holder));
-  const isKept = known.every((label, slot) => label === undefined || labels[slot] === label);
-  assert(isKept, 'whoever has a slot keeps it: sessions remember places there');
+  const isPersistent = known.every((label, slot) => label === undefined || labels[slot] === label);
+  assert(isPersistent, 'whoever has a slot keeps it: sessions remember places there');
   return labels;
 }
 
@@ -157,14 +157,14 @@ async function openSlot(
       `${name === '' ? 'messages of topics' : `the stream ${name}`} lie in the storage "${elsewhere}", which is not given any more: sessions may wait for them`,
     ); // it may hold queued messages
   await storage.createShard(id, { cleanup: 'keep' });
-  const there = `${placeIn(tenant, elsewhere)}${name === '' ? 'messages' : name}`;
+  const there = `${prefixIn(tenant, elsewhere)}${name === '' ? 'messages' : name}`;
   const isThere = (await storage.listShards(there)).includes(there as ShardId); // only compared
   if (config !== undefined || !isThere) await storage.createShard(there, config ?? { cleanup: 'delete' });
   return await storage.describeShard(there as ShardId); // as above
 }
 
 /** Returns the name prefix of a tenant's shards in a non-default storage. */
-const placeIn = (tenant: string, storage: string): string => `mqtt/${tenant}/at/${storage}/`;
+const prefixIn = (tenant: string, storage: string): string => `mqtt/${tenant}/at/${storage}/`;
 
 /** Combines the default storage and the named storages into one, which routes by shard name. */
 export function allStorages(
@@ -175,7 +175,7 @@ export function allStorages(
   }: { readonly tenant: string; readonly otherStorages: Readonly<Record<string, ShardStorage>> },
 ): ShardStorage {
   const routes = Object.entries(otherStorages).map(([name, other]) => ({
-    prefix: placeIn(tenant, name),
+    prefix: prefixIn(tenant, name),
     storage: other,
   }));
   return routes.length === 0 ? storage : new RoutedShardStorage({ fallback: storage, routes });

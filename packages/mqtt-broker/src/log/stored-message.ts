@@ -26,7 +26,7 @@ import type { Message } from '../protocol/message.js';
 import { PacketReader } from '../protocol/packet-reader.js';
 import { PacketWriter, TEXT_BYTES_MAX, writeMessageProperties } from '../protocol/packet-writer.js';
 import type { MessageProperties, PacketId, QoS } from '../protocol/packets.js';
-import { PropertyPlace } from '../protocol/property-rules.js';
+import { PropertyScope } from '../protocol/property-rules.js';
 
 /** Identifies the packet and session from which a QoS 2 message came. */
 export interface PacketOrigin {
@@ -188,7 +188,7 @@ function decodeBody(bytes: Buffer, at: number, first: 'properties' | 'payload') 
   reader.at = at;
   reader.end = bytes.length;
   try {
-    const properties = decodeProperties(reader, PropertyPlace.message, Number.POSITIVE_INFINITY);
+    const properties = decodeProperties(reader, PropertyScope.message, Number.POSITIVE_INFINITY);
     return { properties, payload: reader.rest() };
   } catch (cause) {
     throw new MqttError('CORRUPT_STORED_MESSAGE', 'the properties of a stored message cannot be read', { cause });

@@ -5,7 +5,7 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import type { ShardStorage } from '@robustmq/storage-adapter';
-import type { CurrentRights } from '../access/permission-recheck.js';
+import type { CurrentPermissions } from '../access/permission-recheck.js';
 import { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { JoinedCluster } from '../cluster/joined-cluster.js';
 import { DelayedPublisher } from '../delayed/delayed-publisher.js';
@@ -41,7 +41,7 @@ import { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import { StreamConsumers } from '../streams/stream-consumers.js';
 import { RetainedOnSubscribe } from '../subscribe/retained-on-subscribe.js';
 
-export interface EngineMessagesDeps {
+export interface MessagePipelineDeps {
   readonly options: ResolvedEngineOptions;
   readonly storage: ShardStorage;
   readonly clock: Clock;
@@ -56,15 +56,15 @@ export interface EngineMessagesDeps {
   readonly ownership: OwnershipCheck;
   readonly waiting: OutboundMemory | undefined;
   readonly cluster: JoinedCluster;
-  readonly rights: CurrentRights;
+  readonly rights: CurrentPermissions;
   /** Seeds the random share strategies. */
   readonly seed: string;
 }
 
-export type EngineMessages = ReturnType<typeof createMessages>;
+export type MessagePipeline = ReturnType<typeof createMessagePipeline>;
 
 /** Creates the message-handling components in dependency order: the log, delivery, then the publish path. */
-export function createMessages(deps: EngineMessagesDeps) {
+export function createMessagePipeline(deps: MessagePipelineDeps) {
   const log = createLog(deps);
   const delivery = createDelivery(deps, log);
   const { retained, delayed: delayedStore, shards, options } = deps;
@@ -75,7 +75,7 @@ export function createMessages(deps: EngineMessagesDeps) {
     ...log,
     ...delivery,
     live,
-    onHandedOut: (message, at) => {
+    onDispatched: (message, at) => {
       if (at.shard < shards.spread) return; // not a stream shard
       replays.onStored(message, at);
       consumers.onGrown(at.shard);
@@ -93,20 +93,20 @@ export function createMessages(deps: EngineMessagesDeps) {
     delayedStore,
     delayed,
     /** Resumes delivery to a session that has reconnected or has capacity again. */
-    onRoom: (session: Session) => {
+    onCapacity: (session: Session) => {
       retainedReader.resume(session);
-      shares.onRoom(session);
+      shares.onCapacity(session);
       replays.resume(session);
     },
     /** Resolves when all current publishes and retained writes have been stored or have failed. */
     settled: () => Promise.all([path.log.settled(), retained.settled()]),
     /** Resolves when all in-flight appends have finished. */
-    quiet: () => Promise.all([path.log.quiet(), retained.quiet(), delayedStore.quiet()]),
+    whenIdle: () => Promise.all([path.log.whenIdle(), retained.whenIdle(), delayedStore.whenIdle()]),
     /**
      * Whether an append was abandoned with an unknown outcome. If so, the related state must be preserved for the next
      * startup to resolve.
      */
-    hasGivenUp: () => path.log.hasGivenUp || delayedStore.hasGivenUp,
+    hasAbandonedAppend: () => path.log.hasAbandonedAppend || delayedStore.hasAbandonedAppend,
     /** Stops all delivery to clients. */
     close: () => {
       for (const part of [live, path, shares, replays, consumers, large, queueBudget]) part.close();
@@ -114,23 +114,23 @@ export function createMessages(deps: EngineMessagesDeps) {
   };
 }
 
-function createLog(deps: EngineMessagesDeps) {
+function createLog(deps: MessagePipelineDeps) {
   const { shards, losses } = deps;
-  const handedOut = new DispatchedOffsets(shards.ends);
-  const endOf = (shard: number) => handedOut.endOf(shard);
-  const knownEndOf = (shard: number) => handedOut.knownEndOf(shard);
+  const dispatched = new DispatchedOffsets(shards.ends);
+  const endOf = (shard: number) => dispatched.endOf(shard);
+  const knownEndOf = (shard: number) => dispatched.knownEndOf(shard);
   const onLost: LossReport['messagesLost'] = (range) => losses.messagesLost(range);
   return {
-    handedOut,
+    dispatched: dispatched,
     endOf,
     knownEndOf,
     reader: new MessageReader({ ...deps, onLost }, shards.ids),
-    cursors: new CursorCommitter({ ...deps, endOf, knownEndOf, floors: deps.cluster.floors }),
+    cursors: new CursorCommitter({ ...deps, endOf, knownEndOf, lowWatermarks: deps.cluster.lowWatermarks }),
   };
 }
 
 /** Creates the components that match a message to its subscribers and deliver it. */
-function createDelivery(deps: EngineMessagesDeps, log: ReturnType<typeof createLog>) {
+function createDelivery(deps: MessagePipelineDeps, log: ReturnType<typeof createLog>) {
   const { options, clock, logger, shards, retained } = deps;
   const { ids, streams, retired } = shards;
   const { endOf } = log;
@@ -140,18 +140,18 @@ function createDelivery(deps: EngineMessagesDeps, log: ReturnType<typeof createL
   });
   const stats = new DeliveryStats(deps.reached);
   const queueBudget = new QueueBudget(options.queuedNodeBytesMax, deps.backlogs, deps.waiting);
-  const awayPlaces = new OfflineIndex({ clock, logger }, shards);
-  const reading = { ...deps, ...log, stats, awayPlaces, queueBudget };
+  const offlineIndex = new OfflineIndex({ clock, logger }, shards);
+  const reading = { ...deps, ...log, stats, offlineIndex: offlineIndex, queueBudget };
   const shares = new ShareDispatcher({
     ...reading,
-    log: { endOf, ends: () => log.handedOut.ends(), retired },
+    log: { endOf, ends: () => log.dispatched.ends(), retired },
     storesAll: deps.cluster.others.admitsPeers,
     groupsOf: (member) => index.groupsOf(member),
   });
   const listeners = new LocalListeners(new LimitedLog(clock, logger, { level: 'warn' }));
   const { others } = deps.cluster;
-  const { handedOut } = log;
-  const changed = new ChangedSubscriptions({ clock, told: others.told, handedOut });
+  const { dispatched: dispatched } = log;
+  const changed = new ChangedSubscriptions({ clock, announcer: others.announcer, dispatched });
   const large = new LargeMessages(queueBudget);
   const dispatcher = new Dispatcher({
     index,
@@ -159,27 +159,33 @@ function createDelivery(deps: EngineMessagesDeps, log: ReturnType<typeof createL
     stats,
     shards,
     listeners,
-    awayPlaces,
+    offlineIndex,
     large,
     others,
     changed,
   });
   const replays = new ReplaySubscriptions({ ...reading, tenant: options.tenant, streams, ids });
   const consumers = new StreamConsumers({ ...reading, streams, ids });
-  const owedRetained = new PendingRetained(logger);
-  const retainedReader = new RetainedReader({ retained, stats, clock, options, onThrough: owedRetained.onThrough });
+  const pendingRetained = new PendingRetained(logger);
+  const retainedReader = new RetainedReader({
+    retained,
+    stats,
+    clock,
+    options,
+    onComplete: pendingRetained.onComplete,
+  });
   return {
     index,
     stats,
     queueBudget,
     large,
-    awayPlaces,
+    offlineIndex: offlineIndex,
     shares,
     changed,
     dispatcher,
     replays,
     consumers,
-    owedRetained,
+    pendingRetained: pendingRetained,
     retainedReader,
     retainedOnSubscribe: new RetainedOnSubscribe({ retained, retainedReader, logger }),
   };

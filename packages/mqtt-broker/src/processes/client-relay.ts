@@ -18,7 +18,7 @@ export class ClientRelay implements TransportReceiver {
   #state: 'keeps up' | 'behind' = 'keeps up';
   #isPaused = false;
   /** Whether all clients are paused because the server is not reading. */
-  #isHeld = false;
+  #isAllPaused = false;
 
   constructor(
     transport: ClientTransport,
@@ -62,8 +62,8 @@ export class ClientRelay implements TransportReceiver {
   }
 
   /** Pauses or resumes reading on backpressure from the server. */
-  hold(isHeld: boolean): void {
-    this.#isHeld = isHeld;
+  hold(isAllPaused: boolean): void {
+    this.#isAllPaused = isAllPaused;
     this.#readOrPause();
   }
 
@@ -121,7 +121,7 @@ export class ClientRelay implements TransportReceiver {
 
   #readOrPause(): void {
     // Resume at half the limit. That is not less than the server's reporting step, so a report always arrives.
-    const isPaused = this.#isHeld || this.#unread > (this.#isPaused ? UNREAD_BYTES_MAX / 2 : UNREAD_BYTES_MAX);
+    const isPaused = this.#isAllPaused || this.#unread > (this.#isPaused ? UNREAD_BYTES_MAX / 2 : UNREAD_BYTES_MAX);
     if (isPaused === this.#isPaused) return;
     this.#isPaused = isPaused;
     if (isPaused) this.#transport.pause();

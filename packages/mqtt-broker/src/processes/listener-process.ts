@@ -44,7 +44,7 @@ export class ListenerProcess {
   readonly #listeners = new Map<number, Listener>();
   /** The open sockets of each listener. */
   readonly #sockets: OpenSockets[] = [];
-  #isHeld = false;
+  #isAllPaused = false;
   /** The client whose output is currently being buffered. */
   #writing: ClientRelay | undefined;
 
@@ -55,7 +55,7 @@ export class ListenerProcess {
         // after all sockets of this event-loop iteration have been read
         deps.clock.setImmediate(() => {
           flush();
-          if (!this.#isHeld && this.#link.unreadBytes > ALL_UNREAD_BYTES_MAX) this.#pauseAll();
+          if (!this.#isAllPaused && this.#link.unreadBytes > ALL_UNREAD_BYTES_MAX) this.#pauseAll();
         }),
       onClose: () => this.#end(),
       receiver: {
@@ -121,19 +121,19 @@ export class ListenerProcess {
     const number = this.#numbers.next((one) => this.#clients.has(one));
     const { kind, peer } = transport;
     this.#link.sendBody(FrameKind.opened, number, JSON.stringify({ listener, kind, peer } satisfies Opened));
-    const onGone = () => void this.#clients.delete(number);
-    const client = new ClientRelay(transport, { link: this.#link, number, onGone });
+    const onClosed = () => void this.#clients.delete(number);
+    const client = new ClientRelay(transport, { link: this.#link, number, onGone: onClosed });
     this.#clients.set(number, client);
     transport.open(client);
-    if (this.#isHeld) client.hold(true);
+    if (this.#isAllPaused) client.hold(true);
   }
 
   /** Pauses all clients until the channel to the server has drained. */
   #pauseAll(): void {
-    this.#isHeld = true;
+    this.#isAllPaused = true;
     for (const client of this.#clients.values()) client.hold(true);
     this.#link.onceDrained(() => {
-      this.#isHeld = false;
+      this.#isAllPaused = false;
       for (const client of this.#clients.values()) client.hold(false);
     });
   }

@@ -16,7 +16,7 @@ import {
   type PublishPacket,
   VARIABLE_BYTE_INTEGER_MAX,
 } from './packets.js';
-import { PropertyPlace } from './property-rules.js';
+import { PropertyScope } from './property-rules.js';
 import { ALLOWED_REASON_CODES, type ReasonCode, reasonOfReturnCode } from './reason-codes.js';
 
 const LIMITS = { packetBytesMax: 268_435_460, pausedBytesMax: 64 * 1024 * 1024 } as const;
@@ -36,7 +36,7 @@ export class ClientFrameDecoder extends FrameReader {
     this.#handler = handler;
     this.#context = {
       version,
-      place: PropertyPlace.publishFromServer,
+      place: PropertyScope.publishFromServer,
       propertyCountMax: PROPERTY_COUNT_MAX,
       filterCountMax: 0,
       bridge: false,
@@ -157,7 +157,7 @@ function decodeConnack(reader: PacketReader, context: DecodeContext): ConnackPac
   if (!ALLOWED_REASON_CODES.connack.has(code)) {
     throw protocolError(`CONNACK does not carry reason code 0x${code.toString(16)}`, 'MQTT-3.2.2-8');
   }
-  const properties = decodeProperties(reader, PropertyPlace.connack, context.propertyCountMax);
+  const properties = decodeProperties(reader, PropertyScope.connack, context.propertyCountMax);
   checkAuthentication(properties, 'MQTT5 §3.2.2.3.18');
   reader.expectEnd('CONNACK');
   return { sessionPresent: flags === 1, reasonCode: code as ReasonCode, properties }; // checked above

@@ -16,7 +16,7 @@ import {
 import { MqttError } from './errors.js';
 import { FrameDecoder, resolveFrameDecoderOptions } from './frame-decoder.js';
 import { PacketType, type ProtocolVersion } from './packets.js';
-import { PropertyPlace } from './property-rules.js';
+import { PropertyScope } from './property-rules.js';
 import { encodePublish } from './publish-frame.js';
 import * as arbitrary from './testing/arbitrary-packets.js';
 import { PacketRecorder, type Recorded } from './testing/packet-recorder.js';
@@ -72,7 +72,7 @@ const packetLike = fc
 const damaged = fc
   .tuple(
     fc.oneof(
-      arbitrary.publishPackets(5, PropertyPlace.publishFromClient).map((packet) => encodePublish(packet, 5)),
+      arbitrary.publishPackets(5, PropertyScope.publishFromClient).map((packet) => encodePublish(packet, 5)),
       arbitrary.subscribePackets(5).map((packet) => encodeSubscribe(packet, 5)),
     ),
     fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { minLength: 1, maxLength: 4 }),
@@ -158,12 +158,12 @@ describe('round trips', () => {
   // [MQTT-2.2.2-1]
   it.each(VERSIONS)('PUBLISH of version %i, both ways', (version) => {
     fc.assert(
-      fc.property(arbitrary.publishPackets(version, PropertyPlace.publishFromClient), cuts, (packet, cuts) => {
+      fc.property(arbitrary.publishPackets(version, PropertyScope.publishFromClient), cuts, (packet, cuts) => {
         expect(decodeCut(version, encodePublish(packet, version), cuts).packets).toEqual([['publish', packet]]);
       }),
     );
     fc.assert(
-      fc.property(arbitrary.publishPackets(version, PropertyPlace.publishFromServer), (packet) => {
+      fc.property(arbitrary.publishPackets(version, PropertyScope.publishFromServer), (packet) => {
         expect(toClient(version, encodePublish(packet, version))).toEqual(['publish', packet]);
       }),
     );
@@ -200,7 +200,7 @@ describe('round trips', () => {
   });
 
   it('PUBACK, PUBREC, PUBREL and PUBCOMP of version 5', () => {
-    const properties = arbitrary.properties(PropertyPlace.puback);
+    const properties = arbitrary.properties(PropertyScope.puback);
     for (const [type, name, code] of [
       [PacketType.puback, 'puback', 0x10],
       [PacketType.pubrec, 'pubrec', 0x97],

@@ -17,18 +17,18 @@ import {
   PacketType,
   type SubscriptionAckPacket,
 } from './packets.js';
-import { PropertyPlace } from './property-rules.js';
+import { PropertyScope } from './property-rules.js';
 import { ALLOWED_REASON_CODES, ReasonCode } from './reason-codes.js';
 
 interface ReasonRule {
   readonly packet: string;
-  readonly place: PropertyPlace;
+  readonly place: PropertyScope;
   readonly allowed: ReadonlySet<number>;
   readonly clause: string;
 }
 
 const A = ALLOWED_REASON_CODES;
-const P = PropertyPlace;
+const P = PropertyScope;
 
 const RULES = {
   puback: { packet: 'PUBACK', place: P.puback, allowed: A.puback, clause: 'MQTT-3.4.2-1' },

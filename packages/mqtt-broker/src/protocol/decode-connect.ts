@@ -12,7 +12,7 @@ import { decodeProperties } from './decode-properties.js';
 import { MqttError } from './errors.js';
 import type { PacketReader } from './packet-reader.js';
 import type { ConnectPacket, Properties, ProtocolVersion, QoS, Will } from './packets.js';
-import { PropertyPlace } from './property-rules.js';
+import { PropertyScope } from './property-rules.js';
 import { quoted } from './quote-client-text.js';
 
 const Flag = {
@@ -36,7 +36,7 @@ export function decodeConnect(reader: PacketReader, limits: ConnectLimits): Conn
   const flags = decodeFlags(reader, version);
   const keepAlive = reader.u16('the keep alive');
   const properties =
-    version === 5 ? decodeProperties(reader, PropertyPlace.connect, limits.propertyCountMax) : undefined;
+    version === 5 ? decodeProperties(reader, PropertyScope.connect, limits.propertyCountMax) : undefined;
   checkAuthentication(properties, 'MQTT5 §3.1.2.11.10');
 
   const cleanStart = (flags & Flag.cleanStart) !== 0;
@@ -122,7 +122,7 @@ interface WillContext extends ConnectLimits {
 }
 
 function decodeWill(reader: PacketReader, flags: number, { version, propertyCountMax }: WillContext): Will {
-  const properties = version === 5 ? decodeProperties(reader, PropertyPlace.will, propertyCountMax) : undefined;
+  const properties = version === 5 ? decodeProperties(reader, PropertyScope.will, propertyCountMax) : undefined;
   const topicName = reader.text('the will topic', 'name'); // [MQTT-3.1.3-11]
   if (topicName === '') throw malformed('the will topic is empty', 'MQTT-4.7.3-1');
   if (topicName.includes('+') || topicName.includes('#'))

@@ -3,7 +3,7 @@ import { malformed, protocolError } from './decode-errors.js';
 import { MqttError } from './errors.js';
 import type { PacketReader } from './packet-reader.js';
 import type { Properties } from './packets.js';
-import { PropertyPlace, type PropertyRule, RULE_BY_ID } from './property-rules.js';
+import { type PropertyRule, PropertyScope, RULE_BY_ID } from './property-rules.js';
 import { quoted } from './quote-client-text.js';
 import { ReasonCode } from './reason-codes.js';
 
@@ -15,7 +15,7 @@ type Draft = { -readonly [Name in keyof Properties]: Properties[Name] };
  * Decodes the property length and the properties. Returns undefined if there are none. `countMax` limits their number,
  * because each property allocates an object.
  */
-export function decodeProperties(reader: PacketReader, place: PropertyPlace, countMax: number): Properties | undefined {
+export function decodeProperties(reader: PacketReader, scope: PropertyScope, countMax: number): Properties | undefined {
   const length = reader.variableByteInteger('the property length');
   if (length === 0) return undefined;
   const packetEnd = reader.end;
@@ -30,22 +30,22 @@ export function decodeProperties(reader: PacketReader, place: PropertyPlace, cou
         reasonCode: ReasonCode.quotaExceeded,
       });
     }
-    decodeProperty(reader, place, draft);
+    decodeProperty(reader, scope, draft);
   }
   assert(reader.at === end, 'no value reaches out of the properties');
   reader.end = packetEnd;
   return draft;
 }
 
-function decodeProperty(reader: PacketReader, place: PropertyPlace, draft: Draft): void {
+function decodeProperty(reader: PacketReader, scope: PropertyScope, draft: Draft): void {
   const id = reader.variableByteInteger('a property identifier');
   const rule = RULE_BY_ID[id];
   if (rule === undefined) throw malformed(`there is no property ${id}`, 'MQTT5 §2.2.2.2');
-  if ((rule.places & place) === 0)
+  if ((rule.scopes & scope) === 0)
     throw malformed(`property ${rule.name} is not allowed in this packet`, 'MQTT5 §2.2.2.2');
 
   if (rule.name === 'userProperties') addUserProperty(reader, draft);
-  else if (rule.name === 'subscriptionIdentifiers') addSubscriptionIdentifier(reader, place, draft);
+  else if (rule.name === 'subscriptionIdentifiers') addSubscriptionIdentifier(reader, scope, draft);
   else {
     if (draft[rule.name] !== undefined) throw protocolError(`property ${rule.name} occurs twice`, rule.section);
     // The rule table matches each name to its type's encoding, which the compiler cannot verify.
@@ -99,13 +99,13 @@ function addUserProperty(reader: PacketReader, draft: Draft): void {
   else (draft.userProperties as (readonly [string, string])[]).push(pair); // mutable during decoding
 }
 
-function addSubscriptionIdentifier(reader: PacketReader, place: PropertyPlace, draft: Draft): void {
-  const clientPublish = place === PropertyPlace.publishFromClient;
+function addSubscriptionIdentifier(reader: PacketReader, scope: PropertyScope, draft: Draft): void {
+  const clientPublish = scope === PropertyScope.publishFromClient;
   if (clientPublish) throw protocolError('a client sent a subscription identifier in PUBLISH', 'MQTT-3.3.4-6');
   const identifier = reader.variableByteInteger('the subscription identifier');
   if (identifier === 0) throw protocolError('the subscription identifier is 0', 'MQTT5 §3.8.2.1.2');
   if (draft.subscriptionIdentifiers === undefined) draft.subscriptionIdentifiers = [identifier];
-  else if (place === PropertyPlace.subscribe) {
+  else if (scope === PropertyScope.subscribe) {
     throw protocolError('property subscriptionIdentifiers occurs twice', 'MQTT5 §3.8.2.1.2');
   } else (draft.subscriptionIdentifiers as number[]).push(identifier); // mutable during decoding
 }

@@ -14,7 +14,7 @@ import {
   type QoS,
   type ServerPacketHandler,
 } from './packets.js';
-import type { PropertyPlace } from './property-rules.js';
+import type { PropertyScope } from './property-rules.js';
 import { INLINE_PAYLOAD_BYTES_MAX, PublishFrame, type PublishShape } from './publish-frame.js';
 
 /**
@@ -91,7 +91,7 @@ interface PublishHead {
 
 export interface PublishContext {
   readonly version: number;
-  readonly place: typeof PropertyPlace.publishFromClient | typeof PropertyPlace.publishFromServer;
+  readonly place: typeof PropertyScope.publishFromClient | typeof PropertyScope.publishFromServer;
   readonly propertyCountMax: number;
   readonly handler: Pick<ServerPacketHandler, 'toleratesFlags'>;
 }

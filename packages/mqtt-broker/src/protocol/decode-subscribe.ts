@@ -14,7 +14,7 @@ import type {
   SubscriptionRequest,
   UnsubscribePacket,
 } from './packets.js';
-import { PropertyPlace } from './property-rules.js';
+import { PropertyScope } from './property-rules.js';
 import { quoted } from './quote-client-text.js';
 import { ReasonCode } from './reason-codes.js';
 
@@ -29,7 +29,7 @@ export interface DecodeContext {
 export function decodeSubscribe(reader: PacketReader, context: DecodeContext): SubscribePacket {
   const packetId = decodePacketId(reader);
   const properties =
-    context.version === 5 ? decodeProperties(reader, PropertyPlace.subscribe, context.propertyCountMax) : undefined;
+    context.version === 5 ? decodeProperties(reader, PropertyScope.subscribe, context.propertyCountMax) : undefined;
   if (reader.left === 0) throw protocolError('SUBSCRIBE without a topic filter', 'MQTT-3.8.3-2');
   const subscriptions: SubscriptionRequest[] = [];
   while (reader.left > 0) {
@@ -42,7 +42,7 @@ export function decodeSubscribe(reader: PacketReader, context: DecodeContext): S
 export function decodeUnsubscribe(reader: PacketReader, context: DecodeContext): UnsubscribePacket {
   const packetId = decodePacketId(reader);
   const properties =
-    context.version === 5 ? decodeProperties(reader, PropertyPlace.unsubscribe, context.propertyCountMax) : undefined;
+    context.version === 5 ? decodeProperties(reader, PropertyScope.unsubscribe, context.propertyCountMax) : undefined;
   if (reader.left === 0) throw protocolError('UNSUBSCRIBE without a topic filter', 'MQTT-3.10.3-2');
   const topicFilters: string[] = [];
   while (reader.left > 0) {

@@ -24,7 +24,7 @@ import {
   type SubscriptionRequest,
   type UnsubscribePacket,
 } from './packets.js';
-import { PropertyPlace } from './property-rules.js';
+import { PropertyScope } from './property-rules.js';
 import { ALLOWED_REASON_CODES, connectReturnCode, isFailure, ReasonCode } from './reason-codes.js';
 
 /** The encoding parameters of one peer. */
@@ -71,16 +71,16 @@ export function encodeConnack(packet: ConnackPacket, profile: WireProfile): Buff
       .begin()
       .u8(present)
       .u8(packet.reasonCode)
-      .properties(properties, PropertyPlace.connack)
+      .properties(properties, PropertyScope.connack)
       .finish(PacketType.connack << 4),
   );
 }
 
 const ACK_RULES = {
-  [PacketType.puback]: { place: PropertyPlace.puback, allowed: ALLOWED_REASON_CODES.puback },
-  [PacketType.pubrec]: { place: PropertyPlace.pubrec, allowed: ALLOWED_REASON_CODES.puback },
-  [PacketType.pubrel]: { place: PropertyPlace.pubrel, allowed: ALLOWED_REASON_CODES.pubrel },
-  [PacketType.pubcomp]: { place: PropertyPlace.pubcomp, allowed: ALLOWED_REASON_CODES.pubrel },
+  [PacketType.puback]: { place: PropertyScope.puback, allowed: ALLOWED_REASON_CODES.puback },
+  [PacketType.pubrec]: { place: PropertyScope.pubrec, allowed: ALLOWED_REASON_CODES.puback },
+  [PacketType.pubrel]: { place: PropertyScope.pubrel, allowed: ALLOWED_REASON_CODES.pubrel },
+  [PacketType.pubcomp]: { place: PropertyScope.pubcomp, allowed: ALLOWED_REASON_CODES.pubrel },
 } as const;
 
 /** Returns the first byte of an ack. PUBREL has the flags 0010 [MQTT-3.6.1-1], and the other acks have none. */
@@ -154,7 +154,7 @@ function encodeSubscriptionAck(
   profile: WireProfile,
 ): Buffer | undefined {
   const kept = profile.problemInformation === 'wanted' ? packet.properties : undefined;
-  const place = type === PacketType.suback ? PropertyPlace.suback : PropertyPlace.unsuback;
+  const place = type === PacketType.suback ? PropertyScope.suback : PropertyScope.unsuback;
   const allowed = type === PacketType.suback ? ALLOWED_REASON_CODES.suback : ALLOWED_REASON_CODES.unsuback;
   for (const code of packet.reasonCodes)
     assert(allowed.has(code), 'a filter is answered with this reason code [MQTT-3.9.3-2] [MQTT-3.11.3-2]', code);
@@ -175,7 +175,7 @@ export function encodeDisconnect(
   const first = PacketType.disconnect << 4;
   if (profile.version !== 5) return sender === 'client' ? Buffer.from([first, 0]) : undefined;
   if (reasonCode === ReasonCode.normalDisconnection && properties === undefined) return Buffer.from([first, 0]);
-  const place = sender === 'client' ? PropertyPlace.disconnectFromClient : PropertyPlace.disconnectFromServer;
+  const place = sender === 'client' ? PropertyScope.disconnectFromClient : PropertyScope.disconnectFromServer;
   const allowed = sender === 'client' || ALLOWED_REASON_CODES.disconnectFromServer.has(reasonCode);
   assert(allowed, 'a server disconnects with this reason code [MQTT-3.14.2-1]', reasonCode);
   return encodeFitting(properties, profile, (fitting) => {
@@ -192,7 +192,7 @@ export function encodeAuth(packet: AuthPacket, profile: WireProfile): Buffer | u
     writer
       .begin()
       .u8(packet.reasonCode)
-      .properties(properties, PropertyPlace.auth)
+      .properties(properties, PropertyScope.auth)
       .finish(PacketType.auth << 4),
   );
 }
@@ -231,10 +231,10 @@ export function encodeConnect(packet: ConnectPacket): Buffer {
     .u8(packet.bridge ? version | 0x80 : version)
     .u8(flags)
     .u16(packet.keepAlive);
-  if (version === 5) writer.properties(packet.properties, PropertyPlace.connect);
+  if (version === 5) writer.properties(packet.properties, PropertyScope.connect);
   writer.text(packet.clientId);
   if (will !== undefined) {
-    if (version === 5) writer.properties(will.properties, PropertyPlace.will);
+    if (version === 5) writer.properties(will.properties, PropertyScope.will);
     writer.text(will.topicName).binary(will.payload);
   }
   if (username !== undefined) writer.text(username);
@@ -247,7 +247,7 @@ export function encodeSubscribe(packet: SubscribePacket, version: ProtocolVersio
   assert(packet.subscriptions.length > 0, 'a SUBSCRIBE has a topic filter [MQTT-3.8.3-2]');
   assert(packet.packetId > 0, 'a SUBSCRIBE has a packet id [MQTT-2.2.1-3]');
   writer.begin().u16(packet.packetId);
-  if (version === 5) writer.properties(packet.properties, PropertyPlace.subscribe);
+  if (version === 5) writer.properties(packet.properties, PropertyScope.subscribe);
   for (const request of packet.subscriptions) {
     writer.text(request.topicFilter).u8(version === 5 ? subscriptionOptions(request) : request.qos);
   }
@@ -265,7 +265,7 @@ export function encodeUnsubscribe(packet: UnsubscribePacket, version: ProtocolVe
   assert(packet.topicFilters.length > 0, 'an UNSUBSCRIBE has a topic filter [MQTT-3.10.3-2]');
   assert(packet.packetId > 0, 'an UNSUBSCRIBE has a packet id [MQTT-2.2.1-3]');
   writer.begin().u16(packet.packetId);
-  if (version === 5) writer.properties(packet.properties, PropertyPlace.unsubscribe);
+  if (version === 5) writer.properties(packet.properties, PropertyScope.unsubscribe);
   for (const topicFilter of packet.topicFilters) writer.text(topicFilter);
   return writer.finish((PacketType.unsubscribe << 4) | 2);
 }

@@ -8,7 +8,7 @@ import { foreignProtocolOf } from './detect-protocol.js';
 import { FrameReader, type FrameReaderState } from './frame-reader.js';
 import type { PacketReader } from './packet-reader.js';
 import { PacketType, type ProtocolVersion, type ServerPacketHandler } from './packets.js';
-import { PropertyPlace } from './property-rules.js';
+import { PropertyScope } from './property-rules.js';
 
 export interface FrameDecoderOptions {
   /**
@@ -213,7 +213,7 @@ export class FrameDecoder extends FrameReader {
     this.#phase = 'connected';
     this.#context = {
       version: packet.protocolVersion,
-      place: PropertyPlace.publishFromClient,
+      place: PropertyScope.publishFromClient,
       propertyCountMax,
       filterCountMax,
       bridge: packet.bridge,
@@ -252,7 +252,7 @@ const FLAGS: readonly (number | undefined)[] = [
 
 const UNCONNECTED: PublishContext & DecodeContext = {
   version: 4,
-  place: PropertyPlace.publishFromClient,
+  place: PropertyScope.publishFromClient,
   propertyCountMax: 0,
   filterCountMax: 0,
   bridge: false,

@@ -249,7 +249,7 @@ export abstract class FrameReader {
       return chunk.length;
     }
     const take = Math.min(span.total - span.length, chunk.length - at);
-    this.#makeRoom(span, span.length + take);
+    this.#ensureCapacity(span, span.length + take);
     chunk.copy(span.buffer, span.length, at, at + take);
     span.length += take;
     assert(span.length <= span.total, 'a packet gets no byte of the next one');
@@ -280,7 +280,7 @@ export abstract class FrameReader {
     if (span.total > this.limits.packetBytesMax) throw this.#tooLarge(span.total);
   }
 
-  #makeRoom(span: Span, bytes: number): void {
+  #ensureCapacity(span: Span, bytes: number): void {
     const { buffer, length, total } = span;
     if (bytes <= buffer.length) return;
     const isWhole = total > LARGE_BYTES && this.hasRoom;

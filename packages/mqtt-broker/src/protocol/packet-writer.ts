@@ -1,7 +1,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { utf8Bytes, writeUtf8 } from './encode-utf8.js';
 import { type MessageProperties, type Properties, VARIABLE_BYTE_INTEGER_MAX } from './packets.js';
-import { type PropertyPlace, type PropertyRule, RULES_BY_PLACE } from './property-rules.js';
+import { type PropertyRule, type PropertyScope, RULES_BY_SCOPE } from './property-rules.js';
 
 const FIXED_HEADER_BYTES_MAX = 5;
 export const TEXT_BYTES_MAX = 65_535;
@@ -21,25 +21,25 @@ export class PacketWriter {
   }
 
   u8(value: number): this {
-    const at = this.#room(1);
+    const at = this.#reserve(1);
     this.#buffer[at] = value;
     return this;
   }
 
   u16(value: number): this {
-    const at = this.#room(2);
+    const at = this.#reserve(2);
     this.#buffer.writeUInt16BE(value, at);
     return this;
   }
 
   u32(value: number): this {
-    const at = this.#room(4);
+    const at = this.#reserve(4);
     this.#buffer.writeUInt32BE(value, at);
     return this;
   }
 
   variableByteInteger(value: number): this {
-    const at = this.#room(4);
+    const at = this.#reserve(4);
     this.#at = writeVariableByteInteger(this.#buffer, at, value); // releases the unused bytes
     return this;
   }
@@ -48,7 +48,7 @@ export class PacketWriter {
     const bytes = utf8Bytes(text);
     assert(bytes <= TEXT_BYTES_MAX, TEXT_TOO_LONG);
     this.u16(bytes);
-    const at = this.#room(bytes);
+    const at = this.#reserve(bytes);
     writeUtf8(this.#buffer, at, { text, bytes });
     return this;
   }
@@ -59,16 +59,16 @@ export class PacketWriter {
   }
 
   raw(value: Uint8Array): this {
-    const at = this.#room(value.length);
+    const at = this.#reserve(value.length);
     this.#buffer.set(value, at);
     return this;
   }
 
   /** Writes the property length and the properties allowed in `place`, omitting all others [MQTT-2.2.2-1]. */
-  properties(properties: Properties | undefined, place: PropertyPlace): this {
+  properties(properties: Properties | undefined, scope: PropertyScope): this {
     const lengthAt = this.openProperties();
     if (properties === undefined) return this;
-    for (const rule of RULES_BY_PLACE.get(place) ?? []) {
+    for (const rule of RULES_BY_SCOPE.get(scope) ?? []) {
       const value = properties[rule.name];
       if (value !== undefined) this.#property(rule, value);
     }
@@ -78,7 +78,7 @@ export class PacketWriter {
 
   /** Starts a property section that the caller writes manually. Returns the position to pass to closeProperties(). */
   openProperties(): number {
-    const lengthAt = this.#room(1);
+    const lengthAt = this.#reserve(1);
     this.#buffer[lengthAt] = 0;
     return lengthAt;
   }
@@ -89,7 +89,7 @@ export class PacketWriter {
     assert(length >= 0, 'properties are closed after they were opened');
     const extra = variableByteIntegerBytes(length) - 1;
     if (extra > 0) {
-      this.#room(extra);
+      this.#reserve(extra);
       this.#buffer.copyWithin(lengthAt + 1 + extra, lengthAt + 1, this.#at - extra);
     }
     writeVariableByteInteger(this.#buffer, lengthAt, length);
@@ -104,7 +104,7 @@ export class PacketWriter {
     writeVariableByteInteger(this.#buffer, start + 1, remaining);
     const packet = Buffer.allocUnsafe(this.#at - start);
     this.#buffer.copy(packet, 0, start, this.#at);
-    if (this.#buffer.length > SCRATCH_BYTES_KEPT) this.#buffer = Buffer.allocUnsafeSlow(1024);
+    if (this.#buffer.length > SCRATCH_BYTES_MAX) this.#buffer = Buffer.allocUnsafeSlow(1024);
     return packet;
   }
 
@@ -137,7 +137,7 @@ export class PacketWriter {
     }
   }
 
-  #room(bytes: number): number {
+  #reserve(bytes: number): number {
     const at = this.#at;
     this.#at += bytes;
     if (this.#at > this.#buffer.length) {
@@ -161,7 +161,7 @@ export function writeMessageProperties(writer: PacketWriter, message: MessagePro
   }
 }
 
-const SCRATCH_BYTES_KEPT = 64 * 1024;
+const SCRATCH_BYTES_MAX = 64 * 1024;
 
 export function variableByteIntegerBytes(value: number): number {
   return value < 0x80 ? 1 : value < 0x4000 ? 2 : value < 0x20_0000 ? 3 : 4;

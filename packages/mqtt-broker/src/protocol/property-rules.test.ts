@@ -5,13 +5,13 @@ import { describe, expect, it } from '@jest/globals';
 import { decodeProperties } from './decode-properties.js';
 import { MqttError } from './errors.js';
 import { PacketReader } from './packet-reader.js';
-import { PropertyPlace } from './property-rules.js';
+import { PropertyScope } from './property-rules.js';
 import { bytesOf, type Part, rawProperties } from './testing/raw-packet.js';
 
 const REASON_AND_USER = [31, 38];
 const MESSAGE = [1, 2, 3, 8, 9, 38];
 
-const ALLOWED: Readonly<Record<keyof typeof PropertyPlace, readonly number[]>> = {
+const ALLOWED: Readonly<Record<keyof typeof PropertyScope, readonly number[]>> = {
   connect: [17, 21, 22, 23, 25, 33, 34, 38, 39],
   will: [...MESSAGE, 24],
   connack: [17, 18, 19, 21, 22, 26, 28, 31, 33, 34, 36, 37, 38, 39, 40, 41, 42],
@@ -44,14 +44,14 @@ const VALUES: Readonly<Record<number, readonly Part[]>> = {
 
 const MANY = (place: string): readonly number[] => (place === 'publishFromServer' ? [11, 38] : [38]);
 
-function decode(place: PropertyPlace, ...parts: readonly Part[]) {
+function decode(place: PropertyScope, ...parts: readonly Part[]) {
   const reader = new PacketReader();
   reader.buffer = rawProperties(...parts);
   reader.end = reader.buffer.length;
   return decodeProperties(reader, place, 100);
 }
 
-function outcome(place: PropertyPlace, ...parts: readonly Part[]): string {
+function outcome(place: PropertyScope, ...parts: readonly Part[]): string {
   try {
     decode(place, ...parts);
     return 'accepted';
@@ -61,10 +61,10 @@ function outcome(place: PropertyPlace, ...parts: readonly Part[]): string {
   }
 }
 
-const PLACES = Object.keys(ALLOWED) as (keyof typeof PropertyPlace)[]; // the record has exactly these keys
+const PLACES = Object.keys(ALLOWED) as (keyof typeof PropertyScope)[]; // the record has exactly these keys
 
 describe.each(PLACES)('properties of %s', (name) => {
-  const place = PropertyPlace[name];
+  const place = PropertyScope[name];
 
   // [MQTT5 §2.2.2.2]
   // [attack 6]
@@ -99,13 +99,13 @@ describe.each(PLACES)('properties of %s', (name) => {
 
 describe('a property section', () => {
   it('is refused with an identifier that is a long variable byte integer', () => {
-    expect(outcome(PropertyPlace.connect, [0x81, 0x00], 1)).toBe('MALFORMED_PACKET');
-    expect(outcome(PropertyPlace.connect, [0xff, 0x7f], 1)).toBe('MALFORMED_PACKET');
+    expect(outcome(PropertyScope.connect, [0x81, 0x00], 1)).toBe('MALFORMED_PACKET');
+    expect(outcome(PropertyScope.connect, [0xff, 0x7f], 1)).toBe('MALFORMED_PACKET');
   });
 
   it('is refused with more properties than the limit, before they are all decoded', () => {
     const many = Array.from({ length: 101 }, () => [38, 'n', 'v'] as const).flat();
-    expect(outcome(PropertyPlace.connect, ...many)).toBe('PACKET_TOO_LARGE');
-    expect(outcome(PropertyPlace.connect, ...many.slice(3))).toBe('accepted');
+    expect(outcome(PropertyScope.connect, ...many)).toBe('PACKET_TOO_LARGE');
+    expect(outcome(PropertyScope.connect, ...many.slice(3))).toBe('accepted');
   });
 });

@@ -4,7 +4,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Properties } from './packets.js';
 
 /** The packets that can carry properties. PUBLISH and DISCONNECT have different rules in each direction. */
-export const PropertyPlace = {
+export const PropertyScope = {
   connect: 1 << 0,
   will: 1 << 1,
   connack: 1 << 2,
@@ -25,7 +25,7 @@ export const PropertyPlace = {
   message: 1 << 16,
 } as const;
 
-export type PropertyPlace = (typeof PropertyPlace)[keyof typeof PropertyPlace];
+export type PropertyScope = (typeof PropertyScope)[keyof typeof PropertyScope];
 
 export type PropertyEncoding =
   | 'flag' // one byte, 0 or 1
@@ -41,8 +41,8 @@ export interface PropertyRule {
   readonly id: number;
   readonly name: keyof Properties;
   readonly encoding: PropertyEncoding;
-  /** A set of PropertyPlace bits. */
-  readonly places: number;
+  /** A set of PropertyScope bits. */
+  readonly scopes: number;
   /** The specification section that defines the valid values and forbids duplicates. */
   readonly section: string;
   /** Smaller values are a protocol error. */
@@ -50,7 +50,7 @@ export interface PropertyRule {
   readonly repeats: 'once' | 'many';
 }
 
-const P = PropertyPlace;
+const P = PropertyScope;
 const PUBLISH = P.publishFromClient | P.publishFromServer;
 const MESSAGE = PUBLISH | P.will | P.message;
 const HANDSHAKE = P.connect | P.connack;
@@ -106,11 +106,11 @@ const ROWS: readonly Row[] = [
 ];
 
 /** All rules sorted by identifier, which is the order in which the encoder writes properties. */
-export const PROPERTY_RULES: readonly PropertyRule[] = ROWS.map(([id, name, encoding, places, section, details]) => ({
+export const PROPERTY_RULES: readonly PropertyRule[] = ROWS.map(([id, name, encoding, scopes, section, details]) => ({
   id,
   name,
   encoding,
-  places,
+  scopes: scopes,
   section: `MQTT5 §${section}`,
   min: details?.min ?? 0,
   repeats: details?.repeats ?? 'once',
@@ -126,6 +126,6 @@ for (const rule of PROPERTY_RULES)
 const isInOrder = PROPERTY_RULES.every(({ id }, i) => i === 0 || id > (PROPERTY_RULES[i - 1]?.id ?? 0));
 assert(isInOrder, 'properties stand in the order in which they are written');
 /** The rules for each packet, sorted by identifier. */
-export const RULES_BY_PLACE: ReadonlyMap<PropertyPlace, readonly PropertyRule[]> = new Map(
-  Object.values(PropertyPlace).map((place) => [place, PROPERTY_RULES.filter((rule) => (rule.places & place) !== 0)]),
+export const RULES_BY_SCOPE: ReadonlyMap<PropertyScope, readonly PropertyRule[]> = new Map(
+  Object.values(PropertyScope).map((scope) => [scope, PROPERTY_RULES.filter((rule) => (rule.scopes & scope) !== 0)]),
 );

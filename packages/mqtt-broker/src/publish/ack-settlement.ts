@@ -36,13 +36,13 @@ export class Settlement {
   end(publication: PendingPublish): void {
     assert(publication.waits > 0, 'each wait of a message ends once');
     publication.waits--;
-    if (publication.waits === 0) this.#answer(publication);
+    if (publication.waits === 0) this.#acknowledge(publication);
   }
 
   /** Delays the acknowledgement until `isKept` settles. */
-  waitFor(publication: PendingPublish, isKept: Promise<void>): void {
+  waitFor(publication: PendingPublish, isStored: Promise<void>): void {
     this.begin(publication);
-    isKept.then(
+    isStored.then(
       () => this.end(publication),
       (error: unknown) => {
         publication.failure ??= error;
@@ -51,16 +51,16 @@ export class Settlement {
     );
   }
 
-  #answer(publication: PendingPublish): void {
+  #acknowledge(publication: PendingPublish): void {
     const { failure, waiter, acks, packetId, message } = publication;
     this.#waits.ended(publication);
     if (failure !== undefined) publication.answer = reasonOfFailure(failure); // reported to the publisher
     publication.answer ??= ReasonCode.success; // all required writes succeeded
     assert(failure === undefined || isFailure(publication.answer), 'a message that was not kept is not acknowledged');
     const next = message.qos === 2 ? settleIncoming(publication) : 'answer';
-    const mayComeAgain = next === 'repeat' || (message.qos === 2 && publication.reached === 'some');
+    const mayBeResent = next === 'repeat' || (message.qos === 2 && publication.reached === 'some');
     // The message was already delivered on this broker.
-    if (mayComeAgain && publication.at !== undefined) this.#once.remember(idOfPosition(publication.at));
+    if (mayBeResent && publication.at !== undefined) this.#once.remember(idOfPosition(publication.at));
     if (failure !== undefined) waiter?.reject(failure);
     else waiter?.resolve();
     if (acks === undefined) return;

@@ -2,8 +2,8 @@
 // Other messages are dispatched once they are stored.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { ChangedSubscriptions, Way } from '../cluster/changed-subscriptions.js';
-import type { BrokersWanting } from '../cluster/filter-table.js';
+import type { ChangedSubscriptions, DeliveryPath } from '../cluster/changed-subscriptions.js';
+import type { SubscribedPeers } from '../cluster/filter-table.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { FilterOffsets } from '../delivery/filter-offsets.js';
 import type { LargeMessages } from '../delivery/large-message-backpressure.js';
@@ -12,7 +12,7 @@ import { lowerQoS } from '../delivery/lower-qos.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { Outbox } from '../delivery/outbox.js';
 import { hasDeliveryChecks, sendOrDrop, sendPublish } from '../delivery/send-publish.js';
-import type { SubscriptionTerms } from '../delivery/session-delivery.js';
+import type { SubscriptionGrant } from '../delivery/session-delivery.js';
 import { SharedBatch } from '../delivery/shared-batch.js';
 import type { CountedTopic } from '../diagnostics/live-topics.js';
 import type { StoredAt } from '../log/message-position.js';
@@ -22,7 +22,7 @@ import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { INLINE_PAYLOAD_BYTES_MAX, type PublishFrame } from '../protocol/publish-frame.js';
 import { MANY } from '../routing/filter-subscribers.js';
 import type { Receiver } from '../routing/subscription-index.js';
-import { placesOf } from '../session/queued-offsets.js';
+import { queuedOffsetsOf } from '../session/queued-offsets.js';
 import type { Session } from '../session/session.js';
 import type { SessionIndex, SessionMatch } from '../session/session-index.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
@@ -55,23 +55,23 @@ export class Audience implements CountedTopic {
    */
   readonly kind: AudienceKind;
   /** Peers that subscribe to the topic, or undefined if there are none. */
-  readonly elsewhere: BrokersWanting | undefined;
+  readonly peers: SubscribedPeers | undefined;
   /** The per-filter lists in which the positions of stored messages are recorded for offline sessions. */
-  places: readonly FilterOffsets[] | undefined;
+  offsetLists: readonly FilterOffsets[] | undefined;
   batches: WideBatches | undefined;
   counted: CountedTopic['counted'];
 
-  constructor(shard: number, kind: AudienceKind, elsewhere: BrokersWanting | undefined) {
+  constructor(shard: number, kind: AudienceKind, peers: SubscribedPeers | undefined) {
     assert(shard >= 0, 'a topic has a message shard');
     this.shard = shard;
     this.kind = kind;
-    this.elsewhere = elsewhere;
+    this.peers = peers;
   }
 }
 
 /** Looks up the peers that subscribe to a topic. */
-export interface WantingBrokers {
-  wanting(topicName: string, isShared: boolean): BrokersWanting | undefined;
+export interface PeerLookup {
+  subscribedPeers(topicName: string, isShared: boolean): SubscribedPeers | undefined;
 }
 
 interface Arrival {
@@ -99,9 +99,9 @@ export class Dispatcher {
   readonly #stats: DeliveryStats;
   readonly #shards: Pick<MessageShards, 'written' | 'streams' | 'rules'>;
   readonly #listeners: LocalListeners;
-  readonly #awayPlaces: OfflineIndex;
+  readonly #offlineIndex: OfflineIndex;
   readonly #large: LargeMessages;
-  readonly #others: WantingBrokers;
+  readonly #peerLookup: PeerLookup;
   readonly #changed: ChangedSubscriptions;
   /** The message that is being written to shared batches. */
   #wide: OutgoingMessage | undefined;
@@ -112,9 +112,9 @@ export class Dispatcher {
     readonly stats: DeliveryStats;
     readonly shards: Pick<MessageShards, 'written' | 'streams' | 'rules'>;
     readonly listeners: LocalListeners;
-    readonly awayPlaces: OfflineIndex;
+    readonly offlineIndex: OfflineIndex;
     readonly large: LargeMessages;
-    readonly others: WantingBrokers;
+    readonly others: PeerLookup;
     readonly changed: ChangedSubscriptions;
   }) {
     this.#index = deps.index;
@@ -122,9 +122,9 @@ export class Dispatcher {
     this.#stats = deps.stats;
     this.#shards = deps.shards;
     this.#listeners = deps.listeners;
-    this.#awayPlaces = deps.awayPlaces;
+    this.#offlineIndex = deps.offlineIndex;
     this.#large = deps.large;
-    this.#others = deps.others;
+    this.#peerLookup = deps.others;
     this.#changed = deps.changed;
   }
 
@@ -141,10 +141,10 @@ export class Dispatcher {
     const { streams, rules, written } = this.#shards;
     const stream = streams.shardOf(topicName);
     const shard = stream ?? rules.shardOf(topicName) ?? topicShard(topicName, written);
-    const elsewhere = this.#others.wanting(topicName, match.groups.length > 0);
-    const isKept =
-      match.isKept || elsewhere?.isKept === true || match.groups.some((group) => this.#shares.needsCursor(group));
-    const audience = new Audience(shard, stream !== undefined ? 'stream' : isKept ? 'durable' : 'transient', elsewhere);
+    const peers = this.#peerLookup.subscribedPeers(topicName, match.groups.length > 0);
+    const isStored =
+      match.isStored || peers?.isStored === true || match.groups.some((group) => this.#shares.needsCursor(group));
+    const audience = new Audience(shard, stream !== undefined ? 'stream' : isStored ? 'durable' : 'transient', peers);
     match.attachment = audience;
     return audience;
   }
@@ -163,11 +163,11 @@ export class Dispatcher {
   }
 
   dispatch(message: OutgoingMessage, match: SessionMatch, at?: StoredAt): void {
-    if (at !== undefined && message.qos > 0) this.#awayPlaces.note(this.placesFor(match), at);
+    if (at !== undefined && message.qos > 0) this.#offlineIndex.record(this.offsetListsFor(match), at);
     if (message.qos === 0 && match.receivers.length >= WIDE && !message.retain) this.#dispatchWide(message, match);
     else this.#deliverEach(message, match.receivers, at);
     if (match.groups.length > 0) this.#dispatchToGroups(message, match, at);
-    if (this.#listeners.size > 0) this.#listeners.tell(message);
+    if (this.#listeners.size > 0) this.#listeners.notify(message);
   }
 
   #dispatchToGroups(message: OutgoingMessage, match: SessionMatch, at: StoredAt | undefined): void {
@@ -178,12 +178,17 @@ export class Dispatcher {
    * Dispatches a message to the receivers on one delivery path: in log order, or directly. A `late` direct message is
    * not delivered to persistent sessions, because they may have received it on another broker.
    */
-  dispatchBy(way: Way, message: OutgoingMessage, match: SessionMatch, { at, came = 'in time' }: Arrival): void {
-    assert(way === 'direct' || at !== undefined, 'a message that is read in the log lies there');
-    if (way === 'log' && at !== undefined) this.#awayPlaces.note(this.placesFor(match), at);
+  dispatchBy(
+    path: DeliveryPath,
+    message: OutgoingMessage,
+    match: SessionMatch,
+    { at, came = 'in time' }: Arrival,
+  ): void {
+    assert(path === 'direct' || at !== undefined, 'a message that is read in the log lies there');
+    if (path === 'log' && at !== undefined) this.#offlineIndex.record(this.offsetListsFor(match), at);
     for (const receiver of match.receivers) {
-      if (this.#wayOf(message, receiver, at) !== way) continue;
-      if (way === 'log' && at !== undefined) this.#deliverRead(message, receiver, at);
+      if (this.#pathOf(message, receiver, at) !== path) continue;
+      if (path === 'log' && at !== undefined) this.#deliverRead(message, receiver, at);
       else if (receiver.session.lifetime === 'transient') this.#deliver(message, receiver, undefined);
       // A persistent session subscribed above QoS 0, but the message was published before the peers received that
       // filter. Deliver it at QoS 0, even if the send window is full.
@@ -191,21 +196,21 @@ export class Dispatcher {
     }
     for (const group of this.groupsOf(match)) {
       const isRead = message.qos > 0 && this.#shares.backlogOf(group).isDurable;
-      if (isRead === (way === 'log')) this.#shares.dispatch(message, group, isRead ? at : undefined);
+      if (isRead === (path === 'log')) this.#shares.dispatch(message, group, isRead ? at : undefined);
     }
-    if (way === 'direct' && this.#listeners.size > 0) this.#listeners.tell(message);
+    if (path === 'direct' && this.#listeners.size > 0) this.#listeners.notify(message);
   }
 
   /** Returns the lists in which the position of a stored message is recorded, excluding those of share groups. */
-  placesFor(match: SessionMatch): readonly FilterOffsets[] {
+  offsetListsFor(match: SessionMatch): readonly FilterOffsets[] {
     const audience = this.audience(match);
-    audience.places ??= match.subscribers.flatMap((subscribers) => placesOf(subscribers) ?? []);
-    return audience.places;
+    audience.offsetLists ??= match.subscribers.flatMap((subscribers) => queuedOffsetsOf(subscribers) ?? []);
+    return audience.offsetLists;
   }
 
   /** Returns the matching share groups if this broker is the group coordinator, and none otherwise. */
   groupsOf({ groups }: SessionMatch): SessionMatch['groups'] {
-    return this.#shares.handsOut === 'here' ? groups : NO_GROUPS;
+    return this.#shares.isCoordinator === 'here' ? groups : NO_GROUPS;
   }
 
   #deliver(message: OutgoingMessage, receiver: Receiver<Session>, at: StoredAt | undefined): void {
@@ -224,7 +229,7 @@ export class Dispatcher {
   /** Delivers a message read from the log, with the subscription options that apply at its position. */
   #deliverRead(message: OutgoingMessage, receiver: Receiver<Session>, at: StoredAt): void {
     const { session } = receiver;
-    const terms = session.mayBeginBehind(at) ? session.termsFor(message, at, this.#index) : undefined;
+    const terms = session.mayStartAfter(at) ? session.grantFor(message, at, this.#index) : undefined;
     if (terms === undefined) this.#deliver(message, receiver, at);
     else if (terms.qos > 0) session.delivery.deliverStored(message, terms, at);
     else this.#deliverQoS0(message, { ...terms, session });
@@ -233,15 +238,15 @@ export class Dispatcher {
   /**
    * Returns the delivery path for a session, or undefined if the message was published before the session subscribed.
    */
-  #wayOf(message: OutgoingMessage, receiver: Receiver<Session>, at: StoredAt | undefined): Way | undefined {
+  #pathOf(message: OutgoingMessage, receiver: Receiver<Session>, at: StoredAt | undefined): DeliveryPath | undefined {
     const { session } = receiver;
     if (at === undefined || message.qos === 0 || session.lifetime === 'transient') return 'direct';
-    const terms = session.mayBeginBehind(at) ? session.termsFor(message, at, this.#index) : receiver;
+    const terms = session.mayStartAfter(at) ? session.grantFor(message, at, this.#index) : receiver;
     if (terms !== undefined && terms.qos > 0) return 'log';
-    return this.#changed.wayOf(session, message.topicName, at) ?? (terms && 'direct');
+    return this.#changed.pathOf(session, message.topicName, at) ?? (terms && 'direct');
   }
 
-  #deliverQoS0(message: OutgoingMessage, terms: SubscriptionTerms & Pick<Receiver<Session>, 'session'>): void {
+  #deliverQoS0(message: OutgoingMessage, terms: SubscriptionGrant & Pick<Receiver<Session>, 'session'>): void {
     const port = terms.session.openPort;
     if (port === undefined) return; // QoS 0 is not queued for offline clients
     if (port.congested) sendOrDrop(port, { message, terms }, this.#stats);
@@ -251,7 +256,7 @@ export class Dispatcher {
 
   #dispatchWide(message: OutgoingMessage, match: SessionMatch): void {
     const audience = this.audience(match);
-    if (audience.batches?.receivers !== match.receivers) audience.batches = this.#gatherWide(match.receivers);
+    if (audience.batches?.receivers !== match.receivers) audience.batches = this.#batchWide(match.receivers);
     const { batches, apart } = audience.batches;
     // Check the frame size of every protocol version before delivering to any receiver, because MQTT 5 properties
     // enlarge the frame. With tracing on, each receiver gets an individual frame, so that the trace can identify it.
@@ -282,7 +287,7 @@ export class Dispatcher {
    * Splits the receivers of a high fan-out topic into those that can share a batch and those that need individual
    * frames.
    */
-  #gatherWide(receivers: readonly Receiver<Session>[]): WideBatches {
+  #batchWide(receivers: readonly Receiver<Session>[]): WideBatches {
     const v4: Outbox[] = [];
     const v5: Outbox[] = [];
     const apart: Receiver<Session>[] = [];

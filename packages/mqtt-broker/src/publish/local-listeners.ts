@@ -5,7 +5,7 @@
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { LimitedLog } from '@robustmq/stdx/limited-log';
-import { tell } from '../access/safe-callbacks.js';
+import { notify } from '../access/safe-callbacks.js';
 import type { MessageListener } from '../delivery/local-message.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { TopicTrie } from '../routing/topic-trie.js';
@@ -32,15 +32,15 @@ export class LocalListeners {
     };
   }
 
-  tell(message: OutgoingMessage): void {
+  notify(message: OutgoingMessage): void {
     const found: Set<MessageListener>[] = []; // not shared: a listener may publish and re-enter
     this.#byFilter.collect(message.topicName, found);
     if (found.length === 0) return;
     message.own(); // the listener may store it
     const { topicName, payload, qos, retain, properties, publisherId, packetId } = message;
-    const told = () => ({ topicName, payload, qos, retain, properties, publisherId, packetId });
+    const notified = () => ({ topicName, payload, qos, retain, properties, publisherId, packetId });
     const failed = (error: unknown) =>
       this.#failures.say({ topic: topicName, error: errorMessage(error) }, 'a listener in this process failed');
-    for (const listeners of found) for (const listener of listeners) tell(() => listener(told()), failed);
+    for (const listeners of found) for (const listener of listeners) notify(() => listener(notified()), failed);
   }
 }

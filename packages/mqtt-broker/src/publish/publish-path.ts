@@ -22,10 +22,10 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type Producer, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { PeerMessageOrigin } from '../cluster/cluster-view.js';
-import type { BrokersWanting } from '../cluster/filter-table.js';
+import type { SubscribedPeers } from '../cluster/filter-table.js';
 import { forwardToPeers, sendPayloadAhead } from '../cluster/forward-to-peers.js';
 import { idOfPosition, MessageDeduplicator } from '../cluster/message-deduplication.js';
-import type { PayloadAhead } from '../cluster/payload-chunking.js';
+import type { PayloadTransfer } from '../cluster/payload-chunking.js';
 import type { FrameOutcome } from '../cluster/unconfirmed-frames.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { LocalMessage } from '../delivery/local-message.js';
@@ -33,7 +33,7 @@ import { checkExpiry } from '../delivery/message-expiry.js';
 import type { QueueBudget } from '../delivery/queue-budget.js';
 import type { LiveTopics } from '../diagnostics/live-topics.js';
 import type { Backlog } from '../limits/backlog.js';
-import { CountedLines } from '../limits/counting-log.js';
+import { CountingLog } from '../limits/counting-log.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import { FENCE_RECORD } from '../log/fence-record.js';
 import { LogFollower } from '../log/log-follower.js';
@@ -55,7 +55,7 @@ import { AckLatency } from './ack-latency.js';
 import { Settlement } from './ack-settlement.js';
 import type { Audience, Dispatcher } from './dispatcher.js';
 import { PendingPublish } from './pending-publish.js';
-import { receiversInWords, reportReceivers } from './receiver-report.js';
+import { describeReceivers, reportReceivers } from './receiver-report.js';
 import { birthCertificateOf } from './sparkplug-birth-certificate.js';
 
 export interface PublishPathDeps {
@@ -70,11 +70,11 @@ export interface PublishPathDeps {
   readonly ownership: OwnershipCheck;
   readonly shards: Pick<MessageShards, 'ids' | 'ends' | 'storages'>;
   readonly reader: MessageReader;
-  readonly handedOut: DispatchedOffsets;
+  readonly dispatched: DispatchedOffsets;
   /** Topics under live observation. */
   readonly live: LiveTopics;
   /** Called after a stored message was dispatched. */
-  readonly onHandedOut: (message: OutgoingMessage, at: StoredAt) => void;
+  readonly onDispatched: (message: OutgoingMessage, at: StoredAt) => void;
 }
 
 interface MatchedPublish {
@@ -103,7 +103,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   readonly #deps: PublishPathDeps;
   readonly #follower: LogFollower;
   /** Failed appends, counted by error code. */
-  readonly #failures: CountedLines<string>;
+  readonly #failures: CountingLog<string>;
   /**
    * Producers whose message was delivered without being stored. If retaining the message failed, a retry only retains
    * it.
@@ -112,8 +112,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   /** Deduplicates messages that this broker or a peer may republish. */
   readonly #once = new MessageDeduplicator();
   /** Numbers of messages forwarded to peers, and of messages that await confirmation from peers. */
-  sentElsewhere = 0;
-  awaitsOthers = 0;
+  forwarded = 0;
+  awaitingPeers = 0;
   received = 0;
   /** Number of received messages that the broker published itself under $SYS. */
   readings = 0;
@@ -127,20 +127,20 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     this.#deps = deps;
     this.acks = new AckLatency(deps.clock);
     this.settlement = new Settlement(this.#once, this.acks);
-    const { clock, logger, storage, shards, newBacklog, reader, handedOut } = deps;
+    const { clock, logger, storage, shards, newBacklog, reader, dispatched } = deps;
     this.#follower = new LogFollower({
       messages: reader,
-      handedOut,
+      dispatched,
       onRead: (message, place, nowMs) => this.#onRead(message, place, nowMs),
     });
     this.log = new ShardAppender(
       {
         ...{ storage, clock, handler: this, fence: FENCE_RECORD, follower: this.#follower, newBacklog },
-        behindRefused: 'refused',
+        failAfterRefused: 'refused',
       },
       shards.ids.map((id, n) => ({ id, end: at(shards.ends, n), storage: at(shards.storages, n) })),
     );
-    this.#failures = new CountedLines(clock, (code, fields) =>
+    this.#failures = new CountingLog(clock, (code, fields) =>
       logger.error(
         { code, ...fields },
         'messages could not be stored; publishers are told, and they are not delivered',
@@ -152,11 +152,11 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
    * Sends the payload of a large PUBLISH to peers before receive() is called. Returns undefined if no peer needs the
    * payload.
    */
-  sendAhead({ topicName, payload, qos }: PublishPacket): PayloadAhead | undefined {
+  sendAhead({ topicName, payload, qos }: PublishPacket): PayloadTransfer | undefined {
     const { dispatcher } = this.#deps;
-    const { elsewhere, kind } = dispatcher.audience(dispatcher.match(topicName));
-    if (elsewhere === undefined) return undefined;
-    return sendPayloadAhead(payload, qos === 0 || kind === 'transient' ? elsewhere.any : elsewhere.live);
+    const { peers, kind } = dispatcher.audience(dispatcher.match(topicName));
+    if (peers === undefined) return undefined;
+    return sendPayloadAhead(payload, qos === 0 || kind === 'transient' ? peers.any : peers.live);
   }
 
   /** Handles an authorized PUBLISH from a client. */
@@ -173,7 +173,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     if (!packet.retain && !this.#needsStorage(packet.qos, audience) && this.#mayPass(link, packet, audience))
       this.#publishFast(link, packet, { message, match, audience });
     else this.#publishPending(link, packet, { message, match, audience });
-    if (queueBudget.isTight) queueBudget.holdIfTight(link, message);
+    if (queueBudget.isTight) queueBudget.pauseIfTight(link, message);
     const certificate = birthCertificateOf(packet);
     // storage failures are logged elsewhere
     if (certificate !== undefined) this.publishLocal(certificate).catch(() => {});
@@ -182,10 +182,10 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   #traceReceivers({ port }: LinkToClient, { topicName, qos, payload }: PublishPacket, match: SessionMatch): void {
     const { dispatcher, stats } = this.#deps;
     const message = { topicName, qos, payloadBytes: payload.length, publisherId: port.clientId };
-    const others = dispatcher.audience(match).elsewhere?.any ?? [];
+    const others = dispatcher.audience(match).peers?.any ?? [];
     const nodes = others.map(({ node }) => node);
-    const say = () => receiversInWords(reportReceivers(message, match, dispatcher.groupsOf(match)), nodes);
-    stats.traces.note(port, { way: 'broker', topic: topicName, say });
+    const trace = () => describeReceivers(reportReceivers(message, match, dispatcher.groupsOf(match)), nodes);
+    stats.traces.note(port, { way: 'broker', topic: topicName, say: trace });
   }
 
   /**
@@ -208,7 +208,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     if (packet.qos === 2) link.session.incoming.set(packet.packetId, { kind: 'storing', ack: publication });
     link.acks.push(publication);
     this.#publish(publication, { match, mustFollow });
-    if (packet.dup && packet.retain) this.#deps.retained.noteRepeat(message);
+    if (packet.dup && packet.retain) this.#deps.retained.recordRepeat(message);
     this.#applyBackpressure(link, audience, packet);
   }
 
@@ -222,24 +222,24 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     if (!match.isEmpty || dispatcher.hasListeners()) dispatcher.dispatch(message, match);
     else reason = ReasonCode.noMatchingSubscribers;
     if (qos === 0) {
-      if (audience.elsewhere !== undefined) this.#sendFleeting(message, audience.elsewhere);
+      if (audience.peers !== undefined) this.#sendQoS0(message, audience.peers);
       return;
     }
     if (qos === 2) link.session.incoming.set(packetId, RECEIVED);
     this.acks.atOnce++;
-    link.acks.answer(packetId, qos, reason);
+    link.acks.acknowledge(packetId, qos, reason);
   }
 
-  #sendFleeting(message: OutgoingMessage, elsewhere: BrokersWanting): void {
-    this.sentElsewhere += forwardToPeers(message, elsewhere, nobodyWaits, UNSTORED);
+  #sendQoS0(message: OutgoingMessage, peers: SubscribedPeers): void {
+    this.forwarded += forwardToPeers(message, peers, noAck, UNSTORED);
   }
 
   /**
    * Returns whether the message can be acknowledged immediately: it needs no confirmation from a peer, and no earlier
    * message from this publisher to this topic is pending.
    */
-  #mayPass({ acks }: LinkToClient, { qos }: PublishPacket, { shard, elsewhere }: Audience): boolean {
-    return (elsewhere === undefined || qos === 0) && (acks.isClear || !this.log.isBusy(shard));
+  #mayPass({ acks }: LinkToClient, { qos }: PublishPacket, { shard, peers }: Audience): boolean {
+    return (peers === undefined || qos === 0) && (acks.isClear || !this.log.isBusy(shard));
   }
 
   /** Returns whether the message must be stored. Most messages have no persistent subscriber and are not stored. */
@@ -293,12 +293,12 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
    * Redelivers a stored message to the receivers that do not read the log and have not received it yet. Resolves after
    * delivery, with `some` if a peer was unreachable.
    */
-  dispatchAgain(message: OutgoingMessage, place: StoredAt): Promise<PendingPublish['reached']> {
+  redispatch(message: OutgoingMessage, place: StoredAt): Promise<PendingPublish['reached']> {
     return new Promise((settle, reject) => {
       const resolve = () => settle(publication.reached);
       const publication = new PendingPublish(message, { waiter: { resolve, reject }, producerId: idOfPosition(place) });
       publication.at = place;
-      if (this.log.isBusy(place.shard)) this.#enqueueBehind(place.shard, publication);
+      if (this.log.isBusy(place.shard)) this.#enqueueAfterPending(place.shard, publication);
       else {
         this.settlement.begin(publication);
         this.onReleased(publication);
@@ -319,16 +319,16 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const { message } = publication;
     const { dispatcher } = this.#deps;
     const audience = dispatcher.audience(match);
-    const { shard, elsewhere } = audience;
+    const { shard, peers } = audience;
     const isStored = this.#needsStorage(message.qos, audience) || needsDeduplication(publication);
     if (producer !== undefined && !isStored) this.#deliveredUnstored.add(producer);
     if (isStored) this.#store(publication, shard, producer);
     else if (mustFollow && this.log.isBusy(shard))
-      this.#enqueueBehind(shard, publication); // preserve the publisher's order
+      this.#enqueueAfterPending(shard, publication); // preserve the publisher's order
     else {
       if (!match.isEmpty || dispatcher.hasListeners()) this.#dispatch(publication, match, 'all');
-      else if (!message.retain && elsewhere === undefined) publication.answer = ReasonCode.noMatchingSubscribers;
-      if (elsewhere !== undefined) this.#sendToBrokers(publication, elsewhere);
+      else if (!message.retain && peers === undefined) publication.answer = ReasonCode.noMatchingSubscribers;
+      if (peers !== undefined) this.#sendToBrokers(publication, peers);
     }
   }
 
@@ -346,7 +346,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       publication.answer = ReasonCode.quotaExceeded;
       return false;
     }
-    const isKept = isFull ? retained.removeOlder(message) : retained.keep(message, () => this.onOverdue(publication));
+    const isKept = isFull ? retained.removeOlder(message) : retained.store(message, () => this.onOverdue(publication));
     this.settlement.waitFor(publication, isKept);
     return true;
   }
@@ -365,23 +365,23 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     else this.log.enqueueOnce(shard, record, { publication, producer });
   }
 
-  #enqueueBehind(shard: number, publication: PendingPublish): void {
+  #enqueueAfterPending(shard: number, publication: PendingPublish): void {
     publication.message.own();
     this.settlement.begin(publication);
-    this.log.enqueueBehind(shard, publication, publication.message.heldBytes);
+    this.log.enqueueAfterPending(shard, publication, publication.message.heldBytes);
   }
 
   // Called by the appender when a message is stored.
 
-  onStored(publication: PendingPublish, shard: number, offset: number, handOut: 'now' | 'later'): void {
+  onStored(publication: PendingPublish, shard: number, offset: number, dispatch: 'now' | 'later'): void {
     assert(publication.at === undefined, 'a message lies in one place');
     const { message } = publication;
     const place = { shard, offset };
     publication.at = needsDeduplication(publication) ? { shard, offset, publishedAtMs: message.publishedAtMs } : place;
     this.stored++;
     this.storedBytes += message.payload.length;
-    this.#dispatchLater(publication, handOut === 'now' ? 'all' : 'direct');
-    if (handOut === 'now') this.#deps.onHandedOut(message, place);
+    this.#dispatchLater(publication, dispatch === 'now' ? 'all' : 'direct');
+    if (dispatch === 'now') this.#deps.onDispatched(message, place);
     this.#sendToBrokers(publication);
     this.settlement.end(publication);
   }
@@ -436,12 +436,12 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
    */
   #dispatchLater(publication: PendingPublish, to: 'all' | 'direct'): void {
     const { message, acks, at } = publication;
-    const { dispatcher, queueBudget, clock, stats, handedOut } = this.#deps;
-    if (to === 'direct' && at !== undefined) handedOut.noteEnd({ shard: at.shard, offset: at.offset + 1 });
+    const { dispatcher, queueBudget, clock, stats, dispatched } = this.#deps;
+    if (to === 'direct' && at !== undefined) dispatched.recordEnd({ shard: at.shard, offset: at.offset + 1 });
     // expired during the append
     if (message.expiresAtMs !== undefined && !checkExpiry(message, clock.wallTime(), stats)) return;
     this.#dispatch(publication, dispatcher.match(message.topicName), to);
-    if (queueBudget.isTight && acks !== undefined) queueBudget.holdIfTight(acks.publisher, message);
+    if (queueBudget.isTight && acks !== undefined) queueBudget.pauseIfTight(acks.publisher, message);
   }
 
   #dispatch(publication: PendingPublish, match: SessionMatch, to: 'all' | 'direct'): void {
@@ -465,26 +465,26 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
    * Forwards the message to peers whose subscribers do not read it from the log. The acknowledgement waits until those
    * peers confirm it.
    */
-  #sendToBrokers(publication: PendingPublish, elsewhere = this.#brokersWanting(publication)): void {
+  #sendToBrokers(publication: PendingPublish, peers = this.#subscribedPeers(publication)): void {
     const { message } = publication;
-    if (elsewhere === undefined) return;
+    if (peers === undefined) return;
     this.settlement.begin(publication);
-    this.awaitsOthers++;
+    this.awaitingPeers++;
     const onSettled = (outcome: FrameOutcome) => {
       if (outcome === 'unheard') publication.reached = 'some';
-      this.awaitsOthers--;
-      assert(this.awaitsOthers >= 0, 'others say once that they have a message');
+      this.awaitingPeers--;
+      assert(this.awaitingPeers >= 0, 'others say once that they have a message');
       this.settlement.end(publication);
     };
     const producerId = publication.producerId ?? repeatableAs(publication);
-    this.sentElsewhere += forwardToPeers(message, elsewhere, onSettled, { at: readAt(publication), producerId });
+    this.forwarded += forwardToPeers(message, peers, onSettled, { at: readAt(publication), producerId });
     const publisher = publication.acks?.publisher;
-    if (publisher !== undefined) for (const peer of elsewhere.live) peer.holdIfBehind(publisher);
+    if (publisher !== undefined) for (const peer of peers.live) peer.holdIfBehind(publisher);
   }
 
-  #brokersWanting({ message }: PendingPublish): BrokersWanting | undefined {
+  #subscribedPeers({ message }: PendingPublish): SubscribedPeers | undefined {
     const { dispatcher } = this.#deps;
-    return dispatcher.audience(dispatcher.match(message.topicName)).elsewhere;
+    return dispatcher.audience(dispatcher.match(message.topicName)).peers;
   }
 
   // Handlers for messages published on other brokers.
@@ -493,35 +493,35 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
    * Delivers a message from a peer to the local subscribers that do not read it from the log. `stored` is valid only
    * during this event-loop iteration.
    */
-  onElsewhere(stored: Buffer, from: PeerMessageOrigin): void {
+  onPeerMessage(stored: Buffer, from: PeerMessageOrigin): void {
     if (this.#isRepetition(from.producerId)) return;
-    const { dispatcher, clock, stats, handedOut, queueBudget } = this.#deps;
-    if (from.at !== undefined) handedOut.noteEnd({ shard: from.at.shard, offset: from.at.offset + 1 });
+    const { dispatcher, clock, stats, dispatched, queueBudget } = this.#deps;
+    if (from.at !== undefined) dispatched.recordEnd({ shard: from.at.shard, offset: from.at.offset + 1 });
     const sent = new StoredMessage(stored);
     const nowMs = sent.expiresAtMs === undefined ? 0 : clock.wallTime(); // most messages never expire
     const message = new OutgoingMessage(sent, nowMs, 'chunk');
     const match = dispatcher.match(message.topicName);
     if (!checkExpiry(message, nowMs, stats)) return;
-    if (message.retain) this.#deps.retained.noteComing(message);
+    if (message.retain) this.#deps.retained.recordInTransit(message);
     queueBudget.arriving = 'from afar';
     if (message.qos === 0) dispatcher.dispatch(message, match);
     else dispatcher.dispatchBy('direct', message, match, from);
     queueBudget.arriving = 'from here';
-    if (queueBudget.isTight) queueBudget.holdIfTight(from.sender.publishers.of(message.publisherId), message);
+    if (queueBudget.isTight) queueBudget.pauseIfTight(from.sender.publishers.of(message.publisherId), message);
   }
 
   /** Called when other brokers have extended a shard up to `end` (exclusive). */
   onGrown(shard: number, end: number): void {
-    if (end > this.#deps.handedOut.endOf(shard)) this.#follower.onGrown({ shard, offset: end });
+    if (end > this.#deps.dispatched.endOf(shard)) this.#follower.onGrown({ shard, offset: end });
   }
 
   /** Dispatches a message read from the log. A peer stored it, or this broker stored it after a peer's message. */
   #onRead(message: OutgoingMessage, place: StoredAt, nowMs: number): void {
-    const { dispatcher, stats, retained, onHandedOut } = this.#deps;
-    if (message.retain) retained.noteComing(message);
+    const { dispatcher, stats, retained, onDispatched } = this.#deps;
+    if (message.retain) retained.recordInTransit(message);
     if (message.qos > 0 && checkExpiry(message, nowMs, stats))
       dispatcher.dispatchBy('log', message, dispatcher.match(message.topicName), { at: place });
-    onHandedOut(message, place);
+    onDispatched(message, place);
   }
 
   /**
@@ -530,7 +530,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
    */
   settledEnds(): number[] {
     const { log } = this;
-    const ends = this.#deps.handedOut.ends();
+    const ends = this.#deps.dispatched.ends();
     return ends.map((end, shard) => (log.isBusy(shard) ? log.endOf(shard) : Math.max(log.endOf(shard), end)));
   }
 
@@ -576,7 +576,7 @@ function isRefusedToo(publication: PendingPublish): boolean {
 }
 
 /** No-op callback for QoS 0 messages, which are not acknowledged. */
-const nobodyWaits = () => {};
+const noAck = () => {};
 const UNSTORED = { at: undefined } as const;
 
 /** The state of a QoS 2 packet whose message was not stored. */

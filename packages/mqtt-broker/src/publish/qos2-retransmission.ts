@@ -14,13 +14,13 @@ import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishPacket } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import { type RetainedAgainDeps, retainAgain } from '../retained/retained-duplicate.js';
+import { type RetainedDuplicateDeps, retainDuplicate } from '../retained/retained-duplicate.js';
 import type { IncomingPacket } from '../session/inbound-qos2.js';
 import type { LinkToClient } from '../session/session.js';
 import { PendingPublish } from './pending-publish.js';
 import { messageOf, type PublishPath } from './publish-path.js';
 
-export interface RepeatedPublishDeps extends RetainedAgainDeps {
+export interface RepeatedPublishDeps extends RetainedDuplicateDeps {
   readonly clock: Clock;
   readonly path: PublishPath;
 }
@@ -47,7 +47,7 @@ export class RepeatedPublish {
         ...this.#finish(link, packet, { at: known.at, isRetained: !packet.retain || isPutBack !== undefined }),
       );
     if (steps.length === 0) {
-      link.acks.answer(packet.packetId, 2, ReasonCode.success);
+      link.acks.acknowledge(packet.packetId, 2, ReasonCode.success);
       return;
     }
     const ack: PendingAck = { packetId: packet.packetId, qos: 2, answer: undefined, acks: link.acks };
@@ -71,9 +71,9 @@ export class RepeatedPublish {
     { at, isRetained }: { readonly at: StoredAt; readonly isRetained: boolean },
   ): Promise<unknown>[] {
     const { path } = this.#deps;
-    const message = this.#messageAgain(link, packet, at.publishedAtMs);
-    const place = { ...at, id: path.log.idOf(at.shard) };
-    return [...(isRetained ? [] : [retainAgain(this.#deps, message, place)]), path.dispatchAgain(message, at)];
+    const message = this.#rebuildMessage(link, packet, at.publishedAtMs);
+    const position = { ...at, id: path.log.idOf(at.shard) };
+    return [...(isRetained ? [] : [retainDuplicate(this.#deps, message, position)]), path.redispatch(message, at)];
   }
 
   /**
@@ -84,13 +84,13 @@ export class RepeatedPublish {
   #putBack(link: LinkToClient, packet: PublishPacket): Promise<void> | undefined {
     const { retained } = this.#deps;
     if (!packet.retain || !retained.isRepeatOf(packet.topicName, link.session.clientId)) return undefined;
-    const message = this.#messageAgain(link, packet, retained.timeOfNext(packet));
-    const isKept = retained.admits(message) === 'full' ? retained.removeOlder(message) : retained.keep(message);
-    retained.noteRepeat(message);
-    return isKept;
+    const message = this.#rebuildMessage(link, packet, retained.timeOfNext(packet));
+    const isStored = retained.admits(message) === 'full' ? retained.removeOlder(message) : retained.store(message);
+    retained.recordRepeat(message);
+    return isStored;
   }
 
-  #messageAgain(
+  #rebuildMessage(
     link: LinkToClient,
     packet: PublishPacket,
     publishedAtMs = this.#deps.clock.wallTime(),

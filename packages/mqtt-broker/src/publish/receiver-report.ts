@@ -9,7 +9,7 @@ import type { Session } from '../session/session.js';
 import type { SessionMatch } from '../session/session-index.js';
 
 /** The message fields that determine its receivers. */
-export interface AskedMessage {
+export interface MessageQuery {
   readonly topicName: string;
   readonly qos: QoS;
   readonly payloadBytes: number;
@@ -30,7 +30,7 @@ export interface AskedMessage {
  *   revoked     the client is no longer authorized to read the topic
  *   nobody      no member of the shared subscription is connected
  */
-export type Fate =
+export type ReceiverOutcome =
   | 'got'
   | 'behind'
   | 'away'
@@ -45,7 +45,7 @@ export type Fate =
 export interface ReceiverReport {
   /** The client id. For a shared subscription, the id of one member, if there is any. */
   readonly clientId: string;
-  readonly fate: Fate;
+  readonly fate: ReceiverOutcome;
   /** Number of messages already queued for the receiver. */
   readonly waiting: number;
   /** The receiver's share group. One of its members receives the message. */
@@ -53,7 +53,7 @@ export interface ReceiverReport {
 }
 
 /** Maximum number of subscribers to inspect. Connected subscribers are inspected first. */
-const LOOKED_AT_MAX = 10_000;
+const INSPECTED_MAX = 10_000;
 
 export interface ReceiversReport {
   readonly receivers: readonly ReceiverReport[];
@@ -63,17 +63,17 @@ export interface ReceiversReport {
 
 /** Reports the receivers of a message. `groups` are the share groups for which this broker dispatches. */
 export function reportReceivers(
-  message: AskedMessage,
+  message: MessageQuery,
   match: SessionMatch,
   groups: SessionMatch['groups'],
-  lookedAtMax = LOOKED_AT_MAX,
+  inspectedMax = INSPECTED_MAX,
 ): ReceiversReport {
   const all = match.subscribers.reduce((sum, { size }) => sum + size, 0);
-  const isMany = all > lookedAtMax;
-  const found = isMany ? match.receivers.slice(0, lookedAtMax) : allReceivers(match);
+  const isMany = all > inspectedMax;
+  const found = isMany ? match.receivers.slice(0, inspectedMax) : allReceivers(match);
   const receivers = found.map((receiver) => ({
     clientId: receiver.session.clientId,
-    fate: fateOf(message, receiver),
+    fate: outcomeOf(message, receiver),
     waiting: receiver.session.delivery.waiting.messages,
     group: undefined,
   }));
@@ -91,7 +91,7 @@ function allReceivers(match: SessionMatch): readonly Receiver<Session>[] {
  */
 const HEAD_BYTES = 5;
 
-export function fateOf(message: AskedMessage, receiver: Receiver<Session>): Fate {
+export function outcomeOf(message: MessageQuery, receiver: Receiver<Session>): ReceiverOutcome {
   const { session } = receiver;
   const terms = session.clientId === message.publisherId ? receiver.toPublisher : receiver;
   if (terms === undefined) return 'no local';
@@ -104,16 +104,16 @@ export function fateOf(message: AskedMessage, receiver: Receiver<Session>): Fate
     return port.isLeaving || port.outbox.burstRefusal !== undefined ? 'slow' : 'got';
   }
   if (port === undefined) return session.lifetime === 'durable' ? 'away' : 'not kept';
-  if (session.delivery.room > 0) return 'got';
+  if (session.delivery.capacity > 0) return 'got';
   return session.delivery.waiting.isFull ? 'queue full' : 'behind';
 }
 
 function groupReport({ group, filter, members }: SharedGroup<GroupMember>): ReceiverReport {
   const ready =
     members.find(({ session }) => session.canTakeMessage) ?? members.find(({ session }) => session.isConnected);
-  const isKept = members.some(({ session, qos }) => qos > 0 && session.lifetime === 'durable');
+  const isStored = members.some(({ session, qos }) => qos > 0 && session.lifetime === 'durable');
   const [first] = members;
-  const absent = isKept ? 'away' : 'nobody';
+  const absent = isStored ? 'away' : 'nobody';
   return {
     clientId: (ready ?? first)?.session.clientId ?? '',
     fate: ready === undefined ? absent : ready.session.canTakeMessage ? 'got' : 'behind',
@@ -126,7 +126,7 @@ function groupReport({ group, filter, members }: SharedGroup<GroupMember>): Rece
 const NAMED_MAX = 10;
 
 /** Formats the local receivers, and the other nodes to which the message is forwarded. */
-export function receiversInWords({ receivers, more }: ReceiversReport, otherNodes: readonly number[]): string {
+export function describeReceivers({ receivers, more }: ReceiversReport, otherNodes: readonly number[]): string {
   const nodes = otherNodes.map((node) => `clients of node ${node}`);
   if (receivers.length + nodes.length === 0) return 'nobody has subscribed to it';
   const named = receivers

@@ -41,7 +41,7 @@ async function mirror(to: number, ...changed: readonly string[]): Promise<void> 
 
 async function expire(...topics: readonly string[]): Promise<void> {
   for (const topicName of topics) {
-    removals.note({ topicName, removedAtMs: 1 });
+    removals.record({ topicName, removedAtMs: 1 });
     removals.write();
   }
   await settled();
@@ -87,8 +87,8 @@ it('After a failure of storage it is tried again a second later, with what expir
 
 it('So many topics wait at most, and a thousand go together', async () => {
   storage = 'away';
-  for (let n = 0; !removals.isFull; n++) removals.note({ topicName: `${n}`, removedAtMs: 1 });
-  expect(() => removals.note({ topicName: 'one more', removedAtMs: 1 })).toThrow('so many removals wait');
+  for (let n = 0; !removals.isFull; n++) removals.record({ topicName: `${n}`, removedAtMs: 1 });
+  expect(() => removals.record({ topicName: 'one more', removedAtMs: 1 })).toThrow('so many removals wait');
   await mirror(10);
   expect(attempts.map(({ length }) => length)).toEqual([1024]);
 });

@@ -23,10 +23,10 @@ export interface ExpiredRemovalsDeps {
 
 const TOPICS_MAX = 65_536;
 /** Maximum tombstones per append. Equals the batch size of the expiry sweep. */
-const TOGETHER_MAX = 1024;
+const BATCH_SIZE_MAX = 1024;
 /** Attempts before backing off. While peers write continuously, each attempt costs an append that may store nothing. */
 const TRIES_IN_A_ROW = 8;
-const REST_MS = 1_000;
+const PAUSE_MS = 1_000;
 
 export class ExpiredRemovals {
   readonly #deps: ExpiredRemovalsDeps;
@@ -36,7 +36,7 @@ export class ExpiredRemovals {
   /** The offset that the mirror must reach before the next attempt. */
   #from = 0;
   #triesLeft = TRIES_IN_A_ROW;
-  #restsUntilMs = Number.NEGATIVE_INFINITY;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: ExpiredRemovalsDeps) {
     this.#deps = deps;
@@ -46,7 +46,7 @@ export class ExpiredRemovals {
     return this.#topics.size >= TOPICS_MAX;
   }
 
-  note({ topicName, removedAtMs }: ExpiredRemoval): void {
+  record({ topicName, removedAtMs }: ExpiredRemoval): void {
     assert(!this.isFull, 'so many removals wait at most');
     this.#topics.set(topicName, removedAtMs);
   }
@@ -66,11 +66,11 @@ export class ExpiredRemovals {
     const { clock, mirroredTo, append } = this.#deps;
     const end = mirroredTo();
     if (this.#topics.size === 0 || this.#state !== 'idle' || end < this.#from) return;
-    if (clock.now() < this.#restsUntilMs) return;
+    if (clock.now() < this.#pausedUntilMs) return;
     const removals: ExpiredRemoval[] = [];
     for (const [topicName, removedAtMs] of this.#topics) {
       removals.push({ topicName, removedAtMs });
-      if (removals.length === TOGETHER_MAX) break;
+      if (removals.length === BATCH_SIZE_MAX) break;
     }
     this.#state = 'appending';
     const failed = () => 'failed' as const;
@@ -91,7 +91,7 @@ export class ExpiredRemovals {
     this.#triesLeft = outcome === 'stored' ? TRIES_IN_A_ROW : this.#triesLeft - 1;
     if (outcome === 'failed' || this.#triesLeft === 0) {
       this.#triesLeft = TRIES_IN_A_ROW;
-      this.#restsUntilMs = this.#deps.clock.now() + REST_MS; // retried at the next write or expiry
+      this.#pausedUntilMs = this.#deps.clock.now() + PAUSE_MS; // retried at the next write or expiry
     }
     this.write(); // the mirror may have advanced meanwhile
   }

@@ -9,10 +9,10 @@ import { StoredMessage } from '../log/stored-message.js';
 import type { RetainedTrie } from './retained-trie.js';
 
 /** Topics per batch, which takes less than a millisecond. A scan of a million topics takes a few minutes. */
-const PORTION = { valuesMax: 1024, visitsMax: 1024 } as const;
-const PORTION_EVERY_MS = 50;
+const BATCH_SIZE = { valuesMax: 1024, visitsMax: 1024 } as const;
+const BATCH_INTERVAL_MS = 50;
 /** Pause between scans. It is cut short if the store is full. */
-const REST_MS = 60_000;
+const PAUSE_MS = 60_000;
 
 export interface ExpirySweepDeps {
   readonly clock: Clock;
@@ -37,11 +37,11 @@ export class ExpirySweep {
   /** Called when a message with an expiry time is retained. */
   expect(): void {
     this.#isNeeded = true;
-    if (this.#state === 'idle') this.#rest();
+    if (this.#state === 'idle') this.#pause();
   }
 
   /** Starts the next scan now, because the store is full. */
-  hurry(): void {
+  expedite(): void {
     if (this.#state === 'resting') this.#begin();
   }
 
@@ -50,9 +50,9 @@ export class ExpirySweep {
     this.#timer?.cancel();
   }
 
-  #rest(): void {
+  #pause(): void {
     this.#state = 'resting';
-    this.#timer = this.#deps.clock.setTimer(REST_MS, () => this.#begin());
+    this.#timer = this.#deps.clock.setTimer(PAUSE_MS, () => this.#begin());
   }
 
   #begin(): void {
@@ -60,19 +60,19 @@ export class ExpirySweep {
     this.#timer?.cancel();
     this.#state = 'under way';
     this.#isNeeded = false;
-    this.#goOn(this.#deps.trie.all());
+    this.#continue(this.#deps.trie.all());
   }
 
-  #goOn(topics: ReturnType<RetainedTrie<Buffer>['all']>): void {
+  #continue(topics: ReturnType<RetainedTrie<Buffer>['all']>): void {
     const { clock, expiryOf, onExpired } = this.#deps;
     const nowMs = clock.wallTime();
-    const { values, state } = topics.next(PORTION);
+    const { values, state } = topics.next(BATCH_SIZE);
     const expiring = values.map((bytes) => new StoredMessage(bytes)).filter((one) => Number.isFinite(expiryOf(one)));
     const expired = expiring.filter((one) => expiryOf(one) <= nowMs);
     if (expired.length < expiring.length) this.#isNeeded = true;
     if (expired.length > 0) onExpired(expired);
-    if (state === 'more') this.#timer = clock.setTimer(PORTION_EVERY_MS, () => this.#goOn(topics));
-    else if (this.#isNeeded) this.#rest();
+    if (state === 'more') this.#timer = clock.setTimer(BATCH_INTERVAL_MS, () => this.#continue(topics));
+    else if (this.#isNeeded) this.#pause();
     else this.#state = 'idle';
   }
 }

@@ -7,33 +7,33 @@
 //     progress.
 
 import type { Logger } from '@robustmq/stdx/logger';
-import type { HeldSubscription, Session } from '../session/session.js';
+import type { ActiveSubscription, Session } from '../session/session.js';
 
 export class PendingRetained {
   readonly #logger: Logger;
   /** Sessions that were loaded from storage and have not connected since. */
   readonly #restored = new WeakSet<Session>();
   /** Subscriptions whose retained messages were all sent, but may not all be acknowledged. */
-  readonly #sent = new WeakMap<Session, HeldSubscription[]>();
+  readonly #sent = new WeakMap<Session, ActiveSubscription[]>();
 
   constructor(logger: Logger) {
     this.#logger = logger;
   }
 
   /** Called when all retained messages for a subscription were sent. */
-  readonly onThrough = (session: Session, held: HeldSubscription): void => {
+  readonly onComplete = (session: Session, held: ActiveSubscription): void => {
     if (held.record.retained !== 'owed') return;
     this.#sent.set(session, [...(this.#sent.get(session) ?? []), held]);
     this.settle(session);
   };
 
   restored(session: Session): void {
-    if (owed(session).length > 0) this.#restored.add(session);
+    if (pending(session).length > 0) this.#restored.add(session);
   }
 
   /** Called when the client connects. Returns the subscriptions whose retained messages must be resent. */
-  started(session: Session): readonly HeldSubscription[] {
-    return this.#restored.delete(session) ? owed(session) : [];
+  started(session: Session): readonly ActiveSubscription[] {
+    return this.#restored.delete(session) ? pending(session) : [];
   }
 
   /**
@@ -47,10 +47,10 @@ export class PendingRetained {
     // Skip subscriptions that were removed or replaced.
     const paid = sent.filter(({ record }) => subscriptions.get(record.topicFilter)?.record === record);
     for (const { record, target } of paid) session.hold({ record: { ...record, retained: undefined }, target });
-    if (paid.length > 0) void session.note(this.#logger, 'subscriptions');
+    if (paid.length > 0) void session.writeChanges(this.#logger, 'subscriptions');
   }
 }
 
-export function owed({ subscriptions }: Session): HeldSubscription[] {
+export function pending({ subscriptions }: Session): ActiveSubscription[] {
   return [...subscriptions.values()].filter(({ record }) => record.retained === 'owed');
 }

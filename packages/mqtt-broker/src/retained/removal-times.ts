@@ -24,7 +24,7 @@ export class RemovalTimes {
     return [...this.#times.keys()];
   }
 
-  note(topicName: string, atMs: number): void {
+  record(topicName: string, atMs: number): void {
     this.#times.delete(topicName); // moves the entry to the end
     this.#times.set(topicName, atMs);
     if (this.#times.size <= REMOVALS_KNOWN) return;

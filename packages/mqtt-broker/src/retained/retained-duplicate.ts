@@ -10,21 +10,21 @@ import { StoredMessage } from '../log/stored-message.js';
 import type { Message } from '../protocol/message.js';
 import type { RetainedStore } from './retained-store.js';
 
-export interface RetainedAgainDeps {
+export interface RetainedDuplicateDeps {
   readonly retained: RetainedStore;
   readonly storage: ShardStorage;
 }
 
 /** Resolves when the packet may be acknowledged. Errors: StorageError. */
-export async function retainAgain(
-  { retained, storage }: RetainedAgainDeps,
+export async function retainDuplicate(
+  { retained, storage }: RetainedDuplicateDeps,
   repeated: Message,
   at: StoredAt & { readonly id: ShardId },
 ): Promise<void> {
   const stored = await readStored(storage, at);
   // Earlier versions recorded no publish time. If the message was also deleted from storage, the topic's current state
   // is treated as newer.
-  await retained.keepOlder(stored ?? repeated, stored?.publishedAtMs ?? at.publishedAtMs ?? 0);
+  await retained.storeOlder(stored ?? repeated, stored?.publishedAtMs ?? at.publishedAtMs ?? 0);
 }
 
 async function readStored(

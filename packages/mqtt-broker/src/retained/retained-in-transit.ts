@@ -5,17 +5,17 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Message } from '../protocol/message.js';
 import { deleteOldest } from './delete-oldest.js';
 
-interface Coming {
+interface InTransit {
   readonly publishedAtMs: number;
   /** The time at which the change was recorded, on the monotonic clock. */
-  readonly notedMs: number;
+  readonly recordedMs: number;
 }
 
 /**
  * Several hundred times the append latency. A change that has not arrived by then was rejected, or its broker has
  * failed.
  */
-const COMES_WITHIN_MS = 5_000;
+const TRANSIT_MS_MAX = 5_000;
 /** Covers one millisecond of changes from a thousand brokers. The oldest entries are evicted. */
 const TOPICS_MAX = 65_536;
 
@@ -23,7 +23,7 @@ export class RetainedInTransit {
   readonly #clock: Clock;
   readonly #changedAtMs: (topicName: string) => number | undefined;
   /** By topic name, oldest entry first. */
-  readonly #topics = new Map<string, Coming>();
+  readonly #topics = new Map<string, InTransit>();
 
   /** `changedAtMs` returns the publish time of a topic's last change in the mirror. */
   constructor(clock: Clock, changedAtMs: (topicName: string) => number | undefined) {
@@ -31,10 +31,10 @@ export class RetainedInTransit {
     this.#changedAtMs = changedAtMs;
   }
 
-  note({ topicName, publishedAtMs }: Pick<Message, 'topicName' | 'publishedAtMs'>): void {
+  record({ topicName, publishedAtMs }: Pick<Message, 'topicName' | 'publishedAtMs'>): void {
     this.#topics.delete(topicName);
     if (this.#changedAtMs(topicName) === publishedAtMs) return; // already in the mirror
-    this.#topics.set(topicName, { publishedAtMs, notedMs: this.#clock.now() });
+    this.#topics.set(topicName, { publishedAtMs, recordedMs: this.#clock.now() });
     if (this.#topics.size > TOPICS_MAX) deleteOldest(this.#topics);
   }
 
@@ -45,10 +45,10 @@ export class RetainedInTransit {
 
   /** Returns whether a change of the topic is still in transit. */
   has(topicName: string): boolean {
-    const coming = this.#topics.get(topicName);
-    if (coming === undefined) return false;
-    const isOver = this.#clock.now() >= coming.notedMs + COMES_WITHIN_MS;
-    if (!isOver && this.#changedAtMs(topicName) !== coming.publishedAtMs) return true;
+    const inTransit = this.#topics.get(topicName);
+    if (inTransit === undefined) return false;
+    const isOver = this.#clock.now() >= inTransit.recordedMs + TRANSIT_MS_MAX;
+    if (!isOver && this.#changedAtMs(topicName) !== inTransit.publishedAtMs) return true;
     this.#topics.delete(topicName);
     return false;
   }
@@ -58,8 +58,8 @@ export class RetainedInTransit {
    * ones.
    */
   forgetBefore(nowMs: number): void {
-    for (const { notedMs } of this.#topics.values()) {
-      if (notedMs >= nowMs) return;
+    for (const { recordedMs } of this.#topics.values()) {
+      if (recordedMs >= nowMs) return;
       deleteOldest(this.#topics);
     }
   }

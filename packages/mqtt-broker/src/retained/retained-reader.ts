@@ -18,25 +18,25 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
-import type { SubscriptionTerms } from '../delivery/session-delivery.js';
+import type { SubscriptionGrant } from '../delivery/session-delivery.js';
 import { StoredMessage } from '../log/stored-message.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { HeldSubscription, Session } from '../session/session.js';
+import type { ActiveSubscription, Session } from '../session/session.js';
 import type { RetainedStore } from './retained-store.js';
 import type { RetainedMatch } from './retained-trie.js';
 
 /** Trie nodes visited per event-loop iteration, whether they match or not. Takes about a millisecond. */
-const VISITS_PER_TURN = 8192;
+const VISITS_PER_ITERATION = 8192;
 
 /** Nodes visited between two clock checks. */
-const VISITS_PER_LOOK = 512;
-assert(VISITS_PER_LOOK < VISITS_PER_TURN, 'a turn looks at the time before it has done its share');
+const VISITS_PER_CLOCK_CHECK = 512;
+assert(VISITS_PER_CLOCK_CHECK < VISITS_PER_ITERATION, 'a turn looks at the time before it has done its share');
 
 /** Message bytes written to outboxes per event-loop iteration. One message may exceed the limit. */
-const BYTES_PER_TURN = 1024 * 1024;
+const BYTES_PER_ITERATION = 1024 * 1024;
 
 /** Time limit per event-loop iteration. Needed because code that is not yet optimized runs thirty times slower. */
-const TURN_MS = 2;
+const ITERATION_MS = 2;
 
 /** Messages sent to one session before the next session is served. */
 const PAGE_MESSAGES = 64;
@@ -52,9 +52,9 @@ interface Budget {
 interface Reading {
   /** The topic filter without a prefix such as `$share/`. */
   readonly topicFilter: string;
-  readonly subscription: HeldSubscription;
+  readonly subscription: ActiveSubscription;
   readonly match: RetainedMatch<Buffer>;
-  readonly terms: SubscriptionTerms;
+  readonly terms: SubscriptionGrant;
   /** The current page of matches. `at` is the index of the next message to send. */
   page: readonly Buffer[];
   at: number;
@@ -74,7 +74,7 @@ export interface RetainedReaderDeps {
   readonly clock: Clock;
   readonly options: { readonly retainedPageMessages: number };
   /** Called when all retained messages for a subscription were sent. */
-  readonly onThrough: (session: Session, subscription: HeldSubscription) => void;
+  readonly onComplete: (session: Session, subscription: ActiveSubscription) => void;
 }
 
 export class RetainedReader {
@@ -90,7 +90,7 @@ export class RetainedReader {
   }
 
   /** Starts sending the retained messages that match the subscription. SUBACK must already be in the outbox. */
-  begin(session: Session, subscription: HeldSubscription): void {
+  begin(session: Session, subscription: ActiveSubscription): void {
     const { identifier, qos } = subscription.record;
     const { filter: topicFilter } = subscription.target;
     const reading: Reading = {
@@ -143,25 +143,25 @@ export class RetainedReader {
     if (this.#turns === 'coming' || this.#due.size === 0) return;
     this.#turns = 'coming';
     this.#deps.clock.setImmediate(() => {
-      this.#turn();
+      this.#iterate();
       this.#turns = 'none';
       this.#next();
     });
   }
 
-  #turn(): void {
+  #iterate(): void {
     const { clock, options } = this.#deps;
-    const share: Budget = {
+    const budget: Budget = {
       messages: options.retainedPageMessages,
-      bytes: BYTES_PER_TURN,
-      visits: VISITS_PER_TURN,
-      endsAtMs: clock.now() + TURN_MS,
+      bytes: BYTES_PER_ITERATION,
+      visits: VISITS_PER_ITERATION,
+      endsAtMs: clock.now() + ITERATION_MS,
     };
     // A session with more to read is requeued at the end.
     for (const session of this.#due) {
       this.#due.delete(session);
-      if (this.#reading(session, share) === 'more') this.#due.add(session);
-      if (this.#isSpent(share)) return; // all sessions share the budget
+      if (this.#reading(session, budget) === 'more') this.#due.add(session);
+      if (this.#isSpent(budget)) return; // all sessions share the budget
     }
   }
 
@@ -172,24 +172,24 @@ export class RetainedReader {
   /**
    * Sends one page, or as much of it as the budget allows. Returns `idle` if the session is done or waits for resume().
    */
-  #reading(session: Session, share: Budget): 'more' | 'idle' {
+  #reading(session: Session, budget: Budget): 'more' | 'idle' {
     const readings = this.#readings.get(session);
     const reading = readings?.find(({ rest }) => rest !== 'later');
     if (readings === undefined || reading === undefined) return 'idle';
     if (reading.at === reading.page.length && reading.rest === 'more') {
       const limits = {
-        valuesMax: Math.min(PAGE_MESSAGES, share.messages),
-        visitsMax: Math.min(VISITS_PER_LOOK, share.visits),
+        valuesMax: Math.min(PAGE_MESSAGES, budget.messages),
+        visitsMax: Math.min(VISITS_PER_CLOCK_CHECK, budget.visits),
       };
       const { values, visits, state } = reading.match.next(limits);
-      share.visits -= visits;
-      assert(share.visits >= 0, 'no page visits more topics than its turn has left');
+      budget.visits -= visits;
+      assert(budget.visits >= 0, 'no page visits more topics than its turn has left');
       reading.page = values;
       reading.at = 0;
       reading.rest = state;
       reading.waited = 'no';
     }
-    const outcome = this.#sendPage(session, reading, share);
+    const outcome = this.#sendPage(session, reading, budget);
     assert(reading.at <= reading.page.length, 'a page is read to its end');
     if (reading.at < reading.page.length) reading.waited = 'yes';
     if (outcome === 'blocked') {
@@ -197,17 +197,17 @@ export class RetainedReader {
       return 'idle'; // resume() is called when the client is unblocked
     }
     if (reading.at === reading.page.length && reading.rest === 'done') {
-      if (reading.replaced.length > 0) void this.#lookLater(session, reading);
+      if (reading.replaced.length > 0) void this.#scheduleCheck(session, reading);
       else {
         readings.splice(readings.indexOf(reading), 1);
         if (readings.length === 0) this.#readings.delete(session);
-        this.#deps.onThrough(session, reading.subscription);
+        this.#deps.onComplete(session, reading.subscription);
       }
     }
     return readings.length === 0 ? 'idle' : 'more';
   }
 
-  async #lookLater(session: Session, reading: Reading): Promise<void> {
+  async #scheduleCheck(session: Session, reading: Reading): Promise<void> {
     reading.rest = 'later';
     if ((await this.#deps.retained.allKnown()) === 'closed') return;
     if (this.#readings.get(session)?.includes(reading) !== true) return; // the subscription was removed
@@ -219,17 +219,17 @@ export class RetainedReader {
     this.resume(session);
   }
 
-  #sendPage(session: Session, reading: Reading, share: Budget): 'through' | 'blocked' {
+  #sendPage(session: Session, reading: Reading, budget: Budget): 'through' | 'blocked' {
     const nowMs = this.#deps.clock.wallTime();
     while (reading.at < reading.page.length) {
       const stored = this.#stillDue(reading);
       if (stored !== undefined) {
         if (this.#sendNext(session, reading, { stored, nowMs }) === 'blocked') return 'blocked';
-        share.bytes -= stored.bytes.length;
+        budget.bytes -= stored.bytes.length;
       }
       reading.at++;
-      share.messages--;
-      if (this.#isSpent(share)) return 'through'; // checked last, to guarantee progress
+      budget.messages--;
+      if (this.#isSpent(budget)) return 'through'; // checked last, to guarantee progress
     }
     return 'through';
   }
@@ -262,11 +262,11 @@ export class RetainedReader {
     return 'done';
   }
 
-  #send(session: Session, terms: SubscriptionTerms, message: OutgoingMessage): 'done' | 'blocked' {
+  #send(session: Session, terms: SubscriptionGrant, message: OutgoingMessage): 'done' | 'blocked' {
     if (lowerQoS(message.qos, terms.qos) === 0) {
       return sendQoS0(session.link?.port, { message, terms }, this.#deps.stats) === 'refused' ? 'blocked' : 'done';
     }
-    if (session.delivery.room === 0) return 'blocked';
+    if (session.delivery.capacity === 0) return 'blocked';
     session.delivery.deliver(message, terms);
     return 'done';
   }

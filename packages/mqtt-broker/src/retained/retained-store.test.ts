@@ -33,22 +33,22 @@ function published(store: RetainedStore, payload: string): Message {
 
 test('what was published right behind a removal is newer, however long storage took for the removal', async () => {
   const store = await open();
-  const isRemoved = store.keep(published(store, ''));
+  const isRemoved = store.store(published(store, ''));
   const next = published(store, 'next');
   clock.advance(10);
   await isRemoved;
   const again = await open();
-  await again.keepOlder(next, next.publishedAtMs);
+  await again.storeOlder(next, next.publishedAtMs);
   expect(again.get('t')?.payload.toString()).toBe('next');
 });
 
 test('a removal that is repeated removes also where others retain messages', async () => {
   const store = await open();
-  await store.keep(published(store, 'old'));
+  await store.store(published(store, 'old'));
   const removal = published(store, '');
   const again = await open();
   again.follow();
-  await again.keepOlder(removal, removal.publishedAtMs);
+  await again.storeOlder(removal, removal.publishedAtMs);
   again.unfollow();
   expect((await open()).get('t')).toBeUndefined();
 });
@@ -56,16 +56,16 @@ test('a removal that is repeated removes also where others retain messages', asy
 test('the time of a topic does not stay ahead after a clock that was', async () => {
   const store = await open();
   const nowMs = clock.wallTime();
-  await store.keep({ ...published(store, 'an hour ahead'), publishedAtMs: nowMs + 3_600_000 });
+  await store.store({ ...published(store, 'an hour ahead'), publishedAtMs: nowMs + 3_600_000 });
   expect(published(store, 'right').publishedAtMs).toBe(nowMs);
-  await store.keep({ ...published(store, 'a moment ahead'), publishedAtMs: nowMs + 5 });
+  await store.store({ ...published(store, 'a moment ahead'), publishedAtMs: nowMs + 5 });
   expect(published(store, 'later').publishedAtMs).toBe(nowMs + 6);
 });
 
 test('a message that has expired is gone since then, not since somebody noticed', async () => {
   const store = await open();
   const expiresAtMs = clock.wallTime() + 1_000;
-  await store.keep({ ...published(store, 'brief'), expiresAtMs });
+  await store.store({ ...published(store, 'brief'), expiresAtMs });
   clock.advance(60_000);
   const expired = store.get('t');
   if (expired !== undefined) store.expire(expired);
@@ -75,21 +75,21 @@ test('a message that has expired is gone since then, not since somebody noticed'
 test.each(['t', '$t'])('a message that has expired is removed though nobody subscribes: %s', async (topicName) => {
   const store = await open();
   const expiresAtMs = clock.wallTime() + 1_000;
-  await store.keep({ ...published(store, 'brief'), topicName, expiresAtMs });
-  await store.keep({ ...published(store, 'stays'), topicName: 'other' });
+  await store.store({ ...published(store, 'brief'), topicName, expiresAtMs });
+  await store.store({ ...published(store, 'stays'), topicName: 'other' });
   await clock.advanceAndSettle('2m');
   expect([store.size, (await open()).size]).toEqual([1, 1]);
-  await store.quiet();
+  await store.whenIdle();
 });
 
 test('expired messages make room as soon as there is none', async () => {
   const store = await open();
   const expiresAtMs = clock.wallTime() + 1_000;
-  for (let n = 0; n < 10; n++) await store.keep({ ...published(store, 'brief'), topicName: `t/${n}`, expiresAtMs });
+  for (let n = 0; n < 10; n++) await store.store({ ...published(store, 'brief'), topicName: `t/${n}`, expiresAtMs });
   await clock.advanceAndSettle('2s');
   expect(store.admits(published(store, 'refused'))).toBe('full');
   expect(store.admits(published(store, 'next'))).toBe('room');
-  await store.quiet();
+  await store.whenIdle();
 });
 
 test.each([
@@ -103,14 +103,14 @@ test.each([
     const other = await open();
     store.follow();
     other.follow();
-    await store.keep({ ...published(store, 'brief'), expiresAtMs: clock.wallTime() + 1_000 });
+    await store.store({ ...published(store, 'brief'), expiresAtMs: clock.wallTime() + 1_000 });
     await clock.advanceAndSettle('2s');
     let go = () => {};
     own.readsWaitFor = new Promise((resolve) => {
       go = resolve;
     });
     own.readsHeldOf = '/retained';
-    await other.keep({ ...published(other, 'newer'), topicName });
+    await other.store({ ...published(other, 'newer'), topicName });
     const expired = store.get('t');
     if (expired !== undefined) store.expire(expired);
     await clock.advanceAndSettle(20);
@@ -126,6 +126,6 @@ test.each([
 
 test('what is retained keeps no more in memory than itself, also after a restart', async () => {
   const store = await open();
-  await store.keep(published(store, 'a small one'));
+  await store.store(published(store, 'a small one'));
   for (const one of [store, await open()]) expect(one.get('t')?.payload.buffer.byteLength).toBeLessThan(100);
 });

@@ -47,7 +47,7 @@ interface Change {
   readonly retained: Buffer | undefined;
 }
 
-interface Keep extends Change {
+interface StoreCallbacks extends Change {
   readonly resolve: (done?: Promise<void>) => void;
   readonly reject: (error: unknown) => void;
   /** The promise that `resolve` and `reject` settle. */
@@ -58,7 +58,7 @@ interface Keep extends Change {
 /** The pending changes of one topic. */
 interface Changes {
   count: number;
-  last: Keep;
+  last: StoreCallbacks;
 }
 
 export interface RetainedStoreDeps extends MirroredShardDeps {
@@ -80,7 +80,7 @@ export class RetainedStore {
   readonly #deps: RetainedStoreDeps;
   /** Holds encoded messages (stored-message.ts). They are decoded for each delivery, and the result is not cached. */
   readonly #trie = new RetainedTrie<Buffer>();
-  readonly #shard: MirroredShard<Keep>;
+  readonly #shard: MirroredShard<StoreCallbacks>;
   readonly #sweep: ExpirySweep;
   readonly #shown = new Set<string>();
   readonly #removals = new RemovalTimes();
@@ -92,14 +92,14 @@ export class RetainedStore {
   /** Pending writes, by topic. */
   readonly #changes = new Map<string, Changes>();
   /** Messages from peers that local subscribers have received, but that are not in the trie yet. */
-  readonly #coming: RetainedInTransit;
+  readonly #inTransit: RetainedInTransit;
   readonly #expired: ExpiredRemovals;
   /** Resolves when the peers have stored their pending retained messages. */
-  #isKeptElsewhere = () => Promise.resolve();
-  #question: Promise<void> | undefined;
+  #awaitPeerWrites = () => Promise.resolve();
+  #peerBarrier: Promise<void> | undefined;
   #bytes = 0;
   #state: 'open' | 'closed' = 'open';
-  #nextLook: Promise<'known' | 'closed'> | undefined;
+  #nextCheck: Promise<'known' | 'closed'> | undefined;
   /** Number of messages that were not retained because of a limit. */
   refused = 0;
 
@@ -112,18 +112,18 @@ export class RetainedStore {
       mirror: {
         onRecord: (record) => this.#onRecord(record),
         onPage: () => this.#expired.write(),
-        onKept: ({ topicName, resolve }) => {
+        onStored: ({ topicName, resolve }) => {
           this.#countOut(topicName);
           resolve();
         },
-        onFailed: (keep, error) => this.#onFailed(keep, error),
+        onFailed: (store, error) => this.#onFailed(store, error),
         onOverdue: ({ onOverdue }) => onOverdue?.(),
       },
     });
     const onExpired = (expired: readonly StoredMessage[]) => this.expire(...expired);
     const expiryOf = (message: StoredMessage) => this.expiryOf(message);
     this.#sweep = new ExpirySweep({ clock: deps.clock, trie: this.#trie, expiryOf, onExpired });
-    this.#coming = new RetainedInTransit(deps.clock, (topicName) => this.changedAtMs(topicName));
+    this.#inTransit = new RetainedInTransit(deps.clock, (topicName) => this.changedAtMs(topicName));
     this.#expired = new ExpiredRemovals({
       clock: deps.clock,
       mirroredTo: () => this.#shard.mirroredTo,
@@ -143,8 +143,8 @@ export class RetainedStore {
    * Starts following the changes made by peers. `isKept` resolves when the peers have stored their pending retained
    * messages.
    */
-  follow(isKept = () => Promise.resolve()): void {
-    this.#isKeptElsewhere = isKept;
+  follow(isStored = () => Promise.resolve()): void {
+    this.#awaitPeerWrites = isStored;
     this.#shard.share();
   }
 
@@ -159,18 +159,18 @@ export class RetainedStore {
    */
   #mirrored(): Promise<void> {
     if (!this.#shard.isShared) return Promise.resolve();
-    this.#question ??= new Promise<void>((ask) => this.#deps.clock.setImmediate(ask)).then(() => {
-      this.#question = undefined;
+    this.#peerBarrier ??= new Promise<void>((ask) => this.#deps.clock.setImmediate(ask)).then(() => {
+      this.#peerBarrier = undefined;
       return this.#mirrorAll();
     });
-    return this.#question;
+    return this.#peerBarrier;
   }
 
   async #mirrorAll(): Promise<void> {
-    const askedMs = this.#deps.clock.now();
-    await this.#isKeptElsewhere();
+    const requestedMs = this.#deps.clock.now();
+    await this.#awaitPeerWrites();
     await this.#shard.caughtUp();
-    this.#coming.forgetBefore(askedMs);
+    this.#inTransit.forgetBefore(requestedMs);
   }
 
   get size(): number {
@@ -199,7 +199,7 @@ export class RetainedStore {
     const freed =
       replaced === undefined || this.#shown.has(message.topicName) ? 0 : sizeOf(message.topicName, replaced);
     if (!full && this.#bytes - freed + sizeOf(message.topicName, message.payload) <= retainedBytesMax) return 'room';
-    this.#sweep.hurry();
+    this.#sweep.expedite();
     this.refused++;
     this.#deps.reached.reached('retained', {
       topic: message.topicName,
@@ -219,7 +219,7 @@ export class RetainedStore {
    * Resolves when the message is stored, or when the topic's message is removed if the payload is empty. [MQTT-3.3.1-6]
    * For `onOverdue`, see ShardAppenderHandler.
    */
-  keep(message: Message, onOverdue?: () => void): Promise<void> {
+  store(message: Message, onOverdue?: () => void): Promise<void> {
     return this.#change(changeOf(message), onOverdue);
   }
 
@@ -253,13 +253,13 @@ export class RetainedStore {
     const current = this.get(topicName);
     if (current !== undefined) follow(current.publishedAtMs, current.qos);
     else follow(this.#removals.get(topicName) ?? 0, 2);
-    const coming = this.#changes.get(topicName)?.last;
-    if (coming !== undefined) follow(coming.publishedAtMs, coming.qos);
+    const inTransit = this.#changes.get(topicName)?.last;
+    if (inTransit !== undefined) follow(inTransit.publishedAtMs, inTransit.qos);
     return timeMs;
   }
 
   /** Records that the message came from a retransmitted packet. */
-  noteRepeat({ topicName, publisherId }: Message): void {
+  recordRepeat({ topicName, publisherId }: Message): void {
     this.#repeats.set(topicName, publisherId);
     if (this.#repeats.size > REPEATS_KNOWN) deleteOldest(this.#repeats);
     assert(this.#repeats.size <= REPEATS_KNOWN, 'so many repetitions are remembered');
@@ -274,7 +274,7 @@ export class RetainedStore {
    * Retains a message that may be older than the topic's current message. Never overwrites a change made after
    * `sinceMs`. Errors: StorageError.
    */
-  async keepOlder(message: Message, sinceMs: number): Promise<void> {
+  async storeOlder(message: Message, sinceMs: number): Promise<void> {
     const { topicName } = message;
     for (;;) {
       await this.#mirrored();
@@ -331,7 +331,7 @@ export class RetainedStore {
       }
       const removal = this.#expireOne(message);
       // A tombstone would also delete a pending replacement.
-      if (removal !== undefined && !this.#changes.has(removal.topicName)) this.#expired.note(removal);
+      if (removal !== undefined && !this.#changes.has(removal.topicName)) this.#expired.record(removal);
     }
     this.#expired.write();
   }
@@ -341,7 +341,7 @@ export class RetainedStore {
     if (this.bytesOf(topicName) !== bytes) return undefined;
     // Use the expiry time rather than the current time, because a message published in between is newer.
     const removedAtMs = Math.min(this.expiryOf(message), this.#deps.clock.wallTime());
-    this.#removals.note(topicName, removedAtMs);
+    this.#removals.record(topicName, removedAtMs);
     this.#mirror(topicName, undefined);
     this.#shown.delete(topicName);
     assert(this.#shown.size <= this.#trie.size, 'what is shown is retained');
@@ -354,7 +354,7 @@ export class RetainedStore {
   }
 
   /** Like `settled()`, but returns undefined if no write is pending. */
-  keeping(): Promise<void> | undefined {
+  pendingWrites(): Promise<void> | undefined {
     return this.#shard.isBusy ? this.settled() : undefined;
   }
 
@@ -371,14 +371,14 @@ export class RetainedStore {
 
   /** Resolves when the trie contains all messages retained so far. Has no timeout. */
   allKnown(): Promise<'known' | 'closed'> {
-    this.#nextLook ??= this.#look();
-    return this.#nextLook;
+    this.#nextCheck ??= this.#check();
+    return this.#nextCheck;
   }
 
   /** Performs one check for all callers within one second. */
-  async #look(): Promise<'known' | 'closed'> {
+  async #check(): Promise<'known' | 'closed'> {
     await pause(this.#deps.clock, SUBSCRIBERS_WAIT_MS);
-    this.#nextLook = undefined; // later callers need a new check
+    this.#nextCheck = undefined; // later callers need a new check
     if (this.#state === 'closed') return 'closed';
     try {
       await this.settled();
@@ -390,11 +390,11 @@ export class RetainedStore {
   }
 
   /** Closes the store, and resolves when no write is pending. Messages that expire afterwards are not removed. */
-  quiet(): Promise<void> {
+  whenIdle(): Promise<void> {
     this.#state = 'closed';
     this.#sweep.close();
     this.#expired.close();
-    return this.#shard.quiet();
+    return this.#shard.whenIdle();
   }
 
   /** Returns the encoded retained message of the topic. The buffer identity changes when the message is replaced. */
@@ -403,13 +403,13 @@ export class RetainedStore {
   }
 
   /** Records that local subscribers have received a message that a peer is retaining. */
-  noteComing(message: Message): void {
-    this.#coming.note(message);
+  recordInTransit(message: Message): void {
+    this.#inTransit.record(message);
   }
 
   /** Returns whether subscribers may have received a newer message than the one in the trie. */
   isBeingReplaced(topicName: string): boolean {
-    return this.#changes.has(topicName) || this.#coming.has(topicName);
+    return this.#changes.has(topicName) || this.#inTransit.has(topicName);
   }
 
   /** Returns whether the topic's message was replaced or removed after `timeMs`. */
@@ -456,24 +456,24 @@ export class RetainedStore {
   }
 
   /** Returns the messages of the first matching topics, sorted level by level. */
-  first(query: FirstTopicsQuery<Buffer>, portions: SharedPortions): Promise<readonly Buffer[]> {
-    return firstTopics(this.#trie.root, query, portions);
+  first(query: FirstTopicsQuery<Buffer>, timeSlices: SharedPortions): Promise<readonly Buffer[]> {
+    return firstTopics(this.#trie.root, query, timeSlices);
   }
 
   /** Resolves when the change is stored, or a later change of the topic has superseded it. */
   #change(change: Change, onOverdue?: () => void): Promise<void> {
     const { topicName } = change;
-    const keep = keepOf(change, onOverdue);
+    const store = storeCallbacksOf(change, onOverdue);
     this.#repeats.delete(topicName);
     this.#expired.forget(topicName); // the tombstone would also delete this change
     const changes = this.#changes.get(topicName);
-    if (changes === undefined) this.#changes.set(topicName, { count: 1, last: keep });
+    if (changes === undefined) this.#changes.set(topicName, { count: 1, last: store });
     else {
       changes.count++;
-      changes.last = keep;
+      changes.last = store;
     }
-    this.#shard.append(recordOf(change), keep);
-    return keep.done;
+    this.#shard.append(recordOf(change), store);
+    return store.done;
   }
 
   #countOut(topicName: string): void {
@@ -487,29 +487,29 @@ export class RetainedStore {
    * Reporting the failure would make the publisher resend its message, which would overwrite the later change. The
    * write may also only appear to have failed, because compaction keeps only the last record of each topic.
    */
-  #onFailed(keep: Keep, error: unknown): void {
-    const { topicName, resolve, reject } = keep;
+  #onFailed(store: StoreCallbacks, error: unknown): void {
+    const { topicName, resolve, reject } = store;
     const last = this.#changes.get(topicName)?.last;
     this.#countOut(topicName);
-    if (last === undefined || last === keep) reject(error);
+    if (last === undefined || last === store) reject(error);
     else resolve(last.done);
   }
 
   #onRecord(record: KeyedRecord): void {
     const { key, payload } = record;
     if (!this.#changes.has(key)) this.#repeats.delete(key); // a peer made the change
-    if (payload.length === 0) this.#removals.note(key, timeOfRemoval(record));
+    if (payload.length === 0) this.#removals.record(key, timeOfRemoval(record));
     try {
-      this.#mirrorKept(key, payload.length === 0 ? undefined : new StoredMessage(payload).bytes); // throws if invalid
+      this.#mirrorStored(key, payload.length === 0 ? undefined : new StoredMessage(payload).bytes); // throws if invalid
     } catch (error) {
       this.#deps.logger.error({ topic: key, error: errorMessage(error) }, 'a retained message cannot be read; skipped');
     }
     this.#expired.forget(key);
-    this.#coming.onChange(key);
+    this.#inTransit.onChange(key);
   }
 
   /** Applies a stored change, replacing any memory-only message of the topic. */
-  #mirrorKept(topicName: string, retained: Buffer | undefined): void {
+  #mirrorStored(topicName: string, retained: Buffer | undefined): void {
     if (this.#shown.has(topicName)) {
       this.#mirror(topicName, undefined);
       this.#shown.delete(topicName); // deleted last, because the message was not counted in #bytes
@@ -543,8 +543,8 @@ function recordOf({ topicName, publishedAtMs, retained }: Change): KeyedAppend {
   return retained === undefined ? removalRecord(topicName, publishedAtMs) : { key: topicName, payload: retained };
 }
 
-function keepOf(change: Change, onOverdue: Keep['onOverdue']): Keep {
-  let settle!: Pick<Keep, 'resolve' | 'reject'>; // assigned synchronously below
+function storeCallbacksOf(change: Change, onOverdue: StoreCallbacks['onOverdue']): StoreCallbacks {
+  let settle!: Pick<StoreCallbacks, 'resolve' | 'reject'>; // assigned synchronously below
   const done = new Promise<void>((resolve, reject) => {
     settle = { resolve, reject };
   });

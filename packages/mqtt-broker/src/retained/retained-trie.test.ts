@@ -54,7 +54,7 @@ describe('RetainedTrie', () => {
   });
 
   it('counts what matches, and finds the first topics in their order, also behind one that is gone', async () => {
-    const portions = new SharedPortions(systemClock);
+    const timeSlices = new SharedPortions(systemClock);
     const levelsOf = (name: string) => name.split('/');
     const inOrder = (one: string, other: string) => {
       const [these, those] = [levelsOf(one), levelsOf(other)];
@@ -73,7 +73,7 @@ describe('RetainedTrie', () => {
         expect(await trie.match(filter).count(systemClock)).toBe(matching.length);
         const isWanted = (name: string) => name !== 'a/b';
         const expected = matching.filter((name) => isWanted(name) && (after === undefined || inOrder(name, after) > 0));
-        const found = await firstTopics(trie.root, { filter, after, limit, isWanted }, portions);
+        const found = await firstTopics(trie.root, { filter, after, limit, isWanted }, timeSlices);
         expect(found).toEqual(expected.sort(inOrder).slice(0, limit));
       }),
       { numRuns: 1000 },
@@ -82,7 +82,7 @@ describe('RetainedTrie', () => {
     for (let i = 999; i >= 0; i--) wide.set(`${i}/x`, i);
     wide.set('999/y', 1000); // after the first sorted batch
     const only = { filter: '+/y', after: undefined, limit: 1, isWanted: () => true };
-    expect(await firstTopics(wide.root, only, portions)).toEqual([1000]);
+    expect(await firstTopics(wide.root, only, timeSlices)).toEqual([1000]);
   });
 
   it('keeps to the bounds of a page', () => {

@@ -150,7 +150,7 @@ export class RetainedMatch<Value> {
   async count(clock: Pick<Clock, 'setImmediate'>): Promise<number> {
     let visits = 0;
     for (let step = this.#steps.at(-1); step !== undefined; step = this.#steps.at(-1)) {
-      if (++visits % COUNTED_IN_A_TURN === 0) await nextTurn(clock);
+      if (++visits % COUNTED_PER_ITERATION === 0) await nextTurn(clock);
       this.#advance(step, undefined);
     }
     return this.#counted;
@@ -196,7 +196,7 @@ export class RetainedMatch<Value> {
 }
 
 /** Nodes visited per event-loop iteration while counting. Takes less than a millisecond. */
-const COUNTED_IN_A_TURN = 2048;
+const COUNTED_PER_ITERATION = 2048;
 export const SINGLE = '+';
 export const MULTI = '#';
 

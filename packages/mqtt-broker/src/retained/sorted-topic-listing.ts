@@ -29,24 +29,24 @@ interface Branch<Value> {
   sorted: readonly RetainedNode<Value>[];
   next: number;
   /** Number of children to sort in the next batch. */
-  portion: number;
+  batchSize: number;
   state: 'more' | 'all sorted';
 }
 
 /** Minimum size of the first sorted batch, and the growth factor for later batches. */
-const PORTION = { least: 64, grows: 8 } as const;
+const BATCH_FACTOR = { least: 64, grows: 8 } as const;
 const byLevel = (one: { readonly level: string }, other: { readonly level: string }): number =>
   one.level < other.level ? -1 : 1;
 
 export async function firstTopics<Value>(
   root: RetainedNode<Value>,
   { filter, after, limit, isWanted }: FirstTopicsQuery<Value>,
-  portions: SharedPortions,
+  timeSlices: SharedPortions,
 ): Promise<readonly Value[]> {
   const levels = filter.split('/');
   const begin = after?.split('/');
   const branchAt = (node: RetainedNode<Value>, place: Pick<Branch<Value>, 'level' | 'depth' | 'from'>) => ({
-    ...{ node, ...place, sorted: [], next: 0, portion: Math.max(limit, PORTION.least) },
+    ...{ node, ...place, sorted: [], next: 0, batchSize: Math.max(limit, BATCH_FACTOR.least) },
     state: 'more' as const,
   });
   const found: Value[] = [];
@@ -54,7 +54,7 @@ export async function firstTopics<Value>(
   for (let branch = branches.at(-1); branch !== undefined && found.length < limit; branch = branches.at(-1)) {
     if (branch.next === branch.sorted.length) {
       if (branch.state === 'all sorted') branches.pop();
-      else await sortNext(branch, at(levels, branch.depth), portions);
+      else await sortNext(branch, at(levels, branch.depth), timeSlices);
       continue;
     }
     const node = at(branch.sorted, branch.next++);
@@ -71,8 +71,8 @@ export async function firstTopics<Value>(
 }
 
 /** Selects the next batch of children in sorted order. */
-async function sortNext<Value>(branch: Branch<Value>, wanted: string, portions: SharedPortions): Promise<void> {
-  const { node, from, level, sorted, portion } = branch;
+async function sortNext<Value>(branch: Branch<Value>, wanted: string, timeSlices: SharedPortions): Promise<void> {
+  const { node, from, level, sorted, batchSize } = branch;
   branch.next = 0;
   if (wanted !== SINGLE && wanted !== MULTI) {
     const child = node.child(wanted);
@@ -81,15 +81,15 @@ async function sortNext<Value>(branch: Branch<Value>, wanted: string, portions: 
     return;
   }
   const last = sorted.at(-1)?.level;
-  const first = new TopK<RetainedNode<Value>>(portion, byLevel);
+  const first = new TopK<RetainedNode<Value>>(batchSize, byLevel);
   let count = 0;
-  await portions.visit(node.children(), (child) => {
+  await timeSlices.visit(node.children(), (child) => {
     if (last === undefined ? from !== undefined && child.level < from : child.level <= last) return;
     if (level === 0 && child.level.startsWith('$')) return; // wildcards do not match `$` [MQTT-4.7.2-1]
     count++;
     first.offer(child);
   });
   branch.sorted = first.items;
-  branch.state = count > portion ? 'more' : 'all sorted';
-  branch.portion = portion * PORTION.grows;
+  branch.state = count > batchSize ? 'more' : 'all sorted';
+  branch.batchSize = batchSize * BATCH_FACTOR.grows;
 }

@@ -18,13 +18,13 @@ export class FilterSubscribers<Session extends Subscriber> {
   /** The value of `Presence.changes` when `#receivers` was built. */
   #asOf = 0;
   /** Number of subscriptions that require messages to be stored: those of persistent sessions at QoS 1 or 2. */
-  kept = 0;
+  storedCount = 0;
   /** Caller-owned data, dropped with the filter's last subscription. */
   attachment: unknown = undefined;
 
   constructor(first: Subscription<Session>) {
     this.#only = first;
-    if (isKept(first)) this.kept++;
+    if (isStored(first)) this.storedCount++;
   }
 
   get size(): number {
@@ -34,15 +34,15 @@ export class FilterSubscribers<Session extends Subscriber> {
   set(subscription: Subscription<Session>): 'added' | 'replaced' {
     this.#receivers = undefined;
     const before = this.of(subscription.session);
-    if (before !== undefined && isKept(before)) this.kept--;
-    if (isKept(subscription)) this.kept++;
+    if (before !== undefined && isStored(before)) this.storedCount--;
+    if (isStored(subscription)) this.storedCount++;
     if (this.#many === undefined && (this.#only === undefined || before !== undefined)) this.#only = subscription;
     else {
       this.#many ??= new SubscriberLists(this.#only);
       this.#only = undefined;
       this.#many.set(subscription);
     }
-    assert(this.kept <= this.size, 'messages are kept for those who subscribe');
+    assert(this.storedCount <= this.size, 'messages are kept for those who subscribe');
     return before === undefined ? 'added' : 'replaced';
   }
 
@@ -50,10 +50,10 @@ export class FilterSubscribers<Session extends Subscriber> {
     const before = this.of(session);
     if (before === undefined) return false;
     this.#receivers = undefined;
-    if (isKept(before)) this.kept--;
+    if (isStored(before)) this.storedCount--;
     this.#only = undefined;
     this.#many?.delete(session);
-    assert(this.kept >= 0 && this.kept <= this.size, 'messages are kept for those who subscribe');
+    assert(this.storedCount >= 0 && this.storedCount <= this.size, 'messages are kept for those who subscribe');
     return true;
   }
 
@@ -96,58 +96,58 @@ class SubscriberLists<Session extends Subscriber> {
   }
 
   of(session: Session): Subscription<Session> | undefined {
-    const place = this.#indexes.get(session);
-    return place === undefined ? undefined : this.#subscriptions[place];
+    const position = this.#indexes.get(session);
+    return position === undefined ? undefined : this.#subscriptions[position];
   }
 
   set(subscription: Subscription<Session>): void {
     const { session } = subscription;
-    const place = this.#indexes.get(session) ?? this.#subscriptions.length;
-    this.#indexes.set(session, place);
-    this.#put(place, subscription, undefined);
+    const position = this.#indexes.get(session) ?? this.#subscriptions.length;
+    this.#indexes.set(session, position);
+    this.#put(position, subscription, undefined);
     assert(this.#indexes.size === this.#subscriptions.length, 'a subscriber has one place in the lists');
   }
 
-  #put(place: number, subscription: Subscription<Session>, receiver: Receiver<Session> | undefined): void {
-    assert(subscription.session.seat !== NO_SLOT, 'who subscribes has a seat, by which it is known to be here');
-    if (place === this.#slots.length) {
-      const larger = new Uint32Array(place * 2);
+  #put(position: number, subscription: Subscription<Session>, receiver: Receiver<Session> | undefined): void {
+    assert(subscription.session.slot !== NO_SLOT, 'who subscribes has a seat, by which it is known to be here');
+    if (position === this.#slots.length) {
+      const larger = new Uint32Array(position * 2);
       larger.set(this.#slots);
       this.#slots = larger;
     }
-    this.#subscriptions[place] = subscription;
-    this.#receivers[place] = receiver;
-    this.#slots[place] = subscription.session.seat;
+    this.#subscriptions[position] = subscription;
+    this.#receivers[position] = receiver;
+    this.#slots[position] = subscription.session.slot;
   }
 
   /** Removes a subscription by moving the last entry into its index. */
   delete(session: Session): void {
-    const place = this.#indexes.get(session);
-    if (place === undefined) return;
+    const position = this.#indexes.get(session);
+    if (position === undefined) return;
     this.#indexes.delete(session);
     const last = this.#subscriptions.pop();
     const receiver = this.#receivers.pop();
     assert(this.#indexes.size === this.#subscriptions.length, 'who goes leaves no place behind');
     if (last === undefined || last.session === session) return;
-    this.#indexes.set(last.session, place);
-    this.#put(place, last, receiver);
+    this.#indexes.set(last.session, position);
+    this.#put(position, last, receiver);
   }
 
   receivers(presence: Presence | undefined): readonly Receiver<Session>[] {
     const found: Receiver<Session>[] = [];
-    const seats = this.#slots;
-    for (let place = 0; place < this.#subscriptions.length; place++) {
-      if (presence !== undefined && presence.slots[seats[place] ?? 0] === 0) continue;
-      const receiver = this.#receivers[place] ?? receiverOf(at(this.#subscriptions, place));
-      this.#receivers[place] = receiver;
+    const slots = this.#slots;
+    for (let position = 0; position < this.#subscriptions.length; position++) {
+      if (presence !== undefined && presence.slots[slots[position] ?? 0] === 0) continue;
+      const receiver = this.#receivers[position] ?? receiverOf(at(this.#subscriptions, position));
+      this.#receivers[position] = receiver;
       found.push(receiver);
     }
     return found;
   }
 
   *values(): Generator<Subscription<Session>> {
-    for (const place of this.#indexes.values()) yield at(this.#subscriptions, place);
+    for (const position of this.#indexes.values()) yield at(this.#subscriptions, position);
   }
 }
 
-const isKept = ({ session, qos }: Subscription<Subscriber>): boolean => qos > 0 && session.lifetime === 'durable';
+const isStored = ({ session, qos }: Subscription<Subscriber>): boolean => qos > 0 && session.lifetime === 'durable';

@@ -13,26 +13,26 @@ export class Presence {
   #taken = 0;
   readonly #free: number[] = [];
 
-  take(): number {
-    const seat = this.#free.pop() ?? this.#taken++;
-    assert(!this.slots[seat], 'nobody is here on a seat that is free');
-    if (seat < this.slots.length) return seat;
+  allocate(): number {
+    const slot = this.#free.pop() ?? this.#taken++;
+    assert(!this.slots[slot], 'nobody is here on a seat that is free');
+    if (slot < this.slots.length) return slot;
     const larger = new Uint8Array(this.slots.length * 2);
     larger.set(this.slots);
     this.slots = larger;
-    return seat;
+    return slot;
   }
 
-  giveBack(seat: number): void {
-    assert(seat >= 0 && this.#free.length < this.#taken, 'a seat is given back once');
-    assert(seat < this.#taken, 'a seat was taken before');
-    this.slots[seat] = 0;
-    this.#free.push(seat);
+  release(slot: number): void {
+    assert(slot >= 0 && this.#free.length < this.#taken, 'a seat is given back once');
+    assert(slot < this.#taken, 'a seat was taken before');
+    this.slots[slot] = 0;
+    this.#free.push(slot);
   }
 
-  set(seat: number, isHere: boolean): void {
-    assert(seat >= 0 && seat < this.#taken, 'who is noted has a seat');
-    this.slots[seat] = isHere ? 1 : 0;
+  set(slot: number, isHere: boolean): void {
+    assert(slot >= 0 && slot < this.#taken, 'who is noted has a seat');
+    this.slots[slot] = isHere ? 1 : 0;
     if (isHere) this.changes++;
   }
 }

@@ -43,7 +43,7 @@ export function mergeReceivers<Session>(byFilter: readonly (readonly Receiver<Se
   return Array.from(bySession.values(), (found) => (Array.isArray(found) ? mergeSession(found) : found));
 }
 
-type ReceiverTerms<Session> = Omit<Receiver<Session>, 'toPublisher'>;
+type ReceiverGrant<Session> = Omit<Receiver<Session>, 'toPublisher'>;
 
 class MergedSubscriptions<Session> implements Receiver<Session> {
   readonly session: Session;
@@ -52,7 +52,7 @@ class MergedSubscriptions<Session> implements Receiver<Session> {
   readonly subscriptionIdentifiers: readonly number[] | undefined;
   readonly toPublisher: Receiver<Session> | undefined;
 
-  constructor(terms: ReceiverTerms<Session>, toPublisher: Receiver<Session> | 'itself' | undefined) {
+  constructor(terms: ReceiverGrant<Session>, toPublisher: Receiver<Session> | 'itself' | undefined) {
     this.session = terms.session;
     this.qos = terms.qos;
     this.retainAsPublished = terms.retainAsPublished;
@@ -71,7 +71,7 @@ function mergeSession<Session>(receivers: readonly Receiver<Session>[]): Receive
 }
 
 /** Merges the options of one or more receivers of the same session. */
-function merge<Session>(receivers: readonly Receiver<Session>[]): ReceiverTerms<Session> {
+function merge<Session>(receivers: readonly Receiver<Session>[]): ReceiverGrant<Session> {
   const first = at(receivers, 0);
   let { qos, retainAsPublished } = first;
   const identifiers: number[] = []; // duplicates are allowed (§3.3.4)

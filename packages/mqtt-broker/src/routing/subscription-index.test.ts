@@ -12,7 +12,7 @@ class Session implements ShareMember {
   readonly canTakeMessage = true;
   readonly inflightCount = 0;
   readonly lifetime: 'transient' | 'durable' = 'transient';
-  seat = NO_SLOT;
+  slot = NO_SLOT;
   asked = 0;
   #isLocal = true;
   constructor(clientId: string) {
@@ -178,7 +178,7 @@ describe('a filter that many have', () => {
     const here = () => index.match('all/x').receivers.map(({ session, qos }) => `${session.clientId} ${qos}`);
     const link = (session: Session, isLocal: boolean) => {
       session.isLocal = isLocal;
-      index.noteLink(session);
+      index.recordLink(session);
     };
     for (const session of sessions) session.asked = 0;
     const [first, second, third] = sessions as [Session, Session, Session]; // there are a thousand
@@ -202,11 +202,11 @@ describe('a filter that many have', () => {
     const durable = Object.assign(new Session('d'), { lifetime: 'durable' as const });
     index.add('t', to(a, { qos: 1 }));
     index.add('t', to(durable, { qos: 0 }));
-    expect(index.match('t').isKept).toBe(false);
+    expect(index.match('t').isStored).toBe(false);
     index.add('t', to(durable, { qos: 1 }));
-    expect(index.match('t').isKept).toBe(true);
+    expect(index.match('t').isStored).toBe(true);
     index.remove('t', durable);
-    expect(index.match('t').isKept).toBe(false);
+    expect(index.match('t').isStored).toBe(false);
   });
 });
 

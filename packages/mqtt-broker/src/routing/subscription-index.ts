@@ -74,8 +74,8 @@ export class MatchResult<Session extends Subscriber, Member extends ShareMember 
   }
 
   /** Whether a non-shared subscription requires QoS 1 and 2 messages to be stored. */
-  get isKept(): boolean {
-    for (const { kept } of this.subscribers) if (kept > 0) return true;
+  get isStored(): boolean {
+    for (const { storedCount: kept } of this.subscribers) if (kept > 0) return true;
     return false;
   }
 }
@@ -106,7 +106,7 @@ const GENERATIONS = 1024;
 /** The fixed weight of a result, in receivers. A result takes about 250 bytes, and a receiver 16. */
 const RESULT_WEIGHT = 16;
 const NO_GROUPS: readonly never[] = [];
-const NOBODY: readonly never[] = [];
+const NO_SUBSCRIBERS: readonly never[] = [];
 
 /** The subscriptions of one broker, by filter. `Member` is the type of share group members. */
 export class SubscriptionIndex<Session extends Subscriber, Member extends ShareMember = Session> {
@@ -144,9 +144,9 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
   /** Adds a subscription, or replaces the session's existing subscription to the same filter [MQTT-3.8.4-3]. */
   add(filter: string, subscription: Subscription<Session>): 'added' | 'replaced' {
     const { session } = subscription;
-    if (session.seat === NO_SLOT) {
-      session.seat = this.#presence.take();
-      this.#presence.set(session.seat, session.isLocal);
+    if (session.slot === NO_SLOT) {
+      session.slot = this.#presence.allocate();
+      this.#presence.set(session.slot, session.isLocal);
     }
     const subscribers = this.#plain.get(filter);
     if (subscribers === undefined) this.#plain.set(filter, new FilterSubscribers(subscription));
@@ -167,15 +167,15 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
   }
 
   /** Records whether the session's client is connected to this broker. */
-  noteLink({ seat, isLocal }: Session): void {
+  recordLink({ slot: seat, isLocal }: Session): void {
     if (seat !== NO_SLOT) this.#presence.set(seat, isLocal);
   }
 
   /** Frees the presence slot of a session that has no subscriptions left. */
   dismiss(session: Session): void {
-    if (session.seat === NO_SLOT) return;
-    this.#presence.giveBack(session.seat);
-    session.seat = NO_SLOT;
+    if (session.slot === NO_SLOT) return;
+    this.#presence.release(session.slot);
+    session.slot = NO_SLOT;
   }
 
   /** Invalidates the cached receiver lists after a receiver has changed. */
@@ -307,7 +307,7 @@ function receiversOf<Session extends Subscriber>(
   presence: Presence,
 ): readonly Receiver<Session>[] {
   const [first] = found;
-  if (first === undefined) return NOBODY;
+  if (first === undefined) return NO_SUBSCRIBERS;
   if (found.length === 1) return first.receivers(presence);
   return mergeReceivers(found.map((subscribers) => subscribers.receivers(presence)));
 }

@@ -5,7 +5,7 @@ import type { ShareMember } from './share-strategy.js';
 export interface Subscriber extends ShareMember {
   readonly lifetime: 'transient' | 'durable';
   /** The subscriber's slot in presence.ts, or NO_SLOT while it has no subscriptions. */
-  seat: number;
+  slot: number;
 }
 
 export const NO_SLOT = -1;

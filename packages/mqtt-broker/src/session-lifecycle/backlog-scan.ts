@@ -23,15 +23,15 @@ export interface BacklogScanDeps {
   readonly reader: MessageReader;
   readonly dispatcher: Dispatcher;
   readonly shares: ShareDispatcher;
-  readonly awayPlaces: OfflineIndex;
+  readonly offlineIndex: OfflineIndex;
   readonly shards: number;
   /** Called when a scan finishes or fails. Waiting sessions then proceed, or wait for the next scan. */
-  readonly onOver: () => void;
+  readonly onFinished: () => void;
 }
 
 const PAGE_RECORDS = 1024;
 /** Pause between pages, about as long as a page takes. Clients have priority unless they are waiting for the scan. */
-const REST_MS = 2;
+const PAUSE_MS = 2;
 const RETRY_MS = 1000;
 
 type Found = Map<FilterOffsets, OffsetRanges>;
@@ -49,38 +49,38 @@ export class BacklogScan {
   async run(): Promise<void> {
     if (this.#state === 'running') return;
     this.#state = 'running';
-    do await this.#exploreAll();
-    while (this.#goesOn());
+    do await this.#scanAll();
+    while (this.#needsRescan());
     this.#state = 'idle';
   }
 
   /** Returns whether sessions added during the scan need another scan. Only those sessions wait for it. */
-  #goesOn(): boolean {
+  #needsRescan(): boolean {
     if (this.#ended.signal.aborted) return false;
-    const { awayPlaces, onOver } = this.#deps;
-    const goesOn = awayPlaces.beginNext();
-    awayPlaces.endSearch();
-    if (goesOn) awayPlaces.beginSearch();
-    onOver();
-    return goesOn;
+    const { offlineIndex, onFinished } = this.#deps;
+    const continues = offlineIndex.beginNext();
+    offlineIndex.endScan();
+    if (continues) offlineIndex.beginScan();
+    onFinished();
+    return continues;
   }
 
-  #over(): void {
-    this.#deps.awayPlaces.endSearch();
-    this.#deps.onOver();
+  #finish(): void {
+    this.#deps.offlineIndex.endScan();
+    this.#deps.onFinished();
   }
 
-  async #exploreAll(): Promise<void> {
-    const { clock, awayPlaces, shards, logger } = this.#deps;
+  async #scanAll(): Promise<void> {
+    const { clock, offlineIndex, shards, logger } = this.#deps;
     for (let shard = 0; shard < shards && !this.#ended.signal.aborted; ) {
-      const isAwaited = awayPlaces.beginSearch();
+      const isAwaited = offlineIndex.beginScan();
       try {
-        const part = awayPlaces.unexplored(shard);
-        if (part !== undefined) await this.#explore(shard, part, isAwaited);
+        const part = offlineIndex.unscanned(shard);
+        if (part !== undefined) await this.#scanShard(shard, part, isAwaited);
         else shard++;
       } catch (error) {
         logger.warn({ error: errorMessage(error) }, 'the search for waiting messages failed; trying again');
-        this.#over();
+        this.#finish();
         await pause(clock, RETRY_MS, this.#ended.signal);
       }
     }
@@ -90,31 +90,31 @@ export class BacklogScan {
     this.#ended.abort();
   }
 
-  async #explore(shard: number, { from, to }: OffsetRange, isAwaited: AbortSignal): Promise<void> {
+  async #scanShard(shard: number, { from, to }: OffsetRange, isAwaited: AbortSignal): Promise<void> {
     assert(from < to, 'a part that is searched holds messages');
     const found: Found = new Map();
     for (let at = from; at < to; ) {
       const page = await this.#deps.reader.read(shard, { from: at, maxRecords: PAGE_RECORDS, consumer: 'search' });
       for (const { offset, message } of page.messages)
-        if (offset < to && message.qos > 0) this.#note(message.topicName, offset, found);
+        if (offset < to && message.qos > 0) this.#record(message.topicName, offset, found);
       at = page.next;
-      await this.#rest(isAwaited);
+      await this.#pause(isAwaited);
       if (this.#ended.signal.aborted) return;
     }
-    this.#deps.awayPlaces.explored(shard, to, found);
+    this.#deps.offlineIndex.scanned(shard, to, found);
   }
 
-  async #rest(isAwaited: AbortSignal): Promise<void> {
+  async #pause(isAwaited: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
     if (isAwaited.aborted) await new Promise<void>((resolve) => clock.setImmediate(resolve));
-    else await pause(clock, REST_MS, isAwaited);
+    else await pause(clock, PAUSE_MS, isAwaited);
   }
 
-  #note(topicName: string, offset: number, found: Found): void {
+  #record(topicName: string, offset: number, found: Found): void {
     const { dispatcher, shares } = this.#deps;
     const match = dispatcher.match(topicName);
-    for (const places of dispatcher.placesFor(match)) openIn(found, places).add(offset);
-    for (const group of shares.handsOut === 'here' ? match.groups : []) {
+    for (const places of dispatcher.offsetListsFor(match)) openIn(found, places).add(offset);
+    for (const group of shares.isCoordinator === 'here' ? match.groups : []) {
       const backlog = shares.backlogOf(group);
       if (backlog.isDurable) openIn(found, backlog.places).add(offset);
     }

@@ -1,7 +1,7 @@
 // Checks that can reject the CONNECT of an authenticated client.
 
 import { overtaken } from '../cluster/session-takeover.js';
-import { type AttachRequest, GONE_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
+import { type AttachRequest, CLOSED_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
 import type { LimitReport } from '../limits/limit-report.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Session } from '../session/session.js';
@@ -17,11 +17,11 @@ export function checkIsNewest(session: Session | undefined, { ticket }: AttachRe
  * next CONNECT. Errors: CONNECTION_CLOSED.
  */
 export function checkIsWaiting({ isWaiting }: AttachRequest): void {
-  if (!isWaiting()) throw closedBecause(GONE_BEFORE_CONNACK.cause);
+  if (!isWaiting()) throw closedBecause(CLOSED_BEFORE_CONNACK.cause);
 }
 
 /** Enforces the session limit. `sessions` is the cluster-wide number of persistent sessions. Errors: QUOTA_EXCEEDED. */
-export function checkRoom(
+export function checkSessionLimit(
   reached: LimitReport,
   { clientId, sessions, bound }: { readonly clientId: string; readonly sessions: number; readonly bound: number },
 ): void {

@@ -48,32 +48,32 @@ export async function plausibleClocks(clock: Clock, deps: PlausibleClockDeps): P
   const sessions = new SessionStore(meta, tenant, { clock, logger });
   const stored = [timeOfNewest(storage, `mqtt/${tenant}/`), sessions.lastTime()];
   const fromMs = Math.max(SET_FROM_MS, ...(await Promise.all(stored)));
-  const isSet = (ms: number, goesOnMs: number) =>
-    ms >= SET_FROM_MS && (datedBy === 'several machines' || !isOfFirmware(goesOnMs - ms));
+  const isSet = (ms: number, fallbackMs: number) =>
+    ms >= SET_FROM_MS && (datedBy === 'several machines' || !isFirmwareDefault(fallbackMs - ms));
   if (isSet(startMs, fromMs)) return { stored: clock, access: clock };
   logger.warn(
     { clock: new Date(startMs).toISOString(), goesOnFrom: new Date(fromMs).toISOString() },
     'the clock of this machine is not set, or one that was ahead has dated what was stored last: time goes on from there until the clock says so, too. Sessions and messages expire by it: have NTP set it before the start',
   );
   const going = { clock, fromMs, sinceMs: clock.now() };
-  return { stored: goingOn(going, isSet), access: goingOn(going, (ms) => ms >= SET_FROM_MS) };
+  return { stored: fallbackClock(going, isSet), access: fallbackClock(going, (ms) => ms >= SET_FROM_MS) };
 }
 
-function isOfFirmware(behindMs: number): boolean {
+function isFirmwareDefault(behindMs: number): boolean {
   return behindMs > BEHIND_MS_MIN && behindMs < BEHIND_MS_MAX;
 }
 
 /** Returns a clock that reports the system time if that is set, and otherwise `fromMs` plus the elapsed time. */
-function goingOn(
+function fallbackClock(
   { clock, fromMs, sinceMs }: { readonly clock: Clock; readonly fromMs: number; readonly sinceMs: number },
-  isSet: (ms: number, goesOnMs: number) => boolean,
+  isSet: (ms: number, fallbackMs: number) => boolean,
 ): Clock {
   return {
     now: () => clock.now(),
     wallTime: () => {
       const ms = clock.wallTime();
-      const goesOnMs = Math.floor(fromMs + clock.now() - sinceMs);
-      return isSet(ms, goesOnMs) ? ms : goesOnMs;
+      const fallbackMs = Math.floor(fromMs + clock.now() - sinceMs);
+      return isSet(ms, fallbackMs) ? ms : fallbackMs;
     },
     setTimer: (delayMs, fire) => clock.setTimer(delayMs, fire),
     setImmediate: (fire) => clock.setImmediate(fire),

@@ -15,7 +15,7 @@ import type { SessionStore } from '../session/session-store.js';
 
 export interface MetaTimeoutDeps {
   readonly clock: Clock;
-  readonly others: Pick<ClusterView, 'isMetaSilent' | 'askMeta'>;
+  readonly others: Pick<ClusterView, 'isMetaUnresponsive' | 'probeMeta'>;
   readonly store: Pick<SessionStore, 'oldestCall' | 'endCalls' | 'writeWaitedMs'>;
 }
 
@@ -23,10 +23,10 @@ export interface MetaTimeoutDeps {
  * How long a client waits once the metadata service is known to be unresponsive. By then 3.5 s have passed, and an
  * election takes 1 to 3 s. This also sets the rate at which refused clients reconnect.
  */
-const SILENT_MS_MAX = 1_000;
+const UNRESPONSIVE_MS_MAX = 1_000;
 const RETRY_MS = 250;
 /** Longer than an election, and half the CONNACK timeout of clients with short timeouts. */
-const BEHIND_MS_MAX = 5_000;
+const CALL_MS_MAX = 5_000;
 
 export class MetaTimeout {
   readonly #deps: MetaTimeoutDeps;
@@ -42,16 +42,16 @@ export class MetaTimeout {
   }
 
   /** Aborts metadata calls that have waited too long. Must be called several times a second. */
-  look(): void {
+  check(): void {
     const { clock, others, store } = this.#deps;
     const oldest = store.oldestCall ?? this.#ends.values().next().value;
     // Probe the metadata service now, because the next lease renewal may be seconds away.
-    if (oldest !== undefined && oldest === this.#oldest) others.askMeta();
+    if (oldest !== undefined && oldest === this.#oldest) others.probeMeta();
     this.#oldest = oldest;
-    this.#sinceMs = others.isMetaSilent ? Math.min(this.#sinceMs, clock.now()) : Number.POSITIVE_INFINITY;
-    if (clock.now() - this.#sinceMs < SILENT_MS_MAX) return;
+    this.#sinceMs = others.isMetaUnresponsive ? Math.min(this.#sinceMs, clock.now()) : Number.POSITIVE_INFINITY;
+    if (clock.now() - this.#sinceMs < UNRESPONSIVE_MS_MAX) return;
     this.#sinceMs = clock.now(); // new calls get the full timeout
-    const error = silent('unknown');
+    const error = timeoutError('unknown');
     store.endCalls(error);
     for (const end of this.#ends) end(error);
   }
@@ -77,22 +77,22 @@ export class MetaTimeout {
    */
   untilWritable(): Promise<void> | undefined {
     const { others, store } = this.#deps;
-    if (others.isMetaSilent) return this.#untilAnswers();
-    return store.writeWaitedMs > BEHIND_MS_MAX ? Promise.reject(tooMany()) : undefined;
+    if (others.isMetaUnresponsive) return this.#untilResponsive();
+    return store.writeWaitedMs > CALL_MS_MAX ? Promise.reject(tooMany()) : undefined;
   }
 
-  async #untilAnswers(): Promise<void> {
+  async #untilResponsive(): Promise<void> {
     const { clock, others } = this.#deps;
-    const endMs = clock.now() + SILENT_MS_MAX;
-    while (others.isMetaSilent) {
-      if (clock.now() >= endMs) throw silent('later');
+    const endMs = clock.now() + UNRESPONSIVE_MS_MAX;
+    while (others.isMetaUnresponsive) {
+      if (clock.now() >= endMs) throw timeoutError('later');
       await pause(clock, RETRY_MS);
     }
   }
 }
 
 /** `unknown` means that the write may still be applied. */
-function silent(next: 'later' | 'unknown'): MetaError {
+function timeoutError(next: 'later' | 'unknown'): MetaError {
   const why = 'The metadata does not answer, so that nothing can be written for the client.';
   return new MetaError('UNAVAILABLE', why, { next });
 }

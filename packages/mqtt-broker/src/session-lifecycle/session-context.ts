@@ -7,7 +7,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientIdentity } from '../access/authorizer.js';
 import { isBridge } from '../access/bridge-client-id.js';
-import type { CurrentRights } from '../access/permission-recheck.js';
+import type { CurrentPermissions } from '../access/permission-recheck.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { DurableDelivery, DurableDeliveryDeps } from '../delivery/durable-delivery.js';
 import type { DurableInflightDeps } from '../delivery/durable-inflight.js';
@@ -22,7 +22,7 @@ import type { MessageShards } from '../log/message-shards.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PendingRetained } from '../retained/pending-retained.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
-import { placesOfSession } from '../session/queued-offsets.js';
+import { queuedOffsetsOfSession } from '../session/queued-offsets.js';
 import type { SessionToWrite } from '../session/record-writer.js';
 import type { Session } from '../session/session.js';
 import type { SessionIndex } from '../session/session-index.js';
@@ -41,13 +41,13 @@ export interface SessionFactoryDeps {
   readonly sessionLog: SessionLog;
   readonly handshakes: Qos2Sessions;
   readonly shards: MessageShards;
-  readonly handedOut: DispatchedOffsets;
+  readonly dispatched: DispatchedOffsets;
   readonly index: SessionIndex;
-  readonly awayPlaces: OfflineIndex;
-  readonly rights: CurrentRights;
-  readonly owedRetained: PendingRetained;
+  readonly offlineIndex: OfflineIndex;
+  readonly rights: CurrentPermissions;
+  readonly pendingRetained: PendingRetained;
   readonly cursors: CursorCommitter;
-  readonly onRoom: (session: Session) => void;
+  readonly onCapacity: (session: Session) => void;
   /** Called when a peer has taken ownership of the session. */
   readonly onFenced: (session: SessionToWrite) => void;
 }
@@ -91,37 +91,37 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
     return this.#broker.reader;
   }
 
-  note(...[step, outcome]: Parameters<DurableInflightDeps['note']>): void {
+  logStep(...[step, outcome]: Parameters<DurableInflightDeps['logStep']>): void {
     this.#broker.handshakes.begin(this.session);
-    this.#broker.sessionLog.note(this.session, step, outcome);
+    this.#broker.sessionLog.appendStep(this.session, step, outcome);
   }
 
-  termsFor(message: OutgoingMessage, at: StoredAt): ReturnType<DurableDeliveryDeps['termsFor']> {
-    return this.session.termsFor(message, at, this.#broker.index);
+  grantFor(message: OutgoingMessage, at: StoredAt): ReturnType<DurableDeliveryDeps['grantFor']> {
+    return this.session.grantFor(message, at, this.#broker.index);
   }
 
-  groupTermsFor(message: OutgoingMessage): ReturnType<DurableDeliveryDeps['groupTermsFor']> {
-    return this.session.groupTermsFor(message);
+  groupGrantFor(message: OutgoingMessage): ReturnType<DurableDeliveryDeps['groupGrantFor']> {
+    return this.session.groupGrantFor(message);
   }
 
-  replayTermsFor(message: OutgoingMessage): ReturnType<DurableDeliveryDeps['replayTermsFor']> {
-    return this.session.replayTermsFor(message);
+  replayGrantFor(message: OutgoingMessage): ReturnType<DurableDeliveryDeps['replayGrantFor']> {
+    return this.session.replayGrantFor(message);
   }
 
   mayRead(client: ClientIdentity, topicName: string): boolean {
     return this.#broker.rights.mayRead(client, topicName) === 'allow';
   }
 
-  isPerhapsSent(at: StoredAt): boolean {
-    return this.session.isPerhapsSent(at);
+  mayHaveBeenSent(at: StoredAt): boolean {
+    return this.session.mayHaveBeenSent(at);
   }
 
-  onRoom(): void {
-    this.#broker.onRoom(this.session);
+  onCapacity(): void {
+    this.#broker.onCapacity(this.session);
   }
 
   onRetainedTaken(): void {
-    this.#broker.owedRetained.settle(this.session);
+    this.#broker.pendingRetained.settle(this.session);
   }
 
   onProgress(shard: number): void {
@@ -140,11 +140,11 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
   }
 
   endOf(shard: number): number {
-    return this.#broker.handedOut.endOf(shard);
+    return this.#broker.dispatched.endOf(shard);
   }
 
   ends(): readonly number[] {
-    return this.#broker.handedOut.ends();
+    return this.#broker.dispatched.ends();
   }
 
   get retired(): ReadonlySet<number> {
@@ -152,8 +152,8 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
   }
 
   get places(): OfflineIndexView {
-    const { awayPlaces, index } = this.#broker;
-    return awayPlaces.of((noted) => placesOfSession(this.session, index, noted));
+    const { offlineIndex, index } = this.#broker;
+    return offlineIndex.of((indexed) => queuedOffsetsOfSession(this.session, index, indexed));
   }
 }
 

@@ -22,7 +22,7 @@ export class SessionEpochs {
   }
 
   /** Records the last epoch of an ended session, which may be ahead of the clock. */
-  noteEpoch(epoch: number): void {
+  recordEpoch(epoch: number): void {
     this.#tickets.highest = Math.max(this.#tickets.highest, epoch);
   }
 }

@@ -11,7 +11,7 @@ import type { StoredSession } from '../session/session-store.js';
 import { consumerOf, SessionContext, type SessionFactoryDeps } from './session-context.js';
 
 /** The positions from which a restored session resumes. */
-export interface FoundPlaces {
+export interface RestoredPositions {
   /** The cursor in each message shard. */
   readonly positions: readonly number[];
   readonly recovered: RecoveredSession | undefined;
@@ -21,13 +21,13 @@ export interface FoundPlaces {
   readonly sentBelow?: readonly number[];
 }
 
-interface Origin extends FoundPlaces {
+interface Origin extends RestoredPositions {
   readonly lifetime: Session['lifetime'];
-  readonly stored: KeptSession | undefined;
+  readonly stored: PersistedSession | undefined;
 }
 
 /** The revision is unknown if the previous owner did not know it either. */
-export type KeptSession = Omit<StoredSession, 'revision'> & { readonly revision: number | 'unknown' };
+export type PersistedSession = Omit<StoredSession, 'revision'> & { readonly revision: number | 'unknown' };
 
 export class SessionFactory {
   readonly #deps: SessionFactoryDeps;
@@ -41,7 +41,7 @@ export class SessionFactory {
 
   /** Creates a session whose cursors start at the last dispatched offsets. */
   create(clientId: string, lifetime: Session['lifetime']): Session {
-    const positions = lifetime === 'transient' ? [] : this.#deps.handedOut.ends();
+    const positions = lifetime === 'transient' ? [] : this.#deps.dispatched.ends();
     const session = this.#make(clientId, { lifetime, stored: undefined, positions, recovered: undefined });
     session.beginnings = positions;
     if (lifetime === 'durable') session.isUntold = true;
@@ -49,16 +49,16 @@ export class SessionFactory {
   }
 
   /** Restores a session from its stored state. */
-  restore(stored: KeptSession, found: FoundPlaces): Session {
+  restore(stored: PersistedSession, found: RestoredPositions): Session {
     const { clientId, record } = stored;
     const { recovered, sentBelow } = found;
     // A record without start offsets belongs to a clean session that was stored only for its will.
     const lifetime = record.beginnings.length === 0 ? 'transient' : 'durable';
     const session = this.#make(clientId, { lifetime, stored, ...found });
-    session.interruptedAt = record.offlineSinceMs === undefined ? this.#deps.handedOut.ends() : sentBelow;
+    session.interruptedAt = record.offlineSinceMs === undefined ? this.#deps.dispatched.ends() : sentBelow;
     if (recovered !== undefined) this.#deps.handshakes.begin(session);
     for (const [packetId, at] of recovered?.inbound ?? []) session.incoming.set(packetId, { kind: 'restored', at });
-    for (const [packetId, content] of recovered?.contents ?? []) session.incoming.noteContent(packetId, content);
+    for (const [packetId, content] of recovered?.contents ?? []) session.incoming.recordContent(packetId, content);
     return session;
   }
 

@@ -9,15 +9,15 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
-import type { CurrentRights } from '../access/permission-recheck.js';
-import type { PayloadAhead } from '../cluster/payload-chunking.js';
+import type { CurrentPermissions } from '../access/permission-recheck.js';
+import type { PayloadTransfer } from '../cluster/payload-chunking.js';
 import type { DelayedPublisher } from '../delayed/delayed-publisher.js';
 import { AckQueue } from '../delivery/ack-queue.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { LocalMessage } from '../delivery/local-message.js';
 import { sendOrDrop } from '../delivery/send-publish.js';
-import type { DetachReason, LinkToSession, PublishTerms } from '../engine-api/engine-contract.js';
+import type { DetachReason, LinkToSession, PublishDecisions } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import type { Backlog } from '../limits/backlog.js';
 import type { LimitReport } from '../limits/limit-report.js';
@@ -49,7 +49,7 @@ export interface SessionLinkDeps {
   readonly logger: Logger;
   readonly reached: LimitReport;
   readonly options: ResolvedEngineOptions;
-  readonly rights: CurrentRights;
+  readonly rights: CurrentPermissions;
   readonly ownership: OwnershipCheck;
   readonly publishPath: PublishPath;
   readonly repeated: RepeatedPublish;
@@ -57,14 +57,14 @@ export interface SessionLinkDeps {
   readonly subscriptions: Subscriptions;
   readonly unreleased: UnreleasedPackets;
   readonly handshakes: Qos2Sessions;
-  readonly surroundings: SessionServices;
+  readonly services: SessionServices;
   readonly sessions: LinkOwner;
 }
 
 /** The part of the session registry that connections use. */
 export interface LinkOwner {
   /** Runs a step under the client lock, after all pending steps for that client. */
-  inTurn<T>(clientId: string, step: () => Promise<T>): Promise<T>;
+  withLock<T>(clientId: string, step: () => Promise<T>): Promise<T>;
   detach(link: LinkToClient, reason: DetachReason): Promise<void>;
 }
 
@@ -95,7 +95,7 @@ export class SessionLink implements LinkToSession, LinkToClient {
   /** The reasons why reading from the socket is paused. */
   #holds: Set<HoldReason> | undefined;
   /** A large message that is published once the peers have its payload. Reading is paused until then. */
-  #onItsWay: { readonly packet: PublishPacket; readonly payload: PayloadAhead } | undefined;
+  #pendingLarge: { readonly packet: PublishPacket; readonly payload: PayloadTransfer } | undefined;
   #isEnding: 'no' | 'yes' = 'no';
 
   constructor(
@@ -127,49 +127,49 @@ export class SessionLink implements LinkToSession, LinkToClient {
     if (this.session.hasIncoming) this.session.incoming.connectionBegins();
     this.port.outbox.isKnownSlow = this.session.hasSlowLink;
     this.session.delivery.start(this);
-    this.#deps.surroundings.onStarted(this.session);
+    this.#deps.services.onStarted(this.session);
   }
 
-  onPublish(packet: PublishPacket, terms?: PublishTerms): void {
+  onPublish(packet: PublishPacket, terms?: PublishDecisions): void {
     const isLarge = packet.payload.length > LARGE_BYTES;
     const payload = isLarge && terms === undefined ? this.#sendAhead(packet) : undefined;
     if (payload === undefined) this.#publish(packet, terms);
     else {
       this.holdReading('others');
-      this.#onItsWay = { packet, payload };
+      this.#pendingLarge = { packet, payload };
       void payload.there.then(() => this.#publishLarge());
     }
   }
 
   get isPublishing(): boolean {
-    return this.#onItsWay !== undefined;
+    return this.#pendingLarge !== undefined;
   }
 
   publishNow(): void {
     this.#isEnding = 'yes';
-    this.#onItsWay?.payload.sendRest();
+    this.#pendingLarge?.payload.sendRest();
     this.#publishLarge();
   }
 
-  #sendAhead(packet: PublishPacket): PayloadAhead | undefined {
+  #sendAhead(packet: PublishPacket): PayloadTransfer | undefined {
     if (this.#isEnding === 'yes' || this.#state === 'retired') return undefined;
     return this.#whyInvalid(packet.topicName) === undefined ? this.#deps.publishPath.sendAhead(packet) : undefined;
   }
 
   /** Publishes a large message once other brokers have its payload. */
   #publishLarge(): void {
-    const { packet } = this.#onItsWay ?? {};
+    const { packet } = this.#pendingLarge ?? {};
     if (packet === undefined) return; // already published by publishNow()
-    this.#onItsWay = undefined;
+    this.#pendingLarge = undefined;
     this.#deps.ownership.refresh();
     this.#publish(packet, undefined);
     this.releaseReading('others');
   }
 
-  #publish(packet: PublishPacket, terms: PublishTerms | undefined): void {
+  #publish(packet: PublishPacket, terms: PublishDecisions | undefined): void {
     if (this.#state === 'retired') return;
     const { topicName, qos } = packet;
-    if (qos > 0 && this.session.isUntold === true) this.#keepAsHeardOf();
+    if (qos > 0 && this.session.isUntold === true) this.#storeKnownToClient();
     const why = topicName.length < this.#topicLengthUnchecked ? undefined : this.#whyInvalid(topicName);
     if (why !== undefined) this.#refuseTopic(packet, why);
     else if (qos === 0) {
@@ -184,14 +184,14 @@ export class SessionLink implements LinkToSession, LinkToClient {
    * Stores that the client knows about its session. The client publishes at QoS 1 or 2, and would lose its in-flight
    * packets if the session were discarded.
    */
-  #keepAsHeardOf(): void {
+  #storeKnownToClient(): void {
     const { session } = this;
     if (session.subscriptionCount > 0) return; // a subscription already proves it
     session.isUntold = undefined;
     const save = async () => {
       if (session.link !== undefined) await session.writer.save(); // else the disconnect wrote the record
     };
-    this.#deps.sessions.inTurn(session.clientId, save).catch(() => {
+    this.#deps.sessions.withLock(session.clientId, save).catch(() => {
       session.isUntold = true; // retry on the next message
     });
   }
@@ -218,17 +218,19 @@ export class SessionLink implements LinkToSession, LinkToClient {
       // The PUBCOMP sent on an earlier connection may have been lost. Respond with success, because clients such as
       // mqtt.js report any other code as a failed publish.
       const { epoch, born } = this.session;
-      this.#answerPubrel(packetId, epoch > born ? ReasonCode.success : ReasonCode.packetIdentifierNotFound);
+      this.#sendPubcomp(packetId, epoch > born ? ReasonCode.success : ReasonCode.packetIdentifierNotFound);
     } else {
-      this.#deps.unreleased.release(this.session, packetId, () => this.#answerPubrel(packetId, ReasonCode.success));
+      this.#deps.unreleased.release(this.session, packetId, () => this.#sendPubcomp(packetId, ReasonCode.success));
     }
   }
 
   onSubscribe(packet: SubscribePacket, refusals?: readonly (ReasonCode | undefined)[]): void {
     if (this.#state === 'retired') return;
     const { subscriptions } = this.#deps;
-    const mayWait = subscriptions.needsOthers(packet);
-    this.#serve(mayWait ? this.#askAndSubscribe(packet, refusals) : subscriptions.subscribe(this, packet, refusals));
+    const mayWait = subscriptions.needsPeers(packet);
+    this.#serve(
+      mayWait ? this.#acquireAndSubscribe(packet, refusals) : subscriptions.subscribe(this, packet, refusals),
+    );
   }
 
   onUnsubscribe(packet: UnsubscribePacket): void {
@@ -256,7 +258,7 @@ export class SessionLink implements LinkToSession, LinkToClient {
     assert(this.port.isLeaving, 'who gets nothing more has closed');
     if (this.#state !== 'started') return;
     this.session.delivery.leave();
-    this.#deps.surroundings.onLeaving(this.session);
+    this.#deps.services.onLeaving(this.session);
   }
 
   detach(reason: DetachReason): Promise<void> {
@@ -305,11 +307,11 @@ export class SessionLink implements LinkToSession, LinkToClient {
    * Acquires exclusive filters in the cluster, then subscribes. Reading is paused meanwhile, so that the client's
    * packets take effect in order.
    */
-  async #askAndSubscribe(packet: SubscribePacket, refusals?: readonly (ReasonCode | undefined)[]): Promise<void> {
+  async #acquireAndSubscribe(packet: SubscribePacket, refusals?: readonly (ReasonCode | undefined)[]): Promise<void> {
     const { subscriptions, rights } = this.#deps;
     this.holdReading('others');
     const asOf = rights.changes;
-    const answers = await subscriptions.takeExclusive(this.session, packet, refusals);
+    const answers = await subscriptions.acquireExclusive(this.session, packet, refusals);
     const judged = rights.changes === asOf ? answers : answers.map((code, i) => code ?? this.#judge(packet, i));
     const isHere = this.#state !== 'retired';
     const subscribed = isHere ? subscriptions.subscribe(this, packet, judged) : undefined;
@@ -339,13 +341,13 @@ export class SessionLink implements LinkToSession, LinkToClient {
     this.port.disconnect(ReasonCode.unspecifiedError);
   }
 
-  #receive(packet: PublishPacket, terms: PublishTerms | undefined): void {
+  #receive(packet: PublishPacket, terms: PublishDecisions | undefined): void {
     const seconds = terms?.delaySeconds;
     if (seconds === undefined || seconds === 0) this.#deps.publishPath.receive(this, packet);
     else this.#deps.delayed.receive(this, packet, seconds);
   }
 
-  #onPublishQoS2(packet: PublishPacket, terms: PublishTerms | undefined): void {
+  #onPublishQoS2(packet: PublishPacket, terms: PublishDecisions | undefined): void {
     const { packetId } = packet;
     const { incoming, lifetime } = this.session;
     const content = lifetime === 'durable' ? contentOf(packet) : undefined; // clean sessions never reconnect
@@ -360,12 +362,12 @@ export class SessionLink implements LinkToSession, LinkToClient {
     else if (known?.kind === 'storing')
       return; // its ack is already pending
     else if (known !== undefined)
-      this.acks.answer(packetId, 2, ReasonCode.success); // duplicate: acknowledge again
+      this.acks.acknowledge(packetId, 2, ReasonCode.success); // duplicate: acknowledge again
     else if (terms?.refusal !== undefined) this.#refuse(packetId, 2, terms.refusal);
     else if (this.#isWithinReceiveMaximum(2)) {
       this.#deps.handshakes.begin(this.session);
       this.#receive(packet, terms);
-      if (content !== undefined) incoming.noteContent(packetId, content);
+      if (content !== undefined) incoming.recordContent(packetId, content);
     }
   }
 
@@ -395,7 +397,7 @@ export class SessionLink implements LinkToSession, LinkToClient {
    * MQTT 3, so that the client does not retry it.
    */
   #refuse(packetId: number, qos: 1 | 2, reason: ReasonCode): void {
-    if (reason === ReasonCode.notAuthorized) this.acks.answer(packetId, qos, reason);
+    if (reason === ReasonCode.notAuthorized) this.acks.acknowledge(packetId, qos, reason);
     else this.acks.refuse({ packetId, qos }, reason);
   }
 
@@ -411,7 +413,7 @@ export class SessionLink implements LinkToSession, LinkToClient {
     else this.acks.refuse({ packetId, qos }, reason, why);
   }
 
-  #answerPubrel(packetId: number, reasonCode: ReasonCode): void {
+  #sendPubcomp(packetId: number, reasonCode: ReasonCode): void {
     if (this.#state === 'retired') return;
     if (reasonCode === ReasonCode.success || this.port.version !== 5) {
       this.port.outbox.writeAck(PUBCOMP_FIRST_BYTE, packetId);

@@ -78,7 +78,7 @@ export class SessionLogs {
   }
 
   /** Reads the session log of a stopped broker. Errors: StorageError. */
-  readonly recover = async (epoch: number, sinceOf: RecoveryDeps['bornOf']): Promise<RecoveredLog> => {
+  readonly recover = async (epoch: number, sinceOf: RecoveryDeps['firstEpochOf']): Promise<RecoveredLog> => {
     const { storage } = this.#deps;
     const name = this.#nameOf(epoch);
     const id = (await storage.listShards(name)).find((one) => one === name);
@@ -105,8 +105,8 @@ export class SessionLogs {
         });
   }
 
-  #recover(id: ShardId, ends: readonly number[], bornOf: RecoveryDeps['bornOf']): Promise<RecoveredLog> {
-    return recoverSessionLog(id, { ...this.#deps, messageShards: this.#deps.shards.ids, ends, bornOf });
+  #recover(id: ShardId, ends: readonly number[], firstEpochOf: RecoveryDeps['firstEpochOf']): Promise<RecoveredLog> {
+    return recoverSessionLog(id, { ...this.#deps, messageShards: this.#deps.shards.ids, ends, firstEpochOf });
   }
 
   #nameOf(epoch: number): string {

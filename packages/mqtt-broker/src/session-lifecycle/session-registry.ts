@@ -17,12 +17,12 @@ import { assert } from '@robustmq/stdx/assert';
 import type { ChurnMap } from '@robustmq/stdx/churn-map';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
-import { SERVES_ON_MS } from '../cluster/broker-membership.js';
+import { SERVE_GRACE_MS } from '../cluster/broker-membership.js';
 import type { ClusterView } from '../cluster/cluster-view.js';
-import type { KnowledgeOfMove } from '../cluster/filter-announcer.js';
-import type { ConnectTicket, GiveSession, PeerSessionRequest } from '../cluster/session-takeover.js';
+import type { MigrationKnowledge } from '../cluster/filter-announcer.js';
+import type { ConnectTicket, HandOverSession, PeerSessionRequest } from '../cluster/session-takeover.js';
 import type { AttachOutcome, AttachRequest, DetachReason, LinkToSession } from '../engine-api/engine-contract.js';
-import { GONE_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
+import { CLOSED_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
 import { wireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -35,8 +35,8 @@ import { holderFor, type SessionRecord } from '../session/session-record.js';
 import { isOutcomeUnknown } from '../session/write-batcher.js';
 import { addressOf } from '../transport/transport.js';
 import type { WillPublisher } from '../will/will-publisher.js';
-import { checkIsNewest, checkIsWaiting, checkRoom } from './connect-checks.js';
-import { giveAway, sayNotGiven } from './migration/session-handover.js';
+import { checkIsNewest, checkIsWaiting, checkSessionLimit } from './connect-checks.js';
+import { handOverSession, logHandoverFailure } from './migration/session-handover.js';
 import { resumeOrDiscard } from './resume-or-discard.js';
 import { deleteRecord, isOver, isSame, lifetimeOf, type NewOwner, saveIfStored } from './session-checks.js';
 import { SessionEpochs } from './session-epochs.js';
@@ -48,25 +48,25 @@ import { Takeovers } from './takeovers.js';
 /**
  * Sessions taken offline concurrently at startup, each with a metadata write. After a crash this affects all clients.
  */
-const STARTED_TOGETHER = 256;
+const STARTUP_CONCURRENCY = 256;
 /** Retry delay for ending a session whose record could not be deleted. */
-const END_AGAIN_MS = 5000;
+const END_RETRY_MS = 5000;
 
 /** Finds sessions on peers (session-fetcher.ts). */
-export interface SessionsElsewhere {
+export interface RemoteSessions {
   /** Attaches a client whose session may be on a peer. Requires the client lock. */
   attach(request: AttachRequest): Promise<AttachOutcome>;
   /** Determines the session's owner, which is the broker that can write its record. */
-  findOut(session: Session): void;
+  locate(session: Session): void;
 }
 
 /** The sessions of one broker, by client id. */
 export class SessionRegistry implements LinkOwner {
   readonly factory: SessionFactory;
   /** Set after construction and before clients connect, because it depends on this registry. */
-  elsewhere!: SessionsElsewhere;
+  remote!: RemoteSessions;
   readonly #deps: SessionServicesDeps;
-  readonly #surroundings: SessionServices;
+  readonly #services: SessionServices;
   readonly #wills: WillPublisher;
   readonly #others: ClusterView;
   readonly #linkDeps: SessionLinkDeps;
@@ -76,9 +76,9 @@ export class SessionRegistry implements LinkOwner {
   readonly #sessions: ChurnMap<string, Session>;
   /** Sessions that a peer may still own. This broker must not run their timers. */
   readonly #arriving = new Set<Session>();
-  readonly #turns = new ClientLock();
-  readonly #awayNotes: DeferredOfflineWrites<Session>;
-  readonly #births: SessionEpochs;
+  readonly #clientLock = new ClientLock();
+  readonly #offlineWrites: DeferredOfflineWrites<Session>;
+  readonly #epochs: SessionEpochs;
   readonly #expiries: ExpiryTimers<Session>;
   #state: 'open' | 'closed' = 'open';
   /** Number of persistent sessions. */
@@ -87,33 +87,33 @@ export class SessionRegistry implements LinkOwner {
   onlineMost = 0;
   expired = 0;
 
-  constructor(surroundings: SessionServices) {
-    const { deps, wills, sessions } = surroundings;
+  constructor(services: SessionServices) {
+    const { deps, wills, sessions } = services;
     const { messages } = deps;
     this.#deps = deps;
-    this.#surroundings = surroundings;
+    this.#services = services;
     this.#wills = wills;
     this.#sessions = sessions;
     this.#others = deps.cluster.others;
     this.factory = new SessionFactory({
       ...deps,
       ...messages,
-      handshakes: surroundings.handshakes,
-      onRoom: (session) => surroundings.onRoom(session),
+      handshakes: services.handshakes,
+      onCapacity: (session) => services.onCapacity(session),
       onFenced: (writing) => this.fenced(writing),
     });
-    const { subscriptions, unreleased, handshakes } = surroundings;
-    const parts = { subscriptions, unreleased, handshakes, surroundings, sessions: this };
+    const { subscriptions, unreleased, handshakes } = services;
+    const parts = { subscriptions, unreleased, handshakes, services: services, sessions: this };
     this.#linkDeps = { ...deps, ...messages, publishPath: messages.path, ...parts };
     this.#refusals = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
     this.#expiries = new ExpiryTimers(deps.clock, {
       sessions: () => this.values(),
       onDue: (session) => this.#onExpired(session),
     });
-    this.#awayNotes = new DeferredOfflineWrites(deps.clock, (session) => this.note(session));
+    this.#offlineWrites = new DeferredOfflineWrites(deps.clock, (session) => this.writeRecord(session));
     this.#takeovers = new Takeovers(deps);
     this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'error' });
-    this.#births = new SessionEpochs(deps.clock, this.#others.tickets);
+    this.#epochs = new SessionEpochs(deps.clock, this.#others.tickets);
   }
 
   get isClosed(): boolean {
@@ -133,17 +133,17 @@ export class SessionRegistry implements LinkOwner {
   }
 
   drawTicket(): ConnectTicket {
-    return this.#others.questions.drawTicket();
+    return this.#others.takeover.allocateTicket();
   }
 
   async attach(request: AttachRequest): Promise<AttachOutcome> {
     const { connect, ticket } = request;
     const { clientId } = connect;
-    this.#others.questions.begin(clientId, ticket);
+    this.#others.takeover.begin(clientId, ticket);
     try {
-      return await this.#turns.take(clientId, () => this.#attachInTurn(request));
+      return await this.#clientLock.take(clientId, () => this.#attachLocked(request));
     } finally {
-      this.#others.questions.end(clientId, ticket);
+      this.#others.takeover.end(clientId, ticket);
     }
   }
 
@@ -151,17 +151,17 @@ export class SessionRegistry implements LinkOwner {
    * Attaches the client. If it has disconnected meanwhile, detaches it under the same lock, so that its next CONNECT
    * finds a valid record.
    */
-  async #attachInTurn(request: AttachRequest): Promise<AttachOutcome> {
+  async #attachLocked(request: AttachRequest): Promise<AttachOutcome> {
     checkIsWaiting(request);
-    const outcome = await this.elsewhere.attach(request);
+    const outcome = await this.remote.attach(request);
     const link = this.get(request.connect.clientId)?.link;
-    if (link !== undefined && !request.isWaiting()) await this.#depart(link, GONE_BEFORE_CONNACK);
+    if (link !== undefined && !request.isWaiting()) await this.#depart(link, CLOSED_BEFORE_CONNACK);
     return outcome;
   }
 
   detach(link: LinkToClient, reason: DetachReason): Promise<void> {
     this.#takeovers.onEnded(link, reason);
-    return this.#turns.take(link.session.clientId, () => this.#depart(link, reason));
+    return this.#clientLock.take(link.session.clientId, () => this.#depart(link, reason));
   }
 
   async #depart(link: LinkToClient, reason: DetachReason): Promise<void> {
@@ -169,14 +169,14 @@ export class SessionRegistry implements LinkOwner {
     if (session.link !== link) return; // already taken over
     const { will, expirySeconds } = session;
     await this.#leave(link, reason);
-    const isOnlyAway = session.state === 'open' && will === undefined && session.expirySeconds === expirySeconds;
-    if (isOnlyAway && this.#state === 'open') this.noteLater(session);
-    else await this.note(session);
+    const isOnlyOffline = session.state === 'open' && will === undefined && session.expirySeconds === expirySeconds;
+    if (isOnlyOffline && this.#state === 'open') this.deferOfflineWrite(session);
+    else await this.writeRecord(session);
   }
 
   /** Schedules a deferred write that marks the client as offline. Until then the record shows it as connected. */
-  noteLater(session: Session): void {
-    if (this.#state === 'open') this.#awayNotes.add(session, writeDelayFor(session.expirySeconds));
+  deferOfflineWrite(session: Session): void {
+    if (this.#state === 'open') this.#offlineWrites.add(session, writeDelayFor(session.expirySeconds));
   }
 
   /** Registers a session loaded at startup. Its subscriptions are active, but its timers are not set yet. */
@@ -190,11 +190,11 @@ export class SessionRegistry implements LinkOwner {
     assert(!this.#sessions.has(session.clientId), 'a client has one session');
     // The stored record may lack the last epochs of a stopped broker (see isSame()). This broker's session log may also
     // contain higher epochs, from an adoption that a peer won.
-    const epoch = Math.max(record.epoch + 1, this.#births.next());
+    const epoch = Math.max(record.epoch + 1, this.#epochs.next());
     session.restoreFrom({ ...record, epoch, holder: { broker: this.#others.epoch, since: epoch } });
     this.#add(session);
     this.#arriving.add(session);
-    this.#wills.resumeLate(session, () => this.#onWillGone(session));
+    this.#wills.resumeLate(session, () => this.#onWillDone(session));
   }
 
   isArriving(session: Session): boolean {
@@ -205,48 +205,48 @@ export class SessionRegistry implements LinkOwner {
   arrived(session: Session): void {
     this.#arriving.delete(session);
     // The handover did not complete, so this broker commits the cursors again.
-    if (session.durable?.cursorState === 'lent') this.#deps.messages.cursors.takeBack(session.durable);
+    if (session.durable?.cursorState === 'lent') this.#deps.messages.cursors.resume(session.durable);
   }
 
   /** Runs a step under the client lock, after all pending steps for that client. */
-  inTurn<T>(clientId: string, step: () => Promise<T>): Promise<T> {
-    return this.#turns.take(clientId, step);
+  withLock<T>(clientId: string, step: () => Promise<T>): Promise<T> {
+    return this.#clientLock.take(clientId, step);
   }
 
-  /** Hands a session to the peer that its client has connected to (see GiveSession). Never rejects. */
-  async give(question: PeerSessionRequest, hand: Parameters<GiveSession>[1]): Promise<void> {
-    const { clientId } = question;
-    const onFailed = (error: unknown) => sayNotGiven(this.#deps.logger, clientId, error);
-    await this.inTurn(clientId, () => this.#give(question, hand)).catch(onFailed);
+  /** Hands a session to the peer that its client has connected to (see HandOverSession). Never rejects. */
+  async handOver(request: PeerSessionRequest, hand: Parameters<HandOverSession>[1]): Promise<void> {
+    const { clientId } = request;
+    const onFailed = (error: unknown) => logHandoverFailure(this.#deps.logger, clientId, error);
+    await this.withLock(clientId, () => this.#handOver(request, hand)).catch(onFailed);
   }
 
-  async #give(question: PeerSessionRequest, hand: Parameters<GiveSession>[1]): Promise<void> {
-    const { clientId, cleanStart, username, asker } = question;
+  async #handOver(request: PeerSessionRequest, hand: Parameters<HandOverSession>[1]): Promise<void> {
+    const { clientId, cleanStart, username, asker } = request;
     if (this.#state === 'closed') return; // the session will be adopted with all others
     const next = resumeOrDiscard(this.get(clientId), { cleanStart, username }, this.#wills, this.#refusals);
     await this.#takeOver({ clientId, username, address: 'another node' });
     const session = await this.#findSession(clientId, next);
     if (session !== undefined) this.#wills.cancelDelay(session); // the client has reconnected [MQTT-3.1.3-9]
-    await this.#surroundings.leftBehind.settled(clientId); // preserves the client's publish order
+    await this.#services.pendingWrites.settled(clientId); // preserves the client's publish order
     if (session === undefined) {
       await hand(undefined);
       return;
     }
     session.expiryTimer?.cancel();
     session.expiresAtMs = undefined;
-    this.#wills.keepDue(session);
-    this.#awayNotes.withdraw(session); // the record must not change while the peer writes it
-    const above = () => this.#births.next();
-    const fate = await giveAway(session, { hand, asker, above }, this.#deps);
-    if (fate === 'taken' || fate === 'gone') {
-      this.release(session, fate === 'taken' ? 'know' : 'may not know');
-    } else if (fate === 'unknown') {
+    this.#wills.persistDue(session);
+    this.#offlineWrites.withdraw(session); // the record must not change while the peer writes it
+    const above = () => this.#epochs.next();
+    const outcome = await handOverSession(session, { hand, asker, above }, this.#deps);
+    if (outcome === 'taken' || outcome === 'gone') {
+      this.release(session, outcome === 'taken' ? 'know' : 'may not know');
+    } else if (outcome === 'unknown') {
       this.#arriving.add(session);
-      this.elsewhere.findOut(session);
+      this.remote.locate(session);
     } else {
-      if (fate === 'kept') this.arrived(session);
+      if (outcome === 'kept') this.arrived(session);
       await this.resumeTimers(session);
-      await this.note(session); // the record may still show it connected, with a will
+      await this.writeRecord(session); // the record may still show it connected, with a will
     }
   }
 
@@ -254,22 +254,22 @@ export class SessionRegistry implements LinkOwner {
   fenced(writing: SessionToWrite): void {
     const session = this.#sessions.get(writing.clientId);
     if (session !== writing) return; // already removed
-    void this.inTurn(session.clientId, async () => {
+    void this.withLock(session.clientId, async () => {
       if (session.state === 'open' && session.link === undefined) this.release(session);
     });
   }
 
   /** Releases a session that a peer owns. */
-  release(session: Session, others: KnowledgeOfMove = 'may not know'): void {
+  release(session: Session, others: MigrationKnowledge = 'may not know'): void {
     assert(session.link === undefined, 'a session that goes elsewhere has no connection here');
-    this.#awayNotes.withdraw(session);
+    this.#offlineWrites.withdraw(session);
     session.expiryTimer?.cancel();
     session.expiresAtMs = undefined;
     this.#wills.cancelDelay(session);
     session.state = 'ended';
     this.#remove(session);
     session.delivery.end();
-    this.#surroundings.onReleased(session, others);
+    this.#services.onReleased(session, others);
   }
 
   /** Sets the timers of a session that a peer owned or may have owned. Requires the client lock. */
@@ -277,7 +277,7 @@ export class SessionRegistry implements LinkOwner {
     const nowMs = this.#deps.clock.wallTime();
     session.offlineSinceMs ??= nowMs;
     // The wall clock may have moved backwards.
-    await this.#goOffline(session, Math.max(-SERVES_ON_MS, nowMs - session.offlineSinceMs));
+    await this.#goOffline(session, Math.max(-SERVE_GRACE_MS, nowMs - session.offlineSinceMs));
   }
 
   /** Sets the timers of all sessions at startup. Clients recorded as connected count as disconnected from now. */
@@ -285,9 +285,9 @@ export class SessionRegistry implements LinkOwner {
     const nowMs = this.#deps.clock.wallTime();
     warnIfClockIsBehind(this.#sessions.values(), { nowMs, logger: this.#deps.logger });
     const others = setOfflineExpiries(this.#expiries, this.#sessions.values(), nowMs);
-    for (let i = 0; i < others.length; i += STARTED_TOGETHER) {
+    for (let i = 0; i < others.length; i += STARTUP_CONCURRENCY) {
       onProgress?.(`scheduling wills and session expiry, ${i} of ${others.length} sessions so far`);
-      await Promise.all(others.slice(i, i + STARTED_TOGETHER).map((session) => this.#startTimer(session)));
+      await Promise.all(others.slice(i, i + STARTUP_CONCURRENCY).map((session) => this.#startTimer(session)));
     }
   }
 
@@ -297,11 +297,11 @@ export class SessionRegistry implements LinkOwner {
     session.offlineSinceMs ??= nowMs;
     const offlineMs = Math.max(0, nowMs - session.offlineSinceMs); // the clock may have moved back
     const hadWill = session.will !== undefined;
-    await this.#turns.take(session.clientId, () => this.#goOffline(session, offlineMs));
+    await this.#clientLock.take(session.clientId, () => this.#goOffline(session, offlineMs));
     const wasConnected = since === undefined;
     if (wasConnected && !hadWill)
-      this.#awayNotes.add(session, 'soon'); // deferred, because after a crash this may be every client
-    else if (wasConnected || hadWill !== (session.will !== undefined)) await this.note(session);
+      this.#offlineWrites.add(session, 'soon'); // deferred, because after a crash this may be every client
+    else if (wasConnected || hadWill !== (session.will !== undefined)) await this.writeRecord(session);
   }
 
   /** Closes all connections and stops the session timers. Sessions and timers resume after the next start. */
@@ -322,8 +322,8 @@ export class SessionRegistry implements LinkOwner {
       left.push(this.detach(link, { kind: 'lost', cause: 'the broker is closing' }));
     }
     await Promise.all(left);
-    await this.#turns.settled();
-    await this.#awayNotes.close();
+    await this.#clientLock.settled();
+    await this.#offlineWrites.close();
     for (const session of this.#sessions.values()) if (session.hasRecord) session.writer.close();
   }
 
@@ -334,12 +334,12 @@ export class SessionRegistry implements LinkOwner {
   }
 
   /** Returns whether the session record still shows the offline client as connected. */
-  isKeptAsConnected(clientId: string): boolean {
-    return this.#awayNotes.has(this.#sessions.get(clientId));
+  isStoredAsConnected(clientId: string): boolean {
+    return this.#offlineWrites.has(this.#sessions.get(clientId));
   }
 
   /** Attaches a client whose session is local or does not exist. Requires the client lock. */
-  async attachHere(request: AttachRequest): Promise<AttachOutcome> {
+  async attachLocal(request: AttachRequest): Promise<AttachOutcome> {
     if (this.#state === 'closed') throw new MqttError('ENGINE_CLOSED', 'the broker is closing');
     const { port, connect } = request;
     const { clientId, cleanStart } = connect;
@@ -350,18 +350,18 @@ export class SessionRegistry implements LinkOwner {
       this.#wills,
       this.#refusals,
     );
-    const isHere = this.#sessions.get(clientId)?.link !== undefined;
-    if (isHere) await this.#takeOver({ clientId, username: port.username, address: addressOf(port.peer) });
+    const isLocal = this.#sessions.get(clientId)?.link !== undefined;
+    if (isLocal) await this.#takeOver({ clientId, username: port.username, address: addressOf(port.peer) });
     const found = this.#sessions.has(clientId) ? await this.#findSession(clientId, next) : undefined;
     const session = found ?? this.#create(clientId, lifetimeOf(request));
     const before = found?.record();
-    const isKeptAsConnected = this.#awayNotes.withdraw(session);
+    const isStoredAsConnected = this.#offlineWrites.withdraw(session);
     this.#beginConnection(session, request);
-    const record = isKeptAsConnected && isSame(before, session) ? 'stays' : 'changes';
-    const isWanted = isHere ? undefined : request.isWaiting; // a takeover must always be written
-    const claimed = record === 'stays' ? this.#surroundings.confirmOurs(session) : saveIfStored(session, isWanted);
+    const record = isStoredAsConnected && isSame(before, session) ? 'stays' : 'changes';
+    const isWanted = isLocal ? undefined : request.isWaiting; // a takeover must always be written
+    const claimed = record === 'stays' ? this.#services.confirmOwnership(session) : saveIfStored(session, isWanted);
     if (claimed !== undefined) await this.#claim(claimed, session, { before, record });
-    const asked = found && this.#surroundings.beforeReturn(found, port);
+    const asked = found && this.#services.beforeReturn(found, port);
     if (asked !== undefined) await asked;
     return { sessionPresent: found !== undefined, link: this.#connect(session, request) };
   }
@@ -382,7 +382,7 @@ export class SessionRegistry implements LinkOwner {
     session.username = port.username;
     session.expirySeconds = sessionExpirySeconds;
     session.offlineSinceMs = undefined;
-    if (session.born === 0) session.born = this.#births.next();
+    if (session.born === 0) session.born = this.#epochs.next();
     session.epoch = Math.max(session.epoch + 1, session.born);
     session.holder ??= holderFor(this.#others.epoch, session.epoch);
     assert(Number.isSafeInteger(session.epoch), 'an epoch rises with every connection');
@@ -401,14 +401,14 @@ export class SessionRegistry implements LinkOwner {
     this.online++;
     this.onlineMost = Math.max(this.onlineMost, this.online);
     assert(this.online <= this.size, 'who is connected has a session');
-    this.#surroundings.recheck.recheck(session);
+    this.#services.recheck.recheck(session);
     return link;
   }
 
   #create(clientId: string, lifetime: Session['lifetime']): Session {
-    const sessions = this.durable + this.#others.sessionsElsewhere;
+    const sessions = this.durable + this.#others.remoteSessions;
     const { reached, options } = this.#deps;
-    if (lifetime === 'durable') checkRoom(reached, { clientId, sessions, bound: options.sessionsMax });
+    if (lifetime === 'durable') checkSessionLimit(reached, { clientId, sessions, bound: options.sessionsMax });
     return this.factory.create(clientId, lifetime);
   }
 
@@ -425,7 +425,7 @@ export class SessionRegistry implements LinkOwner {
     assert(this.#sessions.get(session.clientId) === session, 'an old session does not take away a newer one');
     this.#sessions.delete(session.clientId);
     this.#arriving.delete(session);
-    this.#births.noteEpoch(session.epoch);
+    this.#epochs.recordEpoch(session.epoch);
     if (session.lifetime === 'durable') this.durable--;
     assert(this.durable >= 0, 'a session ends once');
   }
@@ -438,7 +438,7 @@ export class SessionRegistry implements LinkOwner {
     const link = this.#sessions.get(owner.clientId)?.link;
     if (link === undefined) return;
     const served = this.#takeovers.lastPackets(link);
-    const reason = (served && (await served)) ?? this.#takeovers.say(link, owner);
+    const reason = (served && (await served)) ?? this.#takeovers.report(link, owner);
     const left = this.#leave(link, reason); // first, so that the connection's own detach is a no-op
     link.port.disconnect(ReasonCode.sessionTakenOver);
     await left; // no write: the new connection or the session's end writes next
@@ -462,14 +462,14 @@ export class SessionRegistry implements LinkOwner {
         this.#remove(session);
         session.state = 'ended';
         // EndedRecords retries the deletion. The client gets the original error.
-        if (isOutcomeUnknown(error)) this.#surroundings.endedRecords.remove(session.writer).catch(() => {});
+        if (isOutcomeUnknown(error)) this.#services.recordCleanup.remove(session.writer).catch(() => {});
       } else {
         const { epoch, holder } = session; // may have been written already
         const offlineSinceMs = before.offlineSinceMs ?? this.#deps.clock.wallTime();
         session.restoreFrom({ ...before, epoch, holder, offlineSinceMs });
         await this.#goOffline(session, this.#deps.clock.wallTime() - offlineSinceMs);
         // If the record was to change, the writer repairs it.
-        if (record === 'stays' && session.state === 'open') this.noteLater(session);
+        if (record === 'stays' && session.state === 'open') this.deferOfflineWrite(session);
       }
       throw error;
     }
@@ -495,7 +495,7 @@ export class SessionRegistry implements LinkOwner {
       await this.#end(session, link);
       return;
     }
-    await this.#surroundings.onDetached(session, link);
+    await this.#services.onDetached(session, link);
     session.offlineSinceMs = this.#deps.clock.wallTime();
     await this.#goOffline(session, 0);
   }
@@ -510,13 +510,13 @@ export class SessionRegistry implements LinkOwner {
       await this.#end(session, undefined);
       return;
     }
-    this.#wills.resumeLate(session, () => this.#onWillGone(session));
-    await this.#wills.connectionLost(session, offlineMs, () => this.#onWillGone(session));
+    this.#wills.resumeLate(session, () => this.#onWillDone(session));
+    await this.#wills.connectionLost(session, offlineMs, () => this.#onWillDone(session));
     this.#expiries.set(session, leftMs);
   }
 
   #onExpired(session: Session): void {
-    void this.#turns.take(session.clientId, async () => {
+    void this.#clientLock.take(session.clientId, async () => {
       if (session.link !== undefined || session.state !== 'open') return;
       if (session.expirySeconds > 0) this.expired++; // else it had already ended
       await this.#end(session, undefined);
@@ -524,8 +524,8 @@ export class SessionRegistry implements LinkOwner {
   }
 
   /** Writes the session record. A failure is logged, and the next change retries the write. */
-  async note(session: Session): Promise<void> {
-    await session.note({ error: (fields, message) => this.#failures.say(fields, message) });
+  async writeRecord(session: Session): Promise<void> {
+    await session.writeChanges({ error: (fields, message) => this.#failures.say(fields, message) });
   }
 
   /** Ends an expired session. It is erased after its will is published and its record is deleted. */
@@ -534,7 +534,7 @@ export class SessionRegistry implements LinkOwner {
     assert(session.link === undefined, 'a session is over when nobody is connected to it');
     session.expiryTimer?.cancel();
     // [MQTT-3.1.2-8]
-    const will = session.will && (await this.#wills.publish(session, () => this.#onWillGone(session)));
+    const will = session.will && (await this.#wills.publish(session, () => this.#onWillDone(session)));
     const awaits =
       will === 'waits' || session.lateWills !== undefined ? 'will' : await deleteRecord(session, this.#refusals);
     if (awaits === 'nothing') {
@@ -542,20 +542,20 @@ export class SessionRegistry implements LinkOwner {
       return;
     }
     if (session.lifetime === 'transient') session.delivery.end();
-    if (link !== undefined) await this.#surroundings.onDetached(session, link);
+    if (link !== undefined) await this.#services.onDetached(session, link);
     session.expirySeconds = 0; // so that it is also expired after a restart
     session.offlineSinceMs ??= this.#deps.clock.wallTime();
-    if (awaits === 'will') await this.note(session);
-    else this.#expiries.set(session, END_AGAIN_MS);
+    if (awaits === 'will') await this.writeRecord(session);
+    else this.#expiries.set(session, END_RETRY_MS);
   }
 
   /** Called when a pending will has been published or dropped. */
-  #onWillGone(session: Session): void {
+  #onWillDone(session: Session): void {
     if (this.#state === 'closed') return; // left to the next start; the producer id deduplicates the will
-    void this.#turns.take(session.clientId, () =>
+    void this.#clientLock.take(session.clientId, () =>
       isOver(session) && session.will === undefined && session.lateWills === undefined
         ? this.#end(session, undefined)
-        : this.note(session),
+        : this.writeRecord(session),
     );
   }
 
@@ -564,12 +564,12 @@ export class SessionRegistry implements LinkOwner {
    * session then remains, because a broker that finds its record would resume it. [MQTT-3.1.2-4]
    */
   async discard(session: Session): Promise<void> {
-    await this.#wills.publish(session, () => this.#onWillGone(session));
+    await this.#wills.publish(session, () => this.#onWillDone(session));
     if (session.durable !== undefined && session.hasRecord)
       await session.writer.remove().catch((error: unknown) => {
         if (isFenced(error)) this.release(session); // its cursors belong to a peer
         if (!isTransient(error)) return; // a peer owns the record, or it is unreadable
-        void this.note(session); // its will, and perhaps its connection, is gone
+        void this.writeRecord(session); // its will, and perhaps its connection, is gone
         throw error;
       });
     await this.#erase(session, undefined);
@@ -583,7 +583,7 @@ export class SessionRegistry implements LinkOwner {
     this.#remove(session);
     session.delivery.end();
     try {
-      const removed = this.#surroundings.onEnded(session, link);
+      const removed = this.#services.onEnded(session, link);
       if (removed !== undefined) await removed;
     } catch (error) {
       const { clientId } = session;

@@ -8,9 +8,9 @@ import { ChurnMap } from '@robustmq/stdx/churn-map';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { PortionedLoop } from '@robustmq/stdx/portioned-loop';
-import type { CurrentRights } from '../access/permission-recheck.js';
+import type { CurrentPermissions } from '../access/permission-recheck.js';
 import { ExclusiveFilters } from '../cluster/exclusive-filters.js';
-import type { KnowledgeOfMove } from '../cluster/filter-announcer.js';
+import type { MigrationKnowledge } from '../cluster/filter-announcer.js';
 import type { JoinedCluster } from '../cluster/joined-cluster.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { DurableDelivery } from '../delivery/durable-delivery.js';
@@ -18,7 +18,7 @@ import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import type { LimitReport } from '../limits/limit-report.js';
 import type { MessageShards } from '../log/message-shards.js';
 import type { OwnershipCheck } from '../metadata/ownership-check.js';
-import type { EngineMessages } from '../pipeline/message-pipeline.js';
+import type { MessagePipeline } from '../pipeline/message-pipeline.js';
 import { RecordCleanup } from '../session/record-cleanup.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { SessionLog } from '../session/session-log.js';
@@ -46,11 +46,11 @@ export interface SessionServicesDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly shards: MessageShards;
-  readonly messages: EngineMessages;
+  readonly messages: MessagePipeline;
   readonly sessionLog: SessionLog;
   readonly ownership: OwnershipCheck;
   readonly reached: LimitReport;
-  readonly rights: CurrentRights;
+  readonly rights: CurrentPermissions;
   readonly meta: MetaClient;
   readonly logs: SessionLogs;
   readonly cluster: JoinedCluster;
@@ -65,31 +65,31 @@ export class SessionServices {
   /** The record of messages that share groups have dispatched ahead of their cursors. */
   readonly ahead: HandoverRecord;
   readonly catchUp: CatchUp;
-  readonly search: BacklogScan;
-  readonly borrowed: ForwardedMessages;
+  readonly backlogScan: BacklogScan;
+  readonly forwarded: ForwardedMessages;
   readonly groups: GroupCoordinator;
   readonly exclusive: ExclusiveFilters;
   readonly subscriptions: Subscriptions;
   readonly recheck: SubscriptionRecheck;
-  readonly endedRecords: RecordCleanup;
-  readonly leftBehind: PendingWrites;
+  readonly recordCleanup: RecordCleanup;
+  readonly pendingWrites: PendingWrites;
   readonly wills: WillPublisher;
 
   constructor(deps: SessionServicesDeps) {
     const { options, clock, logger, messages, shards, cluster, store, meta, sessionLog } = deps;
     const { tenant } = options;
-    const { others, floors } = cluster;
+    const { others, lowWatermarks } = cluster;
     this.deps = deps;
     this.unreleased = new UnreleasedPackets(sessionLog, {
       clock,
       sessions: () => this.handshakes.sessions(),
       starts: shards.starts,
     });
-    this.ahead = new HandoverRecord(others.behindFence(meta), { ...options, logger });
+    this.ahead = new HandoverRecord(others.fencedMeta(meta), { ...options, logger });
     this.catchUp = new CatchUp({ clock, messages, endsNow: deps.logs.endsNow });
-    this.search = this.#newSearch();
+    this.backlogScan = this.#newBacklogScan();
     const sessionOf = (clientId: string) => this.sessions.get(clientId);
-    this.borrowed = new ForwardedMessages({ clock, stats: messages.stats, floors, sessionOf });
+    this.forwarded = new ForwardedMessages({ clock, stats: messages.stats, lowWatermarks, sessionOf });
     this.groups = this.#newGroups();
     this.exclusive = new ExclusiveFilters({
       meta: others.meta,
@@ -97,14 +97,14 @@ export class SessionServices {
       clock,
       logger,
       others,
-      isKept: isKeptIn(store),
+      isStored: isStoredIn(store),
     });
     this.subscriptions = new Subscriptions({
       ...deps,
       ...messages,
       sinceFor: (session) => this.#sinceFor(session),
-      shareGroups: this.groups,
-      told: others.told,
+      groups: this.groups,
+      announcer: others.announcer,
       exclusive: this.exclusive,
       onGranting: (port) => this.recheck.granting(port),
     });
@@ -114,23 +114,23 @@ export class SessionServices {
       events: deps.reached.events,
       subscriptions: this.subscriptions,
       sessions: () => this.sessions.values(),
-      onRoom: (session) => {
+      onCapacity: (session) => {
         this.groups.connected(session); // it may now be allowed to read what it declined
-        this.onRoom(session);
+        this.onCapacity(session);
       },
     });
-    this.endedRecords = new RecordCleanup(clock, logger);
-    this.leftBehind = new PendingWrites(clock, logger);
+    this.recordCleanup = new RecordCleanup(clock, logger);
+    this.pendingWrites = new PendingWrites(clock, logger);
     this.wills = new WillPublisher({
       ...deps,
       ...messages,
       tenant,
       publishPath: messages.path,
-      onSent: (clientId, stored) => this.leftBehind.add(clientId, stored),
+      onSent: (clientId, stored) => this.pendingWrites.add(clientId, stored),
     });
   }
 
-  #newSearch(): BacklogScan {
+  #newBacklogScan(): BacklogScan {
     const { clock, messages, shards } = this.deps;
     const searched = new PortionedLoop<DurableDelivery>(clock, {
       items: () => this.deliveries(),
@@ -140,25 +140,25 @@ export class SessionServices {
       ...this.deps,
       ...messages,
       shards: shards.ids.length,
-      onOver: () => searched.begin(),
+      onFinished: () => searched.begin(),
     });
   }
 
   #newGroups(): GroupCoordinator {
     const { options, messages, meta, cluster } = this.deps;
-    const { others, floors } = cluster;
+    const { others, lowWatermarks } = cluster;
     return new GroupCoordinator({
       ...this.deps,
       ...messages,
       others,
-      floors,
-      borrowed: this.borrowed,
-      kept: new PersistedGroups(others.behindFence(meta), options.tenant),
+      lowWatermarks,
+      forwarded: this.forwarded,
+      persisted: new PersistedGroups(others.fencedMeta(meta), options.tenant),
       ahead: this.ahead,
-      ends: () => messages.handedOut.ends(),
-      knownEnds: () => messages.handedOut.knownEnds(),
+      ends: () => messages.dispatched.ends(),
+      knownEnds: () => messages.dispatched.knownEnds(),
       catchUp: () => this.catchUp.all(),
-      onTaken: () => void this.search.run(), // logs its own failures
+      onTaken: () => void this.backlogScan.run(), // logs its own failures
     });
   }
 
@@ -168,57 +168,57 @@ export class SessionServices {
   }
 
   /** Called when a session has free capacity or a connection again. */
-  onRoom(session: Session): void {
-    this.deps.messages.onRoom(session);
-    this.borrowed.onRoom(session);
+  onCapacity(session: Session): void {
+    this.deps.messages.onCapacity(session);
+    this.forwarded.onCapacity(session);
   }
 
   /**
    * Confirms ownership before a session is resumed without a record write. If a peer may have adopted the session,
    * appends to the session log, which rejects if this broker is fenced. Otherwise returns undefined.
    */
-  confirmOurs({ clientId, epoch }: Session): Promise<void> | undefined {
+  confirmOwnership({ clientId, epoch }: Session): Promise<void> | undefined {
     const { cluster, sessionLog } = this.deps;
     if (!cluster.others.mayBeOffTheList) return undefined;
-    return sessionLog.noteState({ kind: 'state', clientId, epoch, kept: [] });
+    return sessionLog.appendState({ kind: 'state', clientId, epoch, kept: [] });
   }
 
   /** Prefetches permissions before a client resumes its session. Returns undefined if there is nothing to wait for. */
   beforeReturn(session: Session, port: SessionPort): Promise<void> | undefined {
     assert(session.link === undefined, 'rights are asked for before the client is here');
-    return this.recheck.askAhead(session, port);
+    return this.recheck.precheck(session, port);
   }
 
   /** Called once CONNACK is queued, so that the session may send. */
   onStarted(session: Session): void {
-    const { index, owedRetained, retainedOnSubscribe } = this.deps.messages;
+    const { index, pendingRetained: pendingRetained, retainedOnSubscribe } = this.deps.messages;
     assert(session.link !== undefined, 'who is noted as here has a connection');
-    index.noteLink(session); // no packet may precede CONNACK [MQTT-3.2.0-1]
-    void retainedOnSubscribe.send(session, owedRetained.started(session));
+    index.recordLink(session); // no packet may precede CONNACK [MQTT-3.2.0-1]
+    void retainedOnSubscribe.send(session, pendingRetained.started(session));
     this.groups.connected(session);
-    this.onRoom(session);
+    this.onCapacity(session);
   }
 
   /** Called when the client has closed its connection while its packets are still being processed. */
   onLeaving(session: Session): void {
     this.groups.connected(session);
-    this.borrowed.onLeft(session);
+    this.forwarded.onDisconnected(session);
   }
 
   /** Called when a session outlives its connection. Commits its cursors. */
   async onDetached(session: Session, link: LinkToClient): Promise<void> {
     assert(session.link === undefined, 'who is noted as away has none');
     const { index, changed, replays, cursors } = this.deps.messages;
-    index.noteLink(session);
-    this.#noteUnanswered(link);
+    index.recordLink(session);
+    this.#recordUnanswered(link);
     this.onLeaving(session);
-    void changed.onLeft(session);
+    void changed.onDisconnected(session);
     if (session.lifetime === 'durable') await replays.commit(session);
     if (session.durable !== undefined) await cursors.commit(session.durable);
   }
 
-  #noteUnanswered(link: LinkToClient): void {
-    if (!link.acks.isClear) this.leftBehind.add(link.session.clientId, this.deps.messages.settled());
+  #recordUnanswered(link: LinkToClient): void {
+    if (!link.acks.isClear) this.pendingWrites.add(link.session.clientId, this.deps.messages.settled());
   }
 
   /**
@@ -227,8 +227,8 @@ export class SessionServices {
    */
   onEnded(session: Session, link: LinkToClient | undefined): Promise<void> | undefined {
     assert(session.state === 'ended', 'nothing is removed of a session that goes on');
-    if (link !== undefined) this.#noteUnanswered(link);
-    this.borrowed.onLeft(session);
+    if (link !== undefined) this.#recordUnanswered(link);
+    this.forwarded.onDisconnected(session);
     if (session.subscriptionCount > 0 || session.hasRecord || session.durable !== undefined)
       return this.#remove(session);
     this.deps.messages.retainedReader.forget(session);
@@ -240,14 +240,14 @@ export class SessionServices {
     await this.subscriptions.withdrawAll(session);
     retainedReader.forget(session);
     try {
-      if (session.hasRecord) await this.endedRecords.remove(session.writer);
+      if (session.hasRecord) await this.recordCleanup.remove(session.writer);
     } finally {
       if (session.durable !== undefined) await cursors.forget(session.durable);
     }
   }
 
   /** Removes a session that a peer owns from all local indexes. Its stored state remains. */
-  onReleased(session: Session, others: KnowledgeOfMove): void {
+  onReleased(session: Session, others: MigrationKnowledge): void {
     assert(session.state === 'ended', 'a session that another broker has is over here');
     const { retainedReader, cursors } = this.deps.messages;
     session.writer.close();
@@ -268,16 +268,16 @@ export class SessionServices {
     const since = new Map<number, number>();
     // The cursors that a restart would load. They are never ahead of the current cursors.
     const places = messages.cursors.committedOf(durable) ?? beginnings;
-    for (const [shard, end] of messages.handedOut.knownEnds().entries())
+    for (const [shard, end] of messages.dispatched.knownEnds().entries())
       if (isSentSome || (places[shard] ?? end) < end) since.set(shard, end);
     return since.size === 0 ? FROM_NOW_ON : since;
   }
 }
 
 /** Returns a function that checks whether a client's stored session subscribes to an exclusive filter. */
-function isKeptIn(store: SessionStore) {
+function isStoredIn(store: SessionStore) {
   return async (clientId: string, filter: string): Promise<boolean> => {
-    const kept = await store.readWhole(clientId);
+    const kept = await store.readWithSubscriptions(clientId);
     return kept?.subscriptions.some(({ topicFilter }) => topicFilter === `$exclusive/${filter}`) === true;
   };
 }

@@ -63,7 +63,7 @@ export class Takeovers {
   }
 
   /** Logs the takeover and returns the detach reason for the old connection. */
-  say({ port }: LinkToClient, { clientId, username, address }: NewOwner): DetachReason {
+  report({ port }: LinkToClient, { clientId, username, address }: NewOwner): DetachReason {
     const addresses = { address, before: addressOf(port.peer) };
     this.#log.say({ clientId, username, ...addresses }, 'a client id was taken over by a new connection');
     const client = { client: clientId, user: username, address };

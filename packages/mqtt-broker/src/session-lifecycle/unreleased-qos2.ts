@@ -27,7 +27,7 @@ export class UnreleasedPackets {
   readonly #log: SessionLog;
   readonly #sessions: () => Iterable<Session>;
   /** For each message shard, the offset below which all unreleased packets are in the session log. */
-  #keptBelow: readonly number[];
+  #loggedBelow: readonly number[];
 
   /**
    * `starts` are the log start offsets of the message shards. Packets below them were logged before their messages were
@@ -37,7 +37,7 @@ export class UnreleasedPackets {
     this.#clock = clock;
     this.#log = log;
     this.#sessions = sessions;
-    this.#keptBelow = starts;
+    this.#loggedBelow = starts;
   }
 
   /** Handles PUBREL. For a persistent session, `then` runs once the release is stored. */
@@ -45,7 +45,7 @@ export class UnreleasedPackets {
     const { incoming, lifetime } = session;
     const packet = incoming.get(packetId);
     assert(packet !== undefined && packet.kind !== 'storing', 'a packet is released when PUBREC has answered it');
-    const at = placeOf(packet) ?? releasedAt(packet);
+    const at = positionOf(packet) ?? releasedAt(packet);
     // A packet without a position was never stored, so recovery cannot find it.
     if (at === undefined || lifetime === 'transient') {
       incoming.take(packetId);
@@ -63,23 +63,23 @@ export class UnreleasedPackets {
       // The client is disconnected and will resend PUBREL.
       if (isSame()) incoming.set(packetId, { kind: 'received', at });
     };
-    this.#log.note(session, { kind: 'released', packetId, at }, { then: released, failed });
+    this.#log.appendStep(session, { kind: 'released', packetId, at }, { then: released, failed });
   }
 
   /** Called when the client has reused the packet id for another message and will never release the old one. */
   forget(session: Session, packetId: number): void {
     const packet = session.incoming.get(packetId);
     if (packet?.kind === 'storing')
-      packet.ack.onForgottenStored = (at) => this.#log.note(session, { kind: 'released', packetId, at });
+      packet.ack.onForgottenStored = (at) => this.#log.appendStep(session, { kind: 'released', packetId, at });
     else this.release(session, packetId, () => {});
     session.incoming.take(packetId);
   }
 
   /** Writes a packet to the session log because its message is about to be deleted. Rejects if the write fails. */
-  async keep(session: Session, packetId: number, { shard, offset }: StoredAt): Promise<void> {
-    const at = session.lifetime === 'durable' ? placeOf(session.incoming.get(packetId)) : undefined;
+  async persist(session: Session, packetId: number, { shard, offset }: StoredAt): Promise<void> {
+    const at = session.lifetime === 'durable' ? positionOf(session.incoming.get(packetId)) : undefined;
     // If the position differs, the packet id has been reused.
-    if (at?.shard === shard && at.offset === offset) await this.#log.noteInbound(session, packetId, at);
+    if (at?.shard === shard && at.offset === offset) await this.#log.appendInbound(session, packetId, at);
   }
 
   /**
@@ -87,29 +87,29 @@ export class UnreleasedPackets {
    * offset below which all packets are logged. Failed writes only lower that offset, because trimming must also work on
    * a full disk.
    */
-  async keepBelow(offsets: readonly number[]): Promise<readonly number[]> {
-    const keptBelow = [...offsets];
-    const notes: Promise<void>[] = [];
+  async persistBelow(offsets: readonly number[]): Promise<readonly number[]> {
+    const loggedBelow = [...offsets];
+    const writes: Promise<void>[] = [];
     await inPortions(this.#clock, this.#sessions(), (session) => {
       for (const [packetId, at] of unreleased(session)) {
-        if (at.offset < (this.#keptBelow[at.shard] ?? 0)) continue;
+        if (at.offset < (this.#loggedBelow[at.shard] ?? 0)) continue;
         if (at.offset >= (offsets[at.shard] ?? 0)) continue;
         const stays = () => {
-          keptBelow[at.shard] = Math.min(keptBelow[at.shard] ?? 0, at.offset);
+          loggedBelow[at.shard] = Math.min(loggedBelow[at.shard] ?? 0, at.offset);
         };
-        notes.push(this.#log.noteInbound(session, packetId, at).catch(stays)); // the session log reports the error
+        writes.push(this.#log.appendInbound(session, packetId, at).catch(stays)); // the session log reports the error
       }
     });
-    await Promise.all(notes);
-    this.#keptBelow = keptBelow;
-    return keptBelow;
+    await Promise.all(writes);
+    this.#loggedBelow = loggedBelow;
+    return loggedBelow;
   }
 }
 
 /** Returns a session's in-flight packets as a session log snapshot entry, or undefined if there are none. */
 export function stateOf(session: Session): SessionState | undefined {
   if (session.durable === undefined) return undefined;
-  const kept = [...session.durable.kept()];
+  const kept = [...session.durable.qos2Snapshot()];
   const { contents } = session.incoming;
   for (const [packetId, at] of unreleased(session))
     kept.push({ kind: 'inbound', packetId, at, content: contents.get(packetId) });
@@ -120,13 +120,13 @@ export function stateOf(session: Session): SessionState | undefined {
 export function* unreleased({ lifetime, incoming }: Session): Generator<readonly [packetId: number, at: StoredAt]> {
   if (lifetime === 'transient') return;
   for (const [packetId, packet] of incoming.entries()) {
-    const at = placeOf(packet);
+    const at = positionOf(packet);
     if (at !== undefined) yield [packetId, at];
   }
 }
 
 /** Returns the position of the packet's message, or undefined before it is stored and after PUBREL. */
-function placeOf(packet: IncomingPacket | undefined): StoredAt | undefined {
+function positionOf(packet: IncomingPacket | undefined): StoredAt | undefined {
   if (packet === undefined || packet.kind === 'releasing') return undefined;
   return packet.kind === 'storing' ? packet.ack.at : packet.at;
 }

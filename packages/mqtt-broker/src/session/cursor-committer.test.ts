@@ -18,7 +18,7 @@ function committerOfOne() {
   } as unknown as ShardStorage; // no other method is called
   const committer = new CursorCommitter({
     ...{ storage, clock, logger: nullLogger, endOf: () => 1, knownEndOf: () => 1 },
-    floors: { beginTrim: () => {}, agree: async (needed) => needed },
+    lowWatermarks: { beginTrim: () => {}, agree: async (needed) => needed },
     options: { cursorCommitIntervalMs: 1000, trimIntervalMs: 60_000 },
     shards: { ids: [parseShardId('messages')], starts: [start], ends: [start], trimmed: new Set([0]) },
   });
@@ -51,12 +51,12 @@ it('What is due at each interval does not wait for the commits of many sessions'
 
 it('A place that was deleted while it was committed is written again when it is needed again', async () => {
   const { commits, committer, owner } = committerOfOne();
-  const first = committer.commitWhole(owner);
+  const first = committer.commitAllShards(owner);
   await committer.forget(owner);
   commits[0]?.();
   await first;
   owner.cursorState = 'kept'; // a share group has a persistent member again
-  void committer.commitWhole(owner);
+  void committer.commitAllShards(owner);
   await settled();
   expect(commits).toHaveLength(2);
 });

@@ -14,7 +14,7 @@
 //     makes progress. Later ones are batched, with a delay that grows with the previous batch: 250 ms for a few
 //     sessions, at most `cursorCommitIntervalMs` for many.
 //   - An idle session's cursors advance with the log but are not committed, because that would write every session and
-//     shard each minute. LAG_WORTH_A_COMMIT bounds how much startup must scan for such a session.
+//     shard each minute. COMMIT_LAG_MIN bounds how much startup must scan for such a session.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -48,7 +48,7 @@ export interface CursorCommitterDeps {
   /** Returns the highest log end offset of a shard known to this broker. */
   readonly knownEndOf: (shard: number) => number;
   /** The low watermarks of the peers. */
-  readonly floors: CommonLog;
+  readonly lowWatermarks: CommonLog;
   readonly shards: {
     readonly ids: readonly ShardId[];
     readonly starts: readonly Offset[];
@@ -63,11 +63,11 @@ const COMMIT_CONCURRENCY = 64;
 /**
  * A commit costs the metadata service 3 ms of CPU plus 0.1 ms per offset. These pauses limit that to 1 to 3% of a core.
  */
-const REST_MS_MIN = 250;
-const REST_MS_PER_OFFSET = 4;
-assert(REST_MS_MIN < SESSION_OPTIONS.cursorCommitIntervalMs.standard, 'few cursors are committed sooner than many');
+const PAUSE_MS_MIN = 250;
+const PAUSE_MS_PER_OFFSET = 4;
+assert(PAUSE_MS_MIN < SESSION_OPTIONS.cursorCommitIntervalMs.standard, 'few cursors are committed sooner than many');
 /** Startup scans a million messages in a few seconds, once for all sessions (backlog-scan.ts). */
-const LAG_WORTH_A_COMMIT = 1_000_000;
+const COMMIT_LAG_MIN = 1_000_000;
 /** Limit on the lagging cursors committed per trim round. More would cost seconds of CPU per minute. */
 const LAGGING_COMMITS_MAX = 500;
 
@@ -96,7 +96,7 @@ export class CursorCommitter {
   /** Owners whose cursors have moved since the last commit, with the affected message shards. */
   readonly #moved = new Map<CursorOwner, Set<number>>();
   #owners: CursorOwners = NO_OWNERS;
-  #restTimer: Timer | undefined;
+  #pauseTimer: Timer | undefined;
   #intervalTimer: Timer | undefined;
   #trimTimer: Timer | undefined;
   /** Each owner's in-flight commit. Commits are serialized per owner, so that a cursor never moves backwards. */
@@ -119,7 +119,7 @@ export class CursorCommitter {
   }
 
   /** Number of stored, untrimmed messages: those queued for a session, and those delivered since the last trim. */
-  get keptMessages(): number {
+  get storedMessages(): number {
     return this.#trimmedTo.reduce((sum, from, shard) => sum + this.#deps.endOf(shard) - from, 0);
   }
 
@@ -167,7 +167,7 @@ export class CursorCommitter {
    * Like `readAll()`, but never writes, because a peer may own the consumers by now. Returns undefined for each
    * consumer whose cursors would have to be lowered.
    */
-  async lookAt(consumers: readonly StoredConsumer[]): Promise<readonly (readonly number[] | undefined)[]> {
+  async peekAll(consumers: readonly StoredConsumer[]): Promise<readonly (readonly number[] | undefined)[]> {
     return (await this.#findAll(consumers)).map(({ places, beyond }) => (beyond.length > 0 ? undefined : places));
   }
 
@@ -176,7 +176,7 @@ export class CursorCommitter {
     assert(found.length === consumers.length, 'storage says of each consumer how far it has come');
     return consumers.map((one, i) => {
       const offsets = found[i] ?? [];
-      const places = this.#placesOf(one, offsets);
+      const places = this.#cursorsOf(one, offsets);
       return { places, beyond: this.#beyond(offsets, places) };
     });
   }
@@ -184,17 +184,17 @@ export class CursorCommitter {
   /** Returns a consumer's cursors, or undefined if nothing was committed. Errors: StorageError. */
   async find(consumer: string): Promise<readonly number[] | undefined> {
     const offsets = await this.#deps.storage.committedOffsets(consumer);
-    return offsets.length === 0 ? undefined : this.#placesOf({ consumer, beginnings: [] }, offsets);
+    return offsets.length === 0 ? undefined : this.#cursorsOf({ consumer, beginnings: [] }, offsets);
   }
 
-  #placesOf({ beginnings }: StoredConsumer, offsets: readonly GroupOffset[]): readonly number[] {
+  #cursorsOf({ beginnings }: StoredConsumer, offsets: readonly GroupOffset[]): readonly number[] {
     const { knownEndOf, shards } = this.#deps;
     const { ids, starts } = shards;
     const places = ids.map((id, n) => {
       const committed = offsets.find(({ shard }) => shard === id)?.offset ?? 0;
       return Math.min(Math.max(committed, starts[n] ?? 0, beginnings[n] ?? 0), knownEndOf(n));
     });
-    const isBeginning = places.length === beginnings.length && places.every((place, n) => place === beginnings[n]);
+    const isBeginning = places.length === beginnings.length && places.every((offset, n) => offset === beginnings[n]);
     return isBeginning ? beginnings : places; // the common case needs no extra array
   }
 
@@ -233,7 +233,7 @@ export class CursorCommitter {
   }
 
   /** Commits the owner's cursors in all shards. */
-  async commitWhole(owner: CursorOwner): Promise<void> {
+  async commitAllShards(owner: CursorOwner): Promise<void> {
     while (this.#writing.has(owner)) await this.#writing.get(owner);
     await this.#begin(owner, this.#deps.shards.ids.keys());
   }
@@ -290,14 +290,14 @@ export class CursorCommitter {
   }
 
   /** Suspends commits for an owner that is being handed to a peer. */
-  lend(owner: CursorOwner): void {
+  suspend(owner: CursorOwner): void {
     assert(owner.cursorState !== 'forgotten', 'what has ended here goes nowhere');
     owner.cursorState = 'lent';
     this.#moved.delete(owner);
   }
 
   /** Resumes commits after a failed handover. */
-  takeBack(owner: CursorOwner): void {
+  resume(owner: CursorOwner): void {
     assert(owner.cursorState === 'lent', 'what comes back was given');
     owner.cursorState = 'kept';
     for (const shard of this.#deps.shards.ids.keys()) this.moved(owner, shard);
@@ -312,11 +312,11 @@ export class CursorCommitter {
 
   async close(): Promise<void> {
     this.#state = 'closed';
-    for (const timer of [this.#restTimer, this.#intervalTimer, this.#trimTimer]) timer?.cancel();
+    for (const timer of [this.#pauseTimer, this.#intervalTimer, this.#trimTimer]) timer?.cancel();
     await Promise.all([this.#running, this.#onInterval]);
     await this.#inBatches([...this.#moved.keys()], (owner) => this.commit(owner));
     // QoS 0 deliveries also advance group cursors.
-    await this.#inBatches([...this.#owners.groups()], (group) => this.commitWhole(group));
+    await this.#inBatches([...this.#owners.groups()], (group) => this.commitAllShards(group));
   }
 
   /** Commits at the end of this event-loop iteration, to include all its acknowledgements, and then pauses. */
@@ -327,17 +327,17 @@ export class CursorCommitter {
       this.#run(async () => {
         this.#written = 0;
         await this.#inBatches([...this.#moved.keys()], (owner) => this.commit(owner));
-        this.#rest();
+        this.#pause();
       }),
     );
   }
 
-  #rest(): void {
+  #pause(): void {
     if (this.#state !== 'open') return;
     const { cursorCommitIntervalMs } = this.#deps.options;
     assert(this.#pace === 'busy', 'who rests has worked: there is one round at a time');
-    const restMs = Math.min(Math.max(this.#written * REST_MS_PER_OFFSET, REST_MS_MIN), cursorCommitIntervalMs);
-    this.#restTimer = this.#deps.clock.setTimer(restMs, () => {
+    const pauseMs = Math.min(Math.max(this.#written * PAUSE_MS_PER_OFFSET, PAUSE_MS_MIN), cursorCommitIntervalMs);
+    this.#pauseTimer = this.#deps.clock.setTimer(pauseMs, () => {
       this.#pace = 'quiet';
       this.#commitSoon();
     });
@@ -371,8 +371,8 @@ export class CursorCommitter {
 
   /** Trims messages that no session needs, and commits lagging cursors to bound the startup scan. */
   async #trim(): Promise<void> {
-    const { storage, logger, shards, endOf, floors } = this.#deps;
-    floors.beginTrim();
+    const { storage, logger, shards, endOf, lowWatermarks } = this.#deps;
+    lowWatermarks.beginTrim();
     // Read first, so that an owner created meanwhile starts above these offsets.
     const lowest = this.#owners.settledEnds().map((end, shard) => Math.min(end, endOf(shard)));
     assert(lowest.length === shards.ids.length, 'every message shard has an end below which all is settled');
@@ -380,13 +380,13 @@ export class CursorCommitter {
     await this.#lower(lowest, { owners: lagging, onLag: () => {} });
     const onLag = (owner: CursorOwner) => lagging.length < LAGGING_COMMITS_MAX && lagging.push(owner);
     await this.#lower(lowest, { owners: this.#owners.sessions(), onLag });
-    await this.#inBatches(lagging, (owner) => this.commitWhole(owner));
+    await this.#inBatches(lagging, (owner) => this.commitAllShards(owner));
     const failed = (error: unknown, shard?: ShardId) =>
       logger.warn({ shard, error: errorMessage(error) }, 'messages that everybody has stay for now: trying again');
     let unneeded: readonly number[];
     try {
       unneeded = await this.#owners.beforeTrim(lowest);
-      unneeded = await floors.agree(unneeded, () => this.#owners.areComplete());
+      unneeded = await lowWatermarks.agree(unneeded, () => this.#owners.areComplete());
     } catch (error) {
       failed(error);
       return;
@@ -416,7 +416,7 @@ export class CursorCommitter {
         lowest[shard] = Math.min(lowest[shard] ?? 0, offset);
         lag += offset - (committed[shard] ?? 0);
       }
-      if (lag > LAG_WORTH_A_COMMIT) onLag(owner);
+      if (lag > COMMIT_LAG_MIN) onLag(owner);
     });
   }
 }

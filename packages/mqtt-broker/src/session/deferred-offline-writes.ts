@@ -25,35 +25,35 @@ export function writeDelayFor(expirySeconds: number): WriteDelay {
 }
 
 export class DeferredOfflineWrites<Session> {
-  readonly #notes: Readonly<Record<WriteDelay, DelayedWrites<Session>>>;
+  readonly #writes: Readonly<Record<WriteDelay, DelayedWrites<Session>>>;
 
   /** `write` must not reject. */
   constructor(clock: Clock, write: (session: Session) => Promise<void>) {
-    this.#notes = {
+    this.#writes = {
       soon: new DelayedWrites(clock, { delayMs: SOON_MS, write }),
       late: new DelayedWrites(clock, { delayMs: LATE_MS, write }),
     };
   }
 
   add(session: Session, note: WriteDelay): void {
-    this.#notes[note].add(session);
+    this.#writes[note].add(session);
   }
 
   /**
    * Returns whether the stored record still shows the client as connected, in which case a reconnect may need no write.
    */
   has(session: Session | undefined): boolean {
-    return session !== undefined && (this.#notes.soon.has(session) || this.#notes.late.has(session));
+    return session !== undefined && (this.#writes.soon.has(session) || this.#writes.late.has(session));
   }
 
   /** Cancels the write because the client reconnected or the session ended. Returns whether a write was pending. */
   withdraw(session: Session): boolean {
-    return this.#notes.soon.withdraw(session) || this.#notes.late.withdraw(session);
+    return this.#writes.soon.withdraw(session) || this.#writes.late.withdraw(session);
   }
 
   /** Flushes all pending writes. */
   async close(): Promise<void> {
-    await Promise.all([this.#notes.soon.close(), this.#notes.late.close()]);
+    await Promise.all([this.#writes.soon.close(), this.#writes.late.close()]);
   }
 }
 

@@ -91,17 +91,17 @@ export function setOfflineExpiries(
 ): Session[] {
   const others: Session[] = [];
   for (const session of sessions) {
-    const leftMs = leftToAbsent(session, nowMs);
+    const leftMs = remainingForOffline(session, nowMs);
     if (leftMs > 0) timers.set(session, leftMs);
     else others.push(session);
   }
   return others;
 }
 
-function leftToAbsent(session: Session, nowMs: number): number {
+function remainingForOffline(session: Session, nowMs: number): number {
   const { lifetime, offlineSinceMs, will, lateWills } = session;
-  const isAbsent = offlineSinceMs !== undefined && will === undefined && lateWills === undefined;
-  if (lifetime === 'transient' || !isAbsent) return 0;
+  const isOffline = offlineSinceMs !== undefined && will === undefined && lateWills === undefined;
+  if (lifetime === 'transient' || !isOffline) return 0;
   return Math.max(0, remainingMs(session, Math.max(0, nowMs - offlineSinceMs))); // the clock may have moved back
 }
 

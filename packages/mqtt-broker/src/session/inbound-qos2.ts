@@ -32,7 +32,7 @@ const NO_CONTENTS: ReadonlyMap<number, number> = new Map();
 export class IncomingPackets {
   #packets: Map<number, IncomingPacket> | undefined;
   /** Packet ids left by earlier connections. */
-  #left: Set<number> | undefined;
+  #inherited: Set<number> | undefined;
   /** Checksums of topic and payload. Recovered packets may have none. */
   #contents: Map<number, number> | undefined;
 
@@ -42,11 +42,11 @@ export class IncomingPackets {
 
   /** Number of packets that count against the Receive Maximum, which applies per connection. (MQTT5 §4.9) */
   get ofThisConnection(): number {
-    return this.size - (this.#left === undefined ? 0 : this.#left.size);
+    return this.size - (this.#inherited === undefined ? 0 : this.#inherited.size);
   }
 
   connectionBegins(): void {
-    this.#left = this.size === 0 ? undefined : new Set(this.#packets?.keys());
+    this.#inherited = this.size === 0 ? undefined : new Set(this.#packets?.keys());
   }
 
   get(packetId: number): IncomingPacket | undefined {
@@ -66,7 +66,7 @@ export class IncomingPackets {
   }
 
   /** Records the checksum of a packet, if the packet is still tracked. */
-  noteContent(packetId: number, content: number): void {
+  recordContent(packetId: number, content: number): void {
     if (this.#packets?.has(packetId) !== true) return;
     this.#contents ??= new Map();
     this.#contents.set(packetId, content);
@@ -82,7 +82,7 @@ export class IncomingPackets {
    * forgotten.
    */
   isForgotten({ packetId, dup }: PublishPacket, content: number): boolean {
-    if (dup || this.#left?.has(packetId) !== true) return false;
+    if (dup || this.#inherited?.has(packetId) !== true) return false;
     return (this.#contents?.get(packetId) ?? content) !== content;
   }
 
@@ -91,7 +91,7 @@ export class IncomingPackets {
     const packet = this.#packets?.get(packetId);
     if (packet === undefined) return undefined;
     this.#packets?.delete(packetId);
-    this.#left?.delete(packetId);
+    this.#inherited?.delete(packetId);
     this.#contents?.delete(packetId);
     if (this.#contents?.size === 0) this.#contents = undefined; // most sessions have nothing in flight
     assert(this.ofThisConnection >= 0, 'what an earlier connection has left is among all');

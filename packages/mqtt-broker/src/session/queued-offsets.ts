@@ -10,7 +10,7 @@ import type { SessionIndex } from './session-index.js';
 const STEP_SESSIONS = 256;
 
 /** The offsets of the messages queued for a filter's persistent sessions. */
-class SubscriberPlaces extends FilterOffsets {
+class QueuedOffsets extends FilterOffsets {
   readonly #subscribers: FilterSubscribers<Session>;
 
   constructor(subscribers: FilterSubscribers<Session>) {
@@ -18,7 +18,7 @@ class SubscriberPlaces extends FilterOffsets {
     this.#subscribers = subscribers;
   }
 
-  isNotedFor(session: Session): boolean {
+  isIndexedFor(session: Session): boolean {
     return (this.#subscribers.of(session)?.qos ?? 0) > 0;
   }
 
@@ -28,7 +28,7 @@ class SubscriberPlaces extends FilterOffsets {
       if (++asked % STEP_SESSIONS === 0) yield;
       if (qos === 0 || session.durable === undefined) continue;
       for (const [shard, offset] of offsets) {
-        const since = session.durable.awaySince(shard) ?? offset;
+        const since = session.durable.offlineSince(shard) ?? offset;
         if (since < offset) offsets.set(shard, since);
       }
     }
@@ -36,9 +36,9 @@ class SubscriberPlaces extends FilterOffsets {
 }
 
 /** Returns a filter's queued offsets, or undefined if no persistent session subscribes to it at QoS 1 or 2. */
-export function placesOf(subscribers: FilterSubscribers<Session>): FilterOffsets | undefined {
-  if (subscribers.kept === 0) return undefined;
-  subscribers.attachment ??= new SubscriberPlaces(subscribers);
+export function queuedOffsetsOf(subscribers: FilterSubscribers<Session>): FilterOffsets | undefined {
+  if (subscribers.storedCount === 0) return undefined;
+  subscribers.attachment ??= new QueuedOffsets(subscribers);
   assert(subscribers.attachment instanceof FilterOffsets, 'nobody else attaches anything to those who have a filter');
   return subscribers.attachment;
 }
@@ -47,14 +47,14 @@ export function placesOf(subscribers: FilterSubscribers<Session>): FilterOffsets
  * Yields the queued offsets of each filter that the session subscribes to at QoS 1 or 2. `noted` contains all filters
  * with queued offsets. Iterates over `noted` or the subscriptions, whichever is smaller.
  */
-export function* placesOfSession(
+export function* queuedOffsetsOfSession(
   session: Session,
   index: Pick<SessionIndex, 'subscribersOf'>,
   noted: ReadonlySet<FilterOffsets>,
 ): Generator<FilterOffsets> {
   const { subscriptions } = session;
   if (noted.size < subscriptions.size) {
-    for (const places of noted) if (places instanceof SubscriberPlaces && places.isNotedFor(session)) yield places;
+    for (const places of noted) if (places instanceof QueuedOffsets && places.isIndexedFor(session)) yield places;
     return;
   }
   for (const { target, record } of subscriptions.values()) {

@@ -17,13 +17,13 @@ const PENDING_MAX = 100_000;
 
 export class RecordCleanup {
   readonly #clock: Clock;
-  readonly #givenUp: LimitedLog;
+  readonly #abandoned: LimitedLog;
   readonly #pending = new Set<RecordWriter>();
   #retry: Timer | 'closed' | undefined;
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
-    this.#givenUp = new LimitedLog(clock, logger, { level: 'warn', linesMax: 1 });
+    this.#abandoned = new LimitedLog(clock, logger, { level: 'warn', linesMax: 1 });
   }
 
   /** Deletes the record, and schedules a retry after a transient error. Errors: those of RecordWriter. */
@@ -45,7 +45,7 @@ export class RecordCleanup {
 
   #removeLater(writer: RecordWriter): void {
     if (this.#pending.size >= PENDING_MAX) {
-      this.#givenUp.say(
+      this.#abandoned.say(
         { bound: PENDING_MAX },
         'the metadata takes no changes: records of sessions that ended stay, and the next start publishes their wills',
       );

@@ -21,7 +21,7 @@ const sessionOf = (current: () => SessionRecord) => ({
   clientId: 'c',
   record: current,
   takeUnsaved: () => NONE,
-  giveBackUnsaved: () => {},
+  restoreUnsaved: () => {},
   allUnsaved: () => NONE,
   onFenced: () => {},
 });
@@ -95,7 +95,7 @@ describe('RecordWriter, when a write of a client that is away has failed', () =>
   it('writes no more by itself once the session may be given to another broker', async () => {
     await expect(writer.save(() => false)).rejects.toMatchObject({ code: 'CONNECTION_CLOSED' });
     expect(clock.pendingTimers).toBe(1);
-    await writer.quiet();
+    await writer.whenIdle();
     expect(clock.pendingTimers).toBe(0);
   });
 

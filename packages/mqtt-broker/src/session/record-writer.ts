@@ -42,7 +42,7 @@ export interface SessionToWrite {
   readonly clientId: string;
   record(): SessionRecord;
   takeUnsaved(): SubscriptionChanges;
-  giveBackUnsaved(changes: SubscriptionChanges): void;
+  restoreUnsaved(changes: SubscriptionChanges): void;
   allUnsaved(): SubscriptionChanges;
   /** Called when another broker owns the session. */
   onFenced(): void;
@@ -114,14 +114,14 @@ export class RecordWriter {
   }
 
   /** Called after a peer briefly held the session. Forces a read before the next write. */
-  doubt(hasLetGo: ReleasingPeer): void {
-    this.#releasedBy = hasLetGo;
+  doubt(releasedBy: ReleasingPeer): void {
+    this.#releasedBy = releasedBy;
     this.#revision = 'unknown';
     this.#before = 'any';
   }
 
   /** Resolves when the pending write has finished and no retry is scheduled. */
-  async quiet(): Promise<void> {
+  async whenIdle(): Promise<void> {
     await this.#tail;
     this.#cancelRetry();
   }
@@ -131,9 +131,9 @@ export class RecordWriter {
    * caller needs it at send time and no earlier change is unsaved. Other errors: SESSION_FENCED, MetaError.
    */
   save(isWanted?: () => boolean): Promise<void> {
-    const isOwed = this.#record === 'changed'; // for example a discarded will
+    const isPending = this.#record === 'changed'; // for example a discarded will
     this.#record = 'changed';
-    return this.saveSubscriptions(isOwed ? undefined : isWanted);
+    return this.saveSubscriptions(isPending ? undefined : isWanted);
   }
 
   /** Like `save()`, but writes only the subscriptions of a session whose record is unchanged. */
@@ -177,7 +177,7 @@ export class RecordWriter {
         return await this.#deps.store.write(session.clientId, { born, record, subscriptions, isWanted }, revision);
       });
     } catch (error) {
-      session.giveBackUnsaved(changed);
+      session.restoreUnsaved(changed);
       if (state === 'changed' && !isUnsent(error)) {
         this.#record = 'changed';
         this.#isWanted = undefined; // the next write must not be dropped
@@ -197,14 +197,14 @@ export class RecordWriter {
       let isSure = this.#revision !== 'unknown';
       try {
         await this.#change(async (revision) => {
-          const isThere = revision !== NO_REVISION || !isSure;
+          const isPresent = revision !== NO_REVISION || !isSure;
           isSure = true;
-          if (isThere) await this.#deps.store.remove(session.clientId, ended.keys(), revision);
+          if (isPresent) await this.#deps.store.remove(session.clientId, ended.keys(), revision);
           return NO_REVISION;
         });
         this.#state = 'removed';
       } catch (error) {
-        session.giveBackUnsaved(ended);
+        session.restoreUnsaved(ended);
         throw error;
       }
     });
@@ -291,21 +291,22 @@ export class RecordWriter {
   async #findRevision(): Promise<number> {
     const session = this.#session;
     const { clientId } = session;
-    const kept = await this.#deps.store.read(clientId);
-    if (kept === undefined) {
+    const stored = await this.#deps.store.read(clientId);
+    if (stored === undefined) {
       if (this.#before === 'any' || this.#removal === 'tried') return NO_REVISION;
       throw new MqttError('SESSION_FENCED', `the session of client "${clientId}" has ended at another node`);
     }
     const { epoch, holder } = session.record();
-    const owner = kept.record.holder?.broker;
-    const isAnothers = isClustered(session.record()) && owner !== holder?.broker;
-    const letGo = this.#releasedBy;
-    const hasGoneOn = letGo !== undefined && (letGo.broker !== owner || letGo.epoch < kept.record.epoch);
-    const isUnexpected = letGo === undefined && this.#before !== 'any' && this.#before !== kept.revision;
-    const isNewer = hasGoneOn || kept.record.epoch === epoch || isUnexpected;
-    if (kept.record.epoch > epoch || (isAnothers && isNewer))
+    const owner = stored.record.holder?.broker;
+    const isOwnedByAnother = isClustered(session.record()) && owner !== holder?.broker;
+    const releasing = this.#releasedBy;
+    const hasAdvanced =
+      releasing !== undefined && (releasing.broker !== owner || releasing.epoch < stored.record.epoch);
+    const isUnexpected = releasing === undefined && this.#before !== 'any' && this.#before !== stored.revision;
+    const isNewer = hasAdvanced || stored.record.epoch === epoch || isUnexpected;
+    if (stored.record.epoch > epoch || (isOwnedByAnother && isNewer))
       throw new MqttError('SESSION_FENCED', `the session of client "${clientId}" has another owner now`);
-    return kept.revision;
+    return stored.revision;
   }
 }
 

@@ -71,7 +71,7 @@ export type SessionLogEntry = SessionStep | SessionState | SnapshotStart;
 const STEP_HEAD_BYTES = 25;
 const STEP_CODES: Readonly<Record<StepKind, number>> = { sent: 1, received: 2, completed: 3, released: 4 };
 const STEP_KINDS: readonly (StepKind | undefined)[] = [undefined, 'sent', 'received', 'completed', 'released'];
-const KEPT_KINDS: readonly (QoS2Stage | undefined)[] = [undefined, 'sent', 'released', 'done', 'inbound'];
+const QOS2_STAGES: readonly (QoS2Stage | undefined)[] = [undefined, 'sent', 'released', 'done', 'inbound'];
 const SNAPSHOT = 5;
 const STATE = 6;
 
@@ -102,7 +102,7 @@ export function encodeState({ epoch, clientId, kept }: SessionState): Buffer {
   const writer = new ByteWriter(32 + clientId.length + 13 * kept.length).u8(STATE).u64(epoch).string(clientId);
   writer.u32(kept.length);
   for (const { kind, packetId, at } of kept)
-    writer.u8(KEPT_KINDS.indexOf(kind)).u16(packetId).u16(at.shard).u64(at.offset);
+    writer.u8(QOS2_STAGES.indexOf(kind)).u16(packetId).u16(at.shard).u64(at.offset);
   for (const { kind, packetId, at, content } of kept) {
     if (kind !== 'inbound') continue;
     if (at.publishedAtMs !== undefined) writer.u16(packetId).u64(at.publishedAtMs);
@@ -139,7 +139,7 @@ function decodeState(reader: ByteReader): SessionState {
   const clientId = reader.string();
   const kept: QoS2SnapshotEntry[] = [];
   for (let left = reader.u32(); left > 0; left--) {
-    const kind = KEPT_KINDS[reader.u8()];
+    const kind = QOS2_STAGES[reader.u8()];
     if (kind === undefined) throw corrupt('an unknown kind of message');
     kept.push({ kind, packetId: reader.u16(), at: { shard: reader.u16(), offset: reader.u64() } });
   }

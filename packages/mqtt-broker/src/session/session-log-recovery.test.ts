@@ -19,7 +19,7 @@ function recover(steps: readonly Buffer[]): Promise<RecoveredLog> {
   } as unknown as ShardStorage; // no other method is called
   return recoverSessionLog(log, {
     ...{ storage, logger: nullLogger, messageShards: [parseShardId('messages')], ends: [3] },
-    ...{ delayedShard: parseShardId('delayed'), bornOf: () => 1, losses: { messagesLost: () => {} } },
+    ...{ delayedShard: parseShardId('delayed'), firstEpochOf: () => 1, losses: { messagesLost: () => {} } },
   });
 }
 

@@ -42,7 +42,7 @@ export interface RecoveryDeps {
   /** The shard of delayed messages, which also carry their packet ids. */
   readonly delayedShard: ShardId;
   /** Returns the first epoch of a client's session, or undefined if the client has no session. */
-  readonly bornOf: (clientId: string) => number | undefined;
+  readonly firstEpochOf: (clientId: string) => number | undefined;
   readonly losses: Pick<LossReport, 'messagesLost'>;
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
@@ -231,13 +231,13 @@ class Recovery {
 
   /** Returns whether an entry belongs to the client's current session. A lower epoch belongs to an ended session. */
   #isCurrent(clientId: string, epoch: number): boolean {
-    return epoch >= (this.#deps.bornOf(clientId) ?? Number.POSITIVE_INFINITY);
+    return epoch >= (this.#deps.firstEpochOf(clientId) ?? Number.POSITIVE_INFINITY);
   }
 
   #session(clientId: string): RecoveredSession {
     const known = this.#sessions.get(clientId);
     if (known !== undefined) return known;
-    const session = nothingUnderWay();
+    const session = emptyState();
     this.#sessions.set(clientId, session);
     return session;
   }
@@ -245,12 +245,12 @@ class Recovery {
 
 /** Converts the in-flight messages of a session handed over by a peer. */
 export function recoveredFrom(kept: readonly QoS2SnapshotEntry[]): RecoveredSession {
-  const session = nothingUnderWay();
+  const session = emptyState();
   applyState(session, { kept });
   return session;
 }
 
-function nothingUnderWay(): RecoveredSession {
+function emptyState(): RecoveredSession {
   return { outbound: new Map(), done: [], inbound: new Map(), contents: new Map() };
 }
 

@@ -44,7 +44,7 @@ it('An entry that is pending when a snapshot is taken is stored before it: a res
   const { end } = await storage.describeShard(id);
   const deps = { storage, clock, logger: nullLogger, entriesMax: 0 };
   const log = new SessionLog(deps, { id, end, snapshotAt: 0, messageEnds: 0 });
-  const superseded = log.noteState({ kind: 'state', clientId: 'c', epoch: 1, kept: [] });
+  const superseded = log.appendState({ kind: 'state', clientId: 'c', epoch: 1, kept: [] });
   await Promise.all([log.snapshot({ ends: [0], delayedEnd: 0 }, []), superseded]);
   expect(await storage.describeShard(id)).toMatchObject({ logStart: 1, end: 2 });
   await storage.close();
@@ -58,7 +58,7 @@ it('asks a full storage to accept its entries and snapshots', async () => {
   const append = jest.spyOn(storage, 'append');
   const deps = { storage, clock, logger: nullLogger, entriesMax: 10 };
   const log = new SessionLog(deps, { id, end, snapshotAt: 0, messageEnds: 0 });
-  const noted = log.noteState({ kind: 'state', clientId: 'c', epoch: 1, kept: [] });
+  const noted = log.appendState({ kind: 'state', clientId: 'c', epoch: 1, kept: [] });
   await Promise.all([noted, log.snapshot({ ends: [0], delayedEnd: 0 }, [])]);
   expect(append.mock.calls.map(([, , options]) => options?.priority)).toEqual(['reclaim', 'reclaim']);
 });

@@ -56,7 +56,7 @@ const STATES_MAX = 65_535;
  * Backoff after a snapshot had too many sessions, because counting them blocks the event loop as long as a snapshot
  * does.
  */
-const TOO_MANY_REST_MS = 60_000;
+const OVERSIZE_BACKOFF_MS = 60_000;
 
 /**
  * Allows writes when storage is full, because QoS 2 subscribers need this log to consume, and consuming frees space.
@@ -72,7 +72,7 @@ export class SessionLog {
   #snapshotAt: number;
   #snapshotEnds: number;
   #snapshot: 'idle' | 'running' = 'idle';
-  #restsUntilMs = Number.NEGATIVE_INFINITY;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     deps: SessionLogDeps,
@@ -92,7 +92,7 @@ export class SessionLog {
   }
 
   /** Appends a step and calls `outcome.then` once it is stored. If the write fails, the client is disconnected. */
-  note(session: Session, step: Omit<SessionStep, 'clientId' | 'epoch'>, outcome?: StepOutcome): void {
+  appendStep(session: Session, step: Omit<SessionStep, 'clientId' | 'epoch'>, outcome?: StepOutcome): void {
     assert(session.lifetime === 'durable', 'the session log is of sessions that outlive their connections');
     const { clientId, epoch } = session;
     assert(epoch >= session.born, 'a step of a lower epoch would be taken for one of an ended session');
@@ -105,13 +105,13 @@ export class SessionLog {
    * Records an unreleased packet whose message is about to be deleted, so that recovery still finds it. Rejects if the
    * write fails.
    */
-  noteInbound({ clientId, epoch, incoming }: Session, packetId: number, at: StoredAt): Promise<void> {
+  appendInbound({ clientId, epoch, incoming }: Session, packetId: number, at: StoredAt): Promise<void> {
     const content = incoming.contents.get(packetId);
-    return this.noteState({ kind: 'state', clientId, epoch, kept: [{ kind: 'inbound', packetId, at, content }] });
+    return this.appendState({ kind: 'state', clientId, epoch, kept: [{ kind: 'inbound', packetId, at, content }] });
   }
 
   /** Records the in-flight state of a session received from another broker. Rejects if the write fails. */
-  noteState(state: SessionState): Promise<void> {
+  appendState(state: SessionState): Promise<void> {
     const payload = encodeState(state);
     return new Promise((resolve, reject) => {
       const failed = () => reject(new MqttError('CONNECTION_CLOSED', 'the session log could not be written'));
@@ -145,12 +145,12 @@ export class SessionLog {
 
   get #entriesMax(): number {
     const { clock, entriesMax } = this.#deps;
-    return clock.now() < this.#restsUntilMs ? Number.POSITIVE_INFINITY : entriesMax;
+    return clock.now() < this.#pausedUntilMs ? Number.POSITIVE_INFINITY : entriesMax;
   }
 
   /** Resolves when every pending step has been stored or has failed. */
-  quiet(): Promise<void> {
-    return this.#log.quiet();
+  whenIdle(): Promise<void> {
+    return this.#log.whenIdle();
   }
 
   /** Errors: StorageError. */
@@ -159,7 +159,7 @@ export class SessionLog {
     const records = [{ payload: encodeSnapshotStart({ kind: 'snapshot', ends, delayedEnd }) }];
     for (const state of states) {
       if (records.length > STATES_MAX) {
-        this.#restsUntilMs = this.#deps.clock.now() + TOO_MANY_REST_MS;
+        this.#pausedUntilMs = this.#deps.clock.now() + OVERSIZE_BACKOFF_MS;
         this.#deps.logger.warn(
           { sessionsMax: STATES_MAX },
           'too many sessions are in a QoS 2 handshake for a snapshot of the session log: it grows until they are fewer',

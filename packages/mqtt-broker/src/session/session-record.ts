@@ -85,7 +85,7 @@ export interface SessionRecord {
 
 const FORMAT = 2;
 /** The older format, which includes the subscriptions. */
-const FORMAT_WHOLE = 1;
+const FORMAT_WITH_SUBSCRIPTIONS = 1;
 
 export function encodeSessionRecord(record: SessionRecord): Buffer {
   const { username, born, beginnings, epoch, expirySeconds, offlineSinceMs, will, lateWills, holder, isUntold } =
@@ -150,8 +150,8 @@ export interface WrittenRecord {
 export function decodeSessionRecord(clientId: string, bytes: Buffer): WrittenRecord {
   try {
     const written = JSON.parse(bytes.toString('utf8')) as WrittenSession; // checked field by field below
-    if (written.v !== FORMAT && written.v !== FORMAT_WHOLE)
-      throw new TypeError(`format ${String(written.v)} is neither ${FORMAT_WHOLE} nor ${FORMAT}`);
+    if (written.v !== FORMAT && written.v !== FORMAT_WITH_SUBSCRIPTIONS)
+      throw new TypeError(`format ${String(written.v)} is neither ${FORMAT_WITH_SUBSCRIPTIONS} nor ${FORMAT}`);
     const epoch = wholeNumber(written.epoch, 'epoch');
     const subscriptions =
       written.v === FORMAT ? undefined : list(written.subscriptions, 'subscriptions').map(decodeSubscriptionFields);
@@ -181,13 +181,13 @@ export function decodeSessionRecord(clientId: string, bytes: Buffer): WrittenRec
 }
 
 /** The record fields that adoption needs for every session of a stopped broker. */
-export interface HeldRecord extends Pick<SessionRecord, 'holder' | 'born'> {
+export interface OwnedRecord extends Pick<SessionRecord, 'holder' | 'born'> {
   /** `connected` if the client was connected and no will is due, otherwise `away`. */
   readonly client: 'connected' | 'away';
 }
 
 /** Reads the owner from a record. Returns no owner for a corrupt record, which is reported when it is fully decoded. */
-export function holderIn(bytes: Buffer): HeldRecord {
+export function holderIn(bytes: Buffer): OwnedRecord {
   try {
     const written = JSON.parse(bytes.toString('latin1')) as WrittenSession; // numbers, checked below
     const { at, since, born, offlineSince, will, late } = written;

@@ -81,7 +81,7 @@ describe('SessionStore', () => {
     const foreign = ['c/-1', 'c/?', 'nobody/NOTE'].map((key) => `mqtt/default/subs/${key}`);
     for (const key of foreign) await meta.put(key, Buffer.from('mine'));
     expect(await load(meta)).toMatchObject([{ clientId: 'c', subscriptions: [{ number: 0 }] }]);
-    const whole = await store.readWhole('c');
+    const whole = await store.readWithSubscriptions('c');
     expect(whole).toMatchObject({ subscriptions: [{ number: 0 }] });
     expect(await keysOf(meta, 'mqtt/default/subs/')).toEqual(expect.arrayContaining(foreign));
   });
@@ -122,15 +122,15 @@ describe('SessionStore', () => {
     const store = storeOf(meta);
     const silence = () => new Promise<never>(() => {});
     let said = 0;
-    store.hurry(clock, () => said++);
+    store.expedite(clock, () => said++);
     await store.write('before', NEW, NO_REVISION);
     await clock.advanceAndSettle(10_000);
     expect(said).toBe(0);
     Object.assign(meta, { transact: silence });
-    const underWay = writeAll(store, 300);
+    const inFlight = writeAll(store, 300);
     await clock.advanceAndSettle(2500);
     expect(said).toBe(1);
-    const results = [...(await underWay), ...(await writeAll(store, 1))];
+    const results = [...(await inFlight), ...(await writeAll(store, 1))];
     expect(results).toHaveLength(301);
     for (const result of results) expect(result).toMatchObject({ status: 'rejected', reason: { code: 'UNAVAILABLE' } });
   });
@@ -181,10 +181,10 @@ it('SessionStore removes what is left of earlier sessions of a client when its s
   await store.write('c', next, revision);
   // Subscriptions of a new session on a peer, whose record is not written yet.
   await store.write('d', { born: 3, record: RECORD, subscriptions: subscriptions(1) }, NO_REVISION);
-  await Promise.all(['c', 'd'].map((clientId) => store.readWhole(clientId)));
+  await Promise.all(['c', 'd'].map((clientId) => store.readWithSubscriptions(clientId)));
   expect(await keysOf(meta, 'mqtt/default/subs/')).toEqual(['mqtt/default/subs/c/1', 'mqtt/default/subs/d/0']);
   await meta.put('mqtt/default/sessions/c', Buffer.from('unreadable'));
-  expect(await store.readWhole('c')).toBeUndefined();
+  expect(await store.readWithSubscriptions('c')).toBeUndefined();
   expect(await keysOf(meta, 'mqtt/default/subs/')).toEqual(['mqtt/default/subs/d/0']);
 });
 
@@ -234,7 +234,7 @@ describe('A session of format 1, with its subscriptions inside the record', () =
       await store.write('c', { ...NEW, subscriptions: subscriptions(2) }, revision);
       return await get(key);
     };
-    const whole = await store.readWhole('c');
+    const whole = await store.readWithSubscriptions('c');
     expect(whole?.subscriptions).toHaveLength(2);
   });
 });
@@ -250,7 +250,8 @@ describe('many sessions that are read together', () => {
     const asked = clientIds.filter((_, i) => i % 2 === 0);
     const found = await store.readMany(asked);
     expect(found.map(({ clientId }) => clientId)).toEqual(asked);
-    for (const i of [0, 1, 2, asked.length - 1]) expect(found[i]).toEqual(await store.readWhole(asked[i] ?? ''));
+    for (const i of [0, 1, 2, asked.length - 1])
+      expect(found[i]).toEqual(await store.readWithSubscriptions(asked[i] ?? ''));
     expect(await store.readMany([])).toEqual([]);
   });
 
@@ -264,7 +265,7 @@ describe('many sessions that are read together', () => {
       'mqtt/default/subs/c/1',
       (await meta.get('mqtt/default/subs/c/0'))?.value.subarray(0) ?? Buffer.of(),
     );
-    const revision = (await store.readWhole('c'))?.revision ?? 0;
+    const revision = (await store.readWithSubscriptions('c'))?.revision ?? 0;
     await store.write('c', { born: 2, record: { ...RECORD, born: 2 }, subscriptions: new Map() }, revision);
     expect((await store.readMany(['a', 'a/b', 'b', 'c'])).map(({ clientId }) => clientId)).toEqual(['a', 'a/b']);
   });

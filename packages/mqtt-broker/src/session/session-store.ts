@@ -35,8 +35,8 @@ import { sessionsPrefix } from './session-keys.js';
 import {
   decodeSessionRecord,
   encodeSessionRecord,
-  type HeldRecord,
   holderIn,
+  type OwnedRecord,
   type SessionHolder,
   type SessionRecord,
 } from './session-record.js';
@@ -54,7 +54,7 @@ const LOAD_PAGE = 1000;
  * Unrelated keys that a batch read may scan for each requested session. In the largest cluster, each broker owns 1/32
  * of the sessions.
  */
-const OTHERS_BETWEEN_MAX = 40;
+const UNRELATED_KEYS_MAX = 40;
 const { keyBytesMax: KEY_BYTES_MAX } = DEFAULT_REQUEST_LIMITS;
 /**
  * Limit on in-flight calls: half the metadata service's per-client limit. The rest is for other users of the same
@@ -73,7 +73,7 @@ export interface StoredSession {
   readonly subscriptionsAre: 'inside' | 'apart';
 }
 
-export interface HeldSession extends Pick<HeldRecord, 'client'> {
+export interface OwnedSession extends Pick<OwnedRecord, 'client'> {
   /** The epoch at which the owner acquired the session. */
   readonly since: number;
 }
@@ -92,7 +92,7 @@ export interface SessionChanges {
 }
 
 /** Longer than a metadata leader election. */
-const ANSWER_MS = 2500;
+const RESPONSE_MS = 2500;
 
 /** The revision of a key that does not exist. Real revisions start at 1. */
 export const NO_REVISION = 0;
@@ -102,7 +102,7 @@ export interface SessionStoreDeps {
   readonly logger: Logger;
 }
 
-interface Turn {
+interface QueuedCall {
   begin(): void;
   refuse(error: unknown): void;
 }
@@ -149,9 +149,9 @@ export class SessionStore {
   readonly #lossesPrefix: string;
   readonly #writes: WriteBatcher;
   /** Bounded by the number of sessions, because each session has at most one pending call. */
-  readonly #waiting = new BoundedQueue<Turn>(Number.MAX_SAFE_INTEGER);
+  readonly #waiting = new BoundedQueue<QueuedCall>(Number.MAX_SAFE_INTEGER);
   readonly #calls = new Set<InFlightCall>();
-  #hurry: { readonly clock: Clock; readonly onSilence: () => void } | undefined;
+  #expedited: { readonly clock: Clock; readonly onUnresponsive: () => void } | undefined;
   #inFlight = 0;
   #state: 'open' | 'given up' = 'open';
 
@@ -162,7 +162,7 @@ export class SessionStore {
     this.#subscriptionsPrefix = `mqtt/${tenant}/subs/`;
     this.#lossesPrefix = lossesPrefix(tenant);
     const transact = (transaction: Transaction) => this.#limited(() => meta.transact(transaction));
-    this.#writes = new WriteBatcher(deps.clock, transact, isGone);
+    this.#writes = new WriteBatcher(deps.clock, transact, isUnavailable);
   }
 
   /**
@@ -271,7 +271,7 @@ export class SessionStore {
   }
 
   /** Reads a session with its subscriptions. An unreadable session is quarantined, as at startup. Errors: MetaError. */
-  async readWhole(clientId: string): Promise<StoredSession | undefined> {
+  async readWithSubscriptions(clientId: string): Promise<StoredSession | undefined> {
     const own = `${this.#subscriptionsPrefix}${clientId}/`;
     const [kv, { kvs: beside, revision }] = await this.#limited(() =>
       Promise.all([this.#meta.get(this.#prefix + clientId), this.#readAll(own)]),
@@ -279,7 +279,7 @@ export class SessionStore {
     if (kv === undefined) return undefined;
     // The subscriptions must not be older than the record. Newer ones are safe, because a write based on this record
     // then fails.
-    if (kv.modRevision > revision) return this.readWhole(clientId);
+    if (kv.modRevision > revision) return this.readWithSubscriptions(clientId);
     const subscriptions = new Map<FoundSubscription, KeyValue>();
     for (const one of beside) {
       const number = numberIn(one.key.slice(own.length)); // the key may belong to a longer client id with a slash
@@ -319,7 +319,7 @@ export class SessionStore {
     let between = 0;
     for await (const kvs of this.#pagesBelow(this.#prefix, { between: rangeOf(clientIds) })) {
       between += kvs.length;
-      if (between > LOAD_PAGE + OTHERS_BETWEEN_MAX * clientIds.length) return [];
+      if (between > LOAD_PAGE + UNRELATED_KEYS_MAX * clientIds.length) return [];
       for (const kv of kvs) if (wanted.has(kv.key.slice(this.#prefix.length))) records.push(kv);
     }
     // Subscriptions are read second, because they must not be older than the records. Their keys sort differently,
@@ -352,11 +352,11 @@ export class SessionStore {
   }
 
   /** Returns the sessions whose owner matches the predicate, by client id. */
-  async heldBy(
+  async ownedBy(
     isMeant: (holder: SessionHolder | undefined) => boolean,
     onProgress?: OnProgress,
-  ): Promise<Map<string, HeldSession>> {
-    const held = new Map<string, HeldSession>();
+  ): Promise<Map<string, OwnedSession>> {
+    const held = new Map<string, OwnedSession>();
     for await (const kvs of this.#pagesBelow(this.#prefix, { onProgress }))
       for (const { key, value } of kvs) {
         const { holder, born, client } = holderIn(value);
@@ -428,22 +428,22 @@ export class SessionStore {
    * From now on, all calls fail once any call takes longer than an election. The next start uses the records written so
    * far.
    */
-  hurry(clock: Clock, onSilence: () => void): void {
-    this.#hurry ??= { clock, onSilence };
+  expedite(clock: Clock, onUnresponsive: () => void): void {
+    this.#expedited ??= { clock, onUnresponsive };
     for (const call of this.#calls) this.#limit(call);
   }
 
   #limit(call: InFlightCall): void {
     assert(call.limit === undefined, 'a call to the metadata has one limit');
-    call.limit = this.#hurry?.clock.setTimer(ANSWER_MS, () => this.#giveUp());
+    call.limit = this.#expedited?.clock.setTimer(RESPONSE_MS, () => this.#abandon());
   }
 
-  #giveUp(): void {
+  #abandon(): void {
     if (this.#state === 'given up') return;
-    assert(this.#hurry !== undefined, 'only a broker that ends gives up');
+    assert(this.#expedited !== undefined, 'only a broker that ends gives up');
     this.#state = 'given up';
-    this.#hurry.onSilence();
-    const error = givenUp();
+    this.#expedited.onUnresponsive();
+    const error = abandoned();
     this.endCalls(error);
     this.#refuseWaiting(error);
   }
@@ -481,9 +481,9 @@ export class SessionStore {
     if (this.#inFlight < IN_FLIGHT_MAX) this.#inFlight++;
     else await new Promise<void>((begin, refuse) => this.#waiting.push({ begin, refuse }));
     try {
-      return await this.#untilGivenUp(call);
+      return await this.#untilAbandoned(call);
     } catch (error) {
-      if (isGone(error)) this.#refuseWaiting(error);
+      if (isUnavailable(error)) this.#refuseWaiting(error);
       throw error;
     } finally {
       const next = this.#waiting.shift();
@@ -494,17 +494,17 @@ export class SessionStore {
     }
   }
 
-  #untilGivenUp<T>(call: () => Promise<T>): Promise<T> {
-    if (this.#state === 'given up') return Promise.reject(givenUp());
+  #untilAbandoned<T>(call: () => Promise<T>): Promise<T> {
+    if (this.#state === 'given up') return Promise.reject(abandoned());
     return new Promise((resolve, reject) => {
-      const underWay: InFlightCall = { end: reject, limit: undefined };
-      this.#calls.add(underWay);
-      if (this.#hurry !== undefined) this.#limit(underWay);
+      const inFlight: InFlightCall = { end: reject, limit: undefined };
+      this.#calls.add(inFlight);
+      if (this.#expedited !== undefined) this.#limit(inFlight);
       call()
         .then(resolve, reject)
         .finally(() => {
-          this.#calls.delete(underWay);
-          underWay.limit?.cancel();
+          this.#calls.delete(inFlight);
+          inFlight.limit?.cancel();
         });
     });
   }
@@ -589,9 +589,9 @@ function inChunks(operations: readonly Operation[]): Operation[][] {
   return parts;
 }
 
-const givenUp = () => new MetaError('UNAVAILABLE', 'The broker ends, and the metadata does not answer.');
+const abandoned = () => new MetaError('UNAVAILABLE', 'The broker ends, and the metadata does not answer.');
 
 /** The metadata client retries internally, and returns these errors only after its timeout. */
-function isGone(error: unknown): boolean {
+function isUnavailable(error: unknown): boolean {
   return error instanceof CodedError && (error.code === 'UNAVAILABLE' || error.code === 'DEADLINE');
 }

@@ -11,8 +11,8 @@ import type { DurableDelivery } from '../delivery/durable-delivery.js';
 import type { GroupMember } from '../delivery/group-member.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
-import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionTerms } from '../delivery/session-delivery.js';
-import type { HeldPublisher } from '../limits/backlog.js';
+import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from '../delivery/session-delivery.js';
+import type { PausablePublisher } from '../limits/backlog.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -29,7 +29,7 @@ import { isSameSubscription, type SubscriptionRecord } from './subscription-reco
  * A session's current connection, as used by everything that sends to the client. Implemented in
  * session-lifecycle/session-link.ts.
  */
-export interface LinkToClient extends DeliveryLink, HeldPublisher {
+export interface LinkToClient extends DeliveryLink, PausablePublisher {
   readonly session: Session;
   /** The pending acknowledgements of the client's PUBLISH packets. */
   readonly acks: AckQueue;
@@ -52,12 +52,12 @@ export interface FilterIndex {
 }
 
 /** Size of a session's cache of granted options by topic. */
-const TERMS_KEPT = 256;
+const GRANT_CACHE_SIZE = 256;
 
-const NO_SUBSCRIPTIONS: ReadonlyMap<string, HeldSubscription> = new Map();
+const NO_SUBSCRIPTIONS: ReadonlyMap<string, ActiveSubscription> = new Map();
 const NOTHING_UNSAVED: SubscriptionChanges = new Map();
 
-export interface HeldSubscription {
+export interface ActiveSubscription {
   readonly record: SubscriptionRecord;
   /** The parsed filter and its prefix. */
   readonly target: SubscriptionTarget;
@@ -92,9 +92,9 @@ export class Session implements GroupMember {
    * A single subscription, which is the common case, or a Map by topic filter. A Map with one entry would take 184
    * bytes. A single plain subscription needs only its record.
    */
-  #subscriptions: SubscriptionRecord | HeldSubscription | Map<string, HeldSubscription> | undefined;
+  #subscriptions: SubscriptionRecord | ActiveSubscription | Map<string, ActiveSubscription> | undefined;
   /** Cache of the granted options by topic, used while reading the log. Cleared when a subscription changes. */
-  #terms: Map<string, SubscriptionTerms | undefined> | undefined;
+  #grants: Map<string, SubscriptionGrant | undefined> | undefined;
   #incoming: IncomingPackets | undefined;
   readonly delivery: SessionDelivery;
   /** Unsaved subscription changes, by number. */
@@ -103,7 +103,7 @@ export class Session implements GroupMember {
   subscriptionsAtQoS0 = 0;
   #lastNumber = -1;
   /** Free numbers of ended subscriptions. Computed only once numbers are reused. */
-  #numbersLeft: number[] | undefined;
+  #freeNumbers: number[] | undefined;
   /**
    * For each message shard, the highest offset at which any subscription, even an ended one, started or was downgraded
    * to QoS 0.
@@ -114,7 +114,7 @@ export class Session implements GroupMember {
   link: LinkToClient | undefined;
   /** Whether an earlier connection was sent more than its network link could carry (send-pace.ts). */
   hasSlowLink = false;
-  seat = NO_SLOT;
+  slot = NO_SLOT;
   state: 'open' | 'ended' = 'open';
   /** The user who owns the session, or undefined if it is anonymous. */
   username: string | undefined;
@@ -177,7 +177,7 @@ export class Session implements GroupMember {
   }
 
   /** Writes the session's changes. A failure is logged, and the next change retries the write. */
-  async note(log: FailureLog, changed: 'record' | 'subscriptions' = 'record'): Promise<void> {
+  async writeChanges(log: FailureLog, changed: 'record' | 'subscriptions' = 'record'): Promise<void> {
     if (this.state === 'ended') return;
     try {
       await (changed === 'record' ? this.writer.save() : this.writer.saveSubscriptions());
@@ -191,7 +191,7 @@ export class Session implements GroupMember {
   }
 
   /** The subscriptions by topic filter, as sent by the client. */
-  get subscriptions(): ReadonlyMap<string, HeldSubscription> {
+  get subscriptions(): ReadonlyMap<string, ActiveSubscription> {
     return this.#subscriptions === undefined ? NO_SUBSCRIPTIONS : byFilter(this.#subscriptions);
   }
 
@@ -201,7 +201,7 @@ export class Session implements GroupMember {
     return this.#subscriptions instanceof Map ? this.#subscriptions.size : 1;
   }
 
-  hold(subscription: HeldSubscription): void {
+  hold(subscription: ActiveSubscription): void {
     const { record } = subscription;
     const before = this.subscriptions.get(record.topicFilter)?.record;
     const others = this.subscriptionCount - (before === undefined ? 0 : 1);
@@ -211,11 +211,11 @@ export class Session implements GroupMember {
     this.subscriptionsAtQoS0 += countAtQoS0(record) - countAtQoS0(before);
     if (before?.number !== record.number) this.#takeNumber(record.number);
     // Many clients resubscribe on every connect, so unchanged subscriptions are not written.
-    if (before === undefined || !isSameSubscription(before, record)) this.#noteUnsaved(record.number, record);
-    this.#terms = undefined;
-    this.#noteChange(record.since);
+    if (before === undefined || !isSameSubscription(before, record)) this.#markUnsaved(record.number, record);
+    this.#grants = undefined;
+    this.#recordChange(record.since);
     for (const { until } of record.earlier ?? []) {
-      this.#noteChange(until);
+      this.#recordChange(until);
       this.durable?.readBelow(until);
     }
   }
@@ -230,7 +230,7 @@ export class Session implements GroupMember {
     return earlier.some(({ until }) => (this.durable?.waitingBelow(until).size ?? 0) > 0);
   }
 
-  #noteChange(places: ReadonlyMap<number, number>): void {
+  #recordChange(places: ReadonlyMap<number, number>): void {
     for (const [shard, offset] of places) {
       this.#lastSince ??= new Map();
       this.#lastSince.set(shard, Math.max(this.#lastSince.get(shard) ?? 0, offset));
@@ -244,19 +244,19 @@ export class Session implements GroupMember {
     else this.#subscriptions = undefined;
     this.subscriptionsAtQoS0 -= countAtQoS0(held.record);
     assert(this.subscriptionsAtQoS0 >= 0, 'a subscription is dropped after it was held');
-    this.#numbersLeft?.push(held.record.number);
-    this.#noteUnsaved(held.record.number, undefined);
-    this.#terms = undefined;
+    this.#freeNumbers?.push(held.record.number);
+    this.#markUnsaved(held.record.number, undefined);
+    this.#grants = undefined;
   }
 
   /** Returns an unused number for a new subscription. */
   freeNumber(): number {
     if (this.#lastNumber + 1 < NUMBERS_BEFORE_REUSE) return this.#lastNumber + 1;
-    this.#numbersLeft ??= this.#findNumbersLeft();
-    return this.#numbersLeft.at(-1) ?? this.#lastNumber + 1;
+    this.#freeNumbers ??= this.#findFreeNumbers();
+    return this.#freeNumbers.at(-1) ?? this.#lastNumber + 1;
   }
 
-  #findNumbersLeft(): number[] {
+  #findFreeNumbers(): number[] {
     const taken = new Set(Array.from(this.subscriptions.values(), ({ record }) => record.number));
     const left: number[] = [];
     for (let number = this.#lastNumber; number >= 0; number--) if (!taken.has(number)) left.push(number);
@@ -264,12 +264,12 @@ export class Session implements GroupMember {
   }
 
   #takeNumber(number: number): void {
-    if (this.#numbersLeft?.at(-1) === number) this.#numbersLeft.pop();
-    else if (number <= this.#lastNumber) this.#numbersLeft = undefined; // not from freeNumber(): recompute
+    if (this.#freeNumbers?.at(-1) === number) this.#freeNumbers.pop();
+    else if (number <= this.#lastNumber) this.#freeNumbers = undefined; // not from freeNumber(): recompute
     this.#lastNumber = Math.max(this.#lastNumber, number);
   }
 
-  #noteUnsaved(number: number, record: SubscriptionRecord | undefined): void {
+  #markUnsaved(number: number, record: SubscriptionRecord | undefined): void {
     if (this.lifetime === 'transient') return; // never stored
     this.#unsaved ??= new Map();
     this.#unsaved.set(number, record);
@@ -283,7 +283,7 @@ export class Session implements GroupMember {
   }
 
   /** Restores changes that could not be written. Newer changes take precedence. */
-  giveBackUnsaved(changes: SubscriptionChanges): void {
+  restoreUnsaved(changes: SubscriptionChanges): void {
     if (changes.size > 0) this.#unsaved = new Map([...changes, ...(this.#unsaved ?? [])]);
   }
 
@@ -297,7 +297,7 @@ export class Session implements GroupMember {
   }
 
   get canTakeMessage(): boolean {
-    return this.delivery.roomForAssignments > 0;
+    return this.delivery.assignmentCapacity > 0;
   }
 
   get inflightCount(): number {
@@ -321,8 +321,8 @@ export class Session implements GroupMember {
     return sendQoS0(port, assignment, stats);
   }
 
-  hurry(): void {
-    this.openPort?.outbox.hurry();
+  expedite(): void {
+    this.openPort?.outbox.expedite();
   }
 
   record(): Required<SessionRecord> {
@@ -343,12 +343,12 @@ export class Session implements GroupMember {
   /**
    * Returns whether the client may already have received a message, because it was in the log when the broker crashed.
    */
-  isPerhapsSent({ shard, offset }: StoredAt): boolean {
+  mayHaveBeenSent({ shard, offset }: StoredAt): boolean {
     return offset < (this.interruptedAt?.[shard] ?? 0);
   }
 
-  /** Returns whether a subscription may have started or changed after this position. termsFor() decides exactly. */
-  mayBeginBehind({ shard, offset }: StoredAt): boolean {
+  /** Returns whether a subscription may have started or changed after this position. grantFor() decides exactly. */
+  mayStartAfter({ shard, offset }: StoredAt): boolean {
     return (this.#lastSince?.get(shard) ?? 0) > offset;
   }
 
@@ -356,26 +356,26 @@ export class Session implements GroupMember {
    * Returns the options with which the session's plain subscriptions receive a stored message, or undefined if none
    * matches.
    */
-  termsFor(message: OutgoingMessage, at: StoredAt, index: FilterIndex): SubscriptionTerms | undefined {
+  grantFor(message: OutgoingMessage, at: StoredAt, index: FilterIndex): SubscriptionGrant | undefined {
     const { topicName } = message;
     // Options that depend on more than the topic are not cached.
-    if (message.publisherId === this.clientId || this.mayBeginBehind(at)) return this.#findTerms(message, at, index);
-    if (this.#terms?.has(topicName)) return this.#terms.get(topicName);
-    const found = this.#findTerms(message, at, index);
-    if (this.#terms === undefined || this.#terms.size >= TERMS_KEPT) this.#terms = new Map();
-    this.#terms.set(topicName, found);
-    assert(this.#terms.size <= TERMS_KEPT, 'so many topics are remembered of a session');
+    if (message.publisherId === this.clientId || this.mayStartAfter(at)) return this.#findGrant(message, at, index);
+    if (this.#grants?.has(topicName)) return this.#grants.get(topicName);
+    const found = this.#findGrant(message, at, index);
+    if (this.#grants === undefined || this.#grants.size >= GRANT_CACHE_SIZE) this.#grants = new Map();
+    this.#grants.set(topicName, found);
+    assert(this.#grants.size <= GRANT_CACHE_SIZE, 'so many topics are remembered of a session');
     return found;
   }
 
   /** Returns the options of the session's matching shared subscription, if any. */
-  groupTermsFor({ topicName }: OutgoingMessage): SubscriptionTerms | undefined {
-    return this.#termsOf('shared', topicName);
+  groupGrantFor({ topicName }: OutgoingMessage): SubscriptionGrant | undefined {
+    return this.#grantOf('shared', topicName);
   }
 
   /** Returns the options of the session's matching replay, if any. */
-  replayTermsFor({ topicName }: OutgoingMessage): SubscriptionTerms | undefined {
-    return this.#termsOf('replay', topicName);
+  replayGrantFor({ topicName }: OutgoingMessage): SubscriptionGrant | undefined {
+    return this.#grantOf('replay', topicName);
   }
 
   /** Returns the number of the session's replays that match the message. */
@@ -386,7 +386,7 @@ export class Session implements GroupMember {
     return count;
   }
 
-  #termsOf(kind: 'shared' | 'replay', topicName: string): SubscriptionTerms | undefined {
+  #grantOf(kind: 'shared' | 'replay', topicName: string): SubscriptionGrant | undefined {
     for (const { record, target } of this.subscriptions.values()) {
       if (target.kind !== kind || !topicMatches(target.filter, topicName)) continue;
       const { qos, retainAsPublished, identifier } = record;
@@ -395,8 +395,8 @@ export class Session implements GroupMember {
     return undefined;
   }
 
-  #findTerms(message: OutgoingMessage, at: StoredAt, index: FilterIndex): SubscriptionTerms | undefined {
-    let found: Mutable<SubscriptionTerms> | undefined;
+  #findGrant(message: OutgoingMessage, at: StoredAt, index: FilterIndex): SubscriptionGrant | undefined {
+    let found: Mutable<SubscriptionGrant> | undefined;
     let identifiers: number[] | undefined;
     const own = message.publisherId === this.clientId;
     for (const subscribers of index.filtersOf(message.topicName)) {
@@ -428,8 +428,8 @@ function grantAt(
 const countAtQoS0 = (record: SubscriptionRecord | undefined): number => (record?.qos === 0 ? 1 : 0);
 
 function byFilter(
-  held: SubscriptionRecord | HeldSubscription | Map<string, HeldSubscription>,
-): Map<string, HeldSubscription> {
+  held: SubscriptionRecord | ActiveSubscription | Map<string, ActiveSubscription>,
+): Map<string, ActiveSubscription> {
   if (held instanceof Map) return held;
   const only = 'record' in held ? held : { record: held, target: { kind: 'plain', filter: held.topicFilter } as const };
   return new Map([[only.record.topicFilter, only]]);

@@ -16,7 +16,7 @@ it('a message that moves from a shared group to a session during a trim stays in
   } as unknown as ShardStorage; // no other method is called
   const committer = new CursorCommitter({
     ...{ storage, clock, logger: nullLogger, endOf: () => 20, knownEndOf: () => 20 },
-    floors: { beginTrim: () => {}, agree: async (needed) => needed },
+    lowWatermarks: { beginTrim: () => {}, agree: async (needed) => needed },
     options: { cursorCommitIntervalMs: 1000, trimIntervalMs: 60_000 },
     shards: { ids: [parseShardId('messages')], starts: [start], ends: [start], trimmed: new Set([0]) },
   });

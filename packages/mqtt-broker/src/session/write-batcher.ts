@@ -55,7 +55,7 @@ export class WriteBatcher {
   readonly #clock: Clock;
   readonly #transact: (transaction: Transaction) => Promise<TransactionResult>;
   /** Returns whether an error means that the metadata service is unavailable, so that queued writes should fail too. */
-  readonly #isGone: (error: unknown) => boolean;
+  readonly #isUnavailable: (error: unknown) => boolean;
   /** Bounded by the number of sessions, because each session has at most one pending write. */
   readonly #waiting = new BoundedQueue<Waiting>(Number.MAX_SAFE_INTEGER);
   #inFlight = 0;
@@ -66,11 +66,11 @@ export class WriteBatcher {
   constructor(
     clock: Clock,
     transact: (transaction: Transaction) => Promise<TransactionResult>,
-    isGone: (error: unknown) => boolean,
+    isUnavailable: (error: unknown) => boolean,
   ) {
     this.#clock = clock;
     this.#transact = transact;
-    this.#isGone = isGone;
+    this.#isUnavailable = isUnavailable;
   }
 
   /** How long the oldest write of the in-flight transaction has waited, or 0 if there is none. */
@@ -140,8 +140,8 @@ export class WriteBatcher {
       if (result.succeeded || group.length === 1) for (const { resolve } of group) resolve(result);
       else await this.#runEach(group);
     } catch (error) {
-      if (this.#isGone(error)) this.#refuseWaiting(error);
-      if (isOutcomeUnknown(error) || this.#isGone(error) || group.length === 1)
+      if (this.#isUnavailable(error)) this.#refuseWaiting(error);
+      if (isOutcomeUnknown(error) || this.#isUnavailable(error) || group.length === 1)
         for (const { reject } of group) reject(error);
       else await this.#runEach(group);
     }

@@ -7,7 +7,7 @@
 import type { StoredAt } from '../log/message-position.js';
 
 /** Offsets by message shard. */
-export interface HandedAheadOffsets {
+export interface DeliveredOffsetsByShard {
   /** Members have received all messages below these offsets, except those in `left`. */
   readonly to: readonly number[];
   readonly left: readonly (readonly number[])[];
@@ -17,7 +17,7 @@ export class DeliveredOffsets {
   readonly #to: readonly number[];
   readonly #left: readonly ReadonlySet<number>[];
 
-  constructor({ to, left }: HandedAheadOffsets) {
+  constructor({ to, left }: DeliveredOffsetsByShard) {
     this.#to = to;
     this.#left = left.map((offsets) => new Set(offsets));
   }
@@ -30,7 +30,7 @@ export class DeliveredOffsets {
    * Returns the offsets merged with the group's current progress. `unread` is the first undispatched offset of each
    * message shard. `assigned` are the unacknowledged messages.
    */
-  offsetsWith(unread: readonly number[], assigned: Iterable<StoredAt>): HandedAheadOffsets {
+  offsetsWith(unread: readonly number[], assigned: Iterable<StoredAt>): DeliveredOffsetsByShard {
     const to = unread.map((offset, shard) => Math.max(offset, this.#to[shard] ?? 0));
     const left = unread.map((from, shard) => [...(this.#left[shard] ?? [])].filter((offset) => offset >= from));
     for (const { shard, offset } of assigned) left[shard]?.push(offset);
@@ -38,4 +38,4 @@ export class DeliveredOffsets {
   }
 }
 
-export const NOTHING_AHEAD = new DeliveredOffsets({ to: [], left: [] });
+export const NONE_DELIVERED = new DeliveredOffsets({ to: [], left: [] });

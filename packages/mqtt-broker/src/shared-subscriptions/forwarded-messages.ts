@@ -8,7 +8,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { FrameType } from '../cluster/broker-frames.js';
-import { decodeLent, encodeOutcome, type LoanOutcome } from '../cluster/group-frames.js';
+import { decodeForwarded, encodeOutcome, type ForwardOutcome } from '../cluster/group-frames.js';
 import type { LowWatermarks } from '../cluster/low-watermarks.js';
 import type { PeerConnection } from '../cluster/peer-connection.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
@@ -24,22 +24,22 @@ import type { Session } from '../session/session.js';
 export interface ForwardedMessagesDeps {
   readonly clock: Clock;
   readonly stats: DeliveryStats;
-  readonly floors: Pick<LowWatermarks, 'lowerTo'>;
+  readonly lowWatermarks: Pick<LowWatermarks, 'lowerTo'>;
   readonly sessionOf: (clientId: string) => Session | undefined;
 }
 
-interface Borrowed {
+interface Forwarded {
   readonly assignment: Assignment;
-  readonly answer: (outcome: LoanOutcome) => void;
+  readonly answer: (outcome: ForwardOutcome) => void;
 }
 
-const NOBODY: AssignmentOwner = { settled: () => {}, returned: () => {} };
-const AGAIN_MS = 500;
+const NO_OWNER: AssignmentOwner = { settled: () => {}, returned: () => {} };
+const RETRY_MS = 500;
 
 export class ForwardedMessages {
   readonly #deps: ForwardedMessagesDeps;
   /** Messages that wait for space in the send window, by session. */
-  readonly #waiting = new Map<Session, Borrowed[]>();
+  readonly #waiting = new Map<Session, Forwarded[]>();
   readonly #ended = new AbortController();
 
   constructor(deps: ForwardedMessagesDeps) {
@@ -47,49 +47,49 @@ export class ForwardedMessages {
   }
 
   /** Errors: RangeError, CORRUPT_STORED_MESSAGE. */
-  onLent(content: Buffer, from: PeerConnection): void {
+  onForwarded(content: Buffer, from: PeerConnection): void {
     const { clock, stats, sessionOf } = this.#deps;
-    const { number, clientId, terms, at, stored } = decodeLent(content);
+    const { number, clientId, terms, at, stored } = decodeForwarded(content);
     const nowMs = clock.wallTime();
     const message = new OutgoingMessage(new StoredMessage(stored), nowMs, 'chunk');
     const session = sessionOf(clientId);
     const common = { message, terms, at, onDetach: 'return' } as const;
     if (number === 0) {
-      if (session?.groupTermsFor(message) === undefined) return;
-      if (session.take({ ...common, owner: NOBODY, isBurst: true }, stats) !== 'taken')
+      if (session?.groupGrantFor(message) === undefined) return;
+      if (session.take({ ...common, owner: NO_OWNER, isBurst: true }, stats) !== 'taken')
         stats.onCongested(session.openPort?.outbox.burstRefusal, { client: clientId, topic: message.topicName });
       return;
     }
-    const answer = (outcome: LoanOutcome) => from.send(FrameType.returned, encodeOutcome(number, outcome));
+    const answer = (outcome: ForwardOutcome) => from.send(FrameType.returned, encodeOutcome(number, outcome));
     if (session?.link === undefined || session.link.port.isLeaving) {
       answer('returned');
       return;
     }
-    const borrowed = {
+    const forwarded = {
       assignment: { ...common, owner: this.#ownerFor(session, lowerQoS(message.qos, terms.qos), answer) },
       answer,
     };
     const waiting = this.#waiting.get(session);
-    if (waiting === undefined && this.#give(session, borrowed) === 'taken') return;
+    if (waiting === undefined && this.#deliver(session, forwarded) === 'taken') return;
     message.own();
-    if (waiting === undefined) this.#waiting.set(session, [borrowed]);
-    else waiting.push(borrowed);
+    if (waiting === undefined) this.#waiting.set(session, [forwarded]);
+    else waiting.push(forwarded);
   }
 
   /** Delivers queued messages. Called for every acknowledgement, so it is cheap when nothing is queued. */
-  onRoom(session: Session): void {
+  onCapacity(session: Session): void {
     if (this.#waiting.size === 0) return;
     const waiting = this.#waiting.get(session);
     assert(waiting === undefined || waiting.length > 0, 'who waits for room has messages to take');
     for (let next = waiting?.[0]; next !== undefined; next = waiting?.[0]) {
-      if (this.#give(session, next) === 'refused') return;
+      if (this.#deliver(session, next) === 'refused') return;
       waiting?.shift();
     }
     this.#waiting.delete(session);
   }
 
   /** Returns the queued messages to the coordinator when the client disconnects. */
-  onLeft(session: Session): void {
+  onDisconnected(session: Session): void {
     const waiting = this.#waiting.get(session);
     this.#waiting.delete(session);
     for (const { answer } of waiting ?? []) answer('returned');
@@ -99,23 +99,23 @@ export class ForwardedMessages {
     this.#ended.abort();
   }
 
-  #give(session: Session, { assignment, answer }: Borrowed): 'taken' | 'refused' {
+  #deliver(session: Session, { assignment, answer }: Forwarded): 'taken' | 'refused' {
     const { clock, stats } = this.#deps;
     const { message } = assignment;
     if (!checkExpiry(message, clock.wallTime(), stats, session.clientId)) answer('done');
-    else if (session.groupTermsFor(message) === undefined)
+    else if (session.groupGrantFor(message) === undefined)
       answer('returned'); // the client has left the group
     else if (session.link?.port.mayRead?.(message.topicName) === false) answer('declined');
     else return session.take(assignment, stats);
     return 'taken';
   }
 
-  #ownerFor({ durable }: Session, qos: QoS, answer: Borrowed['answer']): AssignmentOwner {
+  #ownerFor({ durable }: Session, qos: QoS, answer: Forwarded['answer']): AssignmentOwner {
     return {
       returned: () => answer('returned'),
       settled: () => {
         if (durable === undefined || qos < 2) answer('done');
-        else void this.#keepOwn(durable, answer);
+        else void this.#pinLowWatermark(durable, answer);
       },
     };
   }
@@ -124,15 +124,15 @@ export class ForwardedMessages {
    * Lowers the low watermark before confirming a QoS 2 message. The session may now own the message, so the log must
    * not be trimmed past it when the coordinator releases it.
    */
-  async #keepOwn(durable: DurableDelivery, answer: Borrowed['answer']): Promise<void> {
-    const { clock, floors } = this.#deps;
+  async #pinLowWatermark(durable: DurableDelivery, answer: Forwarded['answer']): Promise<void> {
+    const { clock, lowWatermarks } = this.#deps;
     while (!this.#ended.signal.aborted)
       try {
-        await floors.lowerTo(durable.needed());
+        await lowWatermarks.lowerTo(durable.needed());
         answer('done');
         return;
       } catch {
-        await pause(clock, AGAIN_MS, this.#ended.signal); // the metadata is unavailable, so nothing is trimmed
+        await pause(clock, RETRY_MS, this.#ended.signal); // the metadata is unavailable, so nothing is trimmed
       }
   }
 }

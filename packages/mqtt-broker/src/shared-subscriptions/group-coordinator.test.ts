@@ -1,22 +1,22 @@
 import { expect, it } from '@jest/globals';
 import { FrameType } from '../cluster/broker-frames.js';
-import { decodeNews } from '../cluster/group-frames.js';
+import { decodeGroupUpdate } from '../cluster/group-frames.js';
 import { GroupCoordinator } from './group-coordinator.js';
 
 it('A member stays that is back before its last session here has withdrawn from the group', async () => {
   const told: string[] = [];
   const send = (type: number, content: Buffer) => {
-    if (type === FrameType.member) told.push(decodeNews(content).is);
+    if (type === FrameType.member) told.push(decodeGroupUpdate(content).is);
   };
   const others = { epoch: 2, firstListed: 1, listed: [], peerOf: () => ({ send }) };
   const groups = new GroupCoordinator({
     clock: { now: () => 0 },
     options: { inflightMax: 1 },
-    shares: { handsOut: 'elsewhere' },
+    shares: { isCoordinator: 'elsewhere' },
     index: { groupOf: () => ({}) },
     others,
   } as never);
-  groups.look();
+  groups.onBrokersChanged();
   const name = { group: 'g', filter: 't' };
   const [last, next] = ['durable', 'durable'].map((lifetime) => ({
     clientId: 'dev',
@@ -24,8 +24,8 @@ it('A member stays that is back before its last session here has withdrawn from 
     subscriptions: new Map(),
   }));
   const subscriptionOf = (session: unknown) => ({ session, qos: 1, retainAsPublished: false }) as never;
-  void groups.came(name, subscriptionOf(last), 'new');
-  void groups.came(name, subscriptionOf(next), 'known');
+  void groups.register(name, subscriptionOf(last), 'new');
+  void groups.register(name, subscriptionOf(next), 'known');
   groups.left(name, last as never);
   expect(told.slice(-2)).toEqual(['come', 'come']);
 });

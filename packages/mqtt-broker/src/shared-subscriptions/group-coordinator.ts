@@ -23,13 +23,13 @@ import { StorageError } from '@robustmq/storage-adapter';
 import { type BrokerFrame, FrameType } from '../cluster/broker-frames.js';
 import type { ClusterView } from '../cluster/cluster-view.js';
 import {
+  decodeGroupUpdate,
   decodeMembership,
-  decodeNews,
   decodeOutcome,
+  encodeGroupUpdate,
   encodeMembership,
-  encodeNews,
   type GroupMembership,
-  type GroupNews,
+  type GroupUpdate,
 } from '../cluster/group-frames.js';
 import type { LowWatermarks } from '../cluster/low-watermarks.js';
 import { type PeerConnection, REACHABLE_MS } from '../cluster/peer-connection.js';
@@ -51,14 +51,14 @@ export interface GroupCoordinatorDeps {
   readonly logger: Logger;
   readonly options: { readonly tenant: string; readonly inflightMax: number; readonly queuedBytesMax: number };
   readonly others: ClusterView;
-  readonly floors: LowWatermarks;
+  readonly lowWatermarks: LowWatermarks;
   readonly index: SessionIndex;
   readonly shares: ShareDispatcher;
   readonly cursors: CursorCommitter;
-  readonly kept: PersistedGroups;
+  readonly persisted: PersistedGroups;
   readonly ahead: HandoverRecord;
-  readonly awayPlaces: OfflineIndex;
-  readonly borrowed: ForwardedMessages;
+  readonly offlineIndex: OfflineIndex;
+  readonly forwarded: ForwardedMessages;
   /** Returns the offset up to which this broker has dispatched, by message shard. */
   readonly ends: () => readonly number[];
   /** Returns the highest log end known to this broker, by message shard. */
@@ -79,17 +79,17 @@ interface OwnMember {
   refuse?: ((error: StorageError) => void) | undefined;
 }
 
-const AGAIN_MS = 20;
+const RETRY_MS = 20;
 /** How long a stopping coordinator waits for acknowledgements. Its successor redelivers the unacknowledged messages. */
 const UNACKNOWLEDGED_MS_MAX = 1_000;
 /** Maximum cursors deleted per review(). The rest are deleted in later reviews. */
-const DELETED_TOGETHER = 256;
+const DELETE_BATCH_SIZE = 256;
 
 export class GroupCoordinator {
   readonly #deps: GroupCoordinatorDeps;
   readonly #own = new Map<string, OwnMember>();
   /** Remote members, by the epoch of their broker. */
-  readonly #elsewhere = new Map<number, RemoteMembers>();
+  readonly #remote = new Map<number, RemoteMembers>();
   /** Groups whose cursor is being read or written. */
   readonly #taking = new Map<string, Promise<void>>();
   /** Groups that became empty since the last review and still have a stored cursor, by consumer name. */
@@ -99,7 +99,7 @@ export class GroupCoordinator {
   /** Number of members that are waiting for their group's cursor to be persisted. */
   #uncounted = 0;
   /** The epoch of the coordinator. */
-  #handsOut: number | undefined;
+  #coordinatorEpoch: number | undefined;
   #begin = () => {};
   /** Resolves when this broker becomes the coordinator or stops. */
   readonly #begun = new Promise<void>((resolve) => {
@@ -111,27 +111,27 @@ export class GroupCoordinator {
 
   constructor(deps: GroupCoordinatorDeps) {
     this.#deps = deps;
-    deps.shares.handsOut = 'elsewhere';
+    deps.shares.isCoordinator = 'elsewhere';
   }
 
   /**
    * Registers a local member whose subscription is in the index. `known`: the session already had the subscription when
    * it arrived on this broker. Resolves when the group's cursor is stored. Errors: StorageError.
    */
-  came(name: GroupName, subscription: SharedSubscription<Session>, age: 'new' | 'known'): Promise<void> {
+  register(name: GroupName, subscription: SharedSubscription<Session>, age: 'new' | 'known'): Promise<void> {
     const { group, filter } = name;
     const membership = { group, filter, clientId: subscription.session.clientId };
     const key = keyOf(membership);
     const member: OwnMember = { membership, subscription, waiters: [...(this.#own.get(key)?.waiters ?? [])] };
     this.#own.set(key, member);
     // The member is registered later, by restore() or by the session's next broker.
-    if (this.#handsOut === undefined || this.#ended.signal.aborted) return Promise.resolve();
+    if (this.#coordinatorEpoch === undefined || this.#ended.signal.aborted) return Promise.resolve();
     return new Promise<void>((resolve, reject) => {
       if (age === 'new') member.refuse = reject;
-      if (this.#handsOut === this.#deps.others.epoch) this.#ensureCursor(name, age).then(resolve, reject);
+      if (this.#coordinatorEpoch === this.#deps.others.epoch) this.#ensureCursor(name, age).then(resolve, reject);
       else {
         member.waiters.push(resolve);
-        this.#tellOf(member, age);
+        this.#announceMember(member, age);
       }
     }).finally(() => {
       member.refuse = undefined;
@@ -141,7 +141,7 @@ export class GroupCoordinator {
   /** Called once SUBACK is queued. Queued messages may now be sent to the member. */
   joined(name: GroupName): void {
     const { index, shares } = this.#deps;
-    const group = shares.handsOut === 'here' ? index.groupOf(name) : undefined;
+    const group = shares.isCoordinator === 'here' ? index.groupOf(name) : undefined;
     if (group !== undefined) shares.wake(shares.backlogOf(group));
   }
 
@@ -151,10 +151,10 @@ export class GroupCoordinator {
     if (member !== undefined && member.subscription.session !== session) return; // the client has reconnected
     this.#own.delete(keyOf(membership));
     for (const resolve of member?.waiters ?? []) resolve();
-    this.#tell({ is: 'gone', ...membership });
+    this.#sendUpdate({ is: 'gone', ...membership });
     this.#forgetIfEmpty(membership);
     const rest = this.#deps.index.groupOf(membership);
-    if (rest !== undefined && this.#deps.shares.handsOut === 'here')
+    if (rest !== undefined && this.#deps.shares.isCoordinator === 'here')
       this.#dropCursor(this.#deps.shares.backlogOf(rest));
   }
 
@@ -162,7 +162,7 @@ export class GroupCoordinator {
     const { clientId, subscriptions } = session;
     for (const { target } of subscriptions.values()) {
       if (target.kind !== 'shared') continue;
-      this.#tell({ is: 'room', clientId, room: this.#roomOf(session) });
+      this.#sendUpdate({ is: 'room', clientId, room: this.#capacityOf(session) });
       return; // the window is the same for all groups
     }
   }
@@ -173,8 +173,8 @@ export class GroupCoordinator {
    */
   async restore(onProgress?: (text: string) => void): Promise<void> {
     const { others, index, shares, cursors, ahead, ends } = this.#deps;
-    this.#handsOut = others.epoch;
-    await this.#readNotes();
+    this.#coordinatorEpoch = others.epoch;
+    await this.#readHandover();
     const groups = [...new Set(Array.from(this.#own.values(), ({ membership }) => index.groupOf(membership)))];
     for (const [done, group] of groups.entries()) {
       assert(group !== undefined, 'the index has the group of every member');
@@ -186,7 +186,7 @@ export class GroupCoordinator {
       cursors.restored(backlog, places);
       shares.wake(backlog);
     }
-    shares.handsOut = 'here';
+    shares.isCoordinator = 'here';
   }
 
   /** Yields the groups that have a cursor. */
@@ -215,7 +215,7 @@ export class GroupCoordinator {
     for (const [consumer, name] of before) {
       const group = index.groupOf(name);
       if (group !== undefined && (shares.needsCursor(group) || shares.backlogOf(group).isDurable)) continue;
-      if (deleted === DELETED_TOGETHER || this.#taking.has(consumer)) {
+      if (deleted === DELETE_BATCH_SIZE || this.#taking.has(consumer)) {
         this.#emptied.set(consumer, name);
         continue;
       }
@@ -225,9 +225,9 @@ export class GroupCoordinator {
   }
 
   /** Handles a change of the broker list. */
-  look(): void {
+  onBrokersChanged(): void {
     const { others } = this.#deps;
-    for (const [epoch, members] of this.#elsewhere) {
+    for (const [epoch, members] of this.#remote) {
       if (others.isListed(epoch)) continue;
       if (members.state !== 'ended') {
         members.end();
@@ -235,24 +235,24 @@ export class GroupCoordinator {
       }
       if (others.isRemembered(epoch)) continue; // its sessions may not be adopted yet
       this.#withdraw(members, 'all');
-      this.#elsewhere.delete(epoch);
+      this.#remote.delete(epoch);
     }
-    if (this.#ended.signal.aborted || this.#handsOut === others.firstListed) return;
-    this.#handsOut = others.firstListed;
-    if (this.#handsOut === others.epoch) void this.#takeOver();
-    else void this.#tellAll(this.#handsOut);
+    if (this.#ended.signal.aborted || this.#coordinatorEpoch === others.firstListed) return;
+    this.#coordinatorEpoch = others.firstListed;
+    if (this.#coordinatorEpoch === others.epoch) void this.#takeOver();
+    else void this.#announceAll(this.#coordinatorEpoch);
   }
 
   /** Errors: PROTOCOL_ERROR, TypeError, SyntaxError, RangeError. */
   onFrame({ type, content }: BrokerFrame, from: PeerConnection): void {
-    if (type === FrameType.lent || type === FrameType.lentFleeting) this.#deps.borrowed.onLent(content, from);
+    if (type === FrameType.lent || type === FrameType.lentFleeting) this.#deps.forwarded.onForwarded(content, from);
     else if (type === FrameType.counted) this.#onCounted(decodeMembership(content));
-    else if (type === FrameType.member) this.#onNews(decodeNews(content), from);
+    else if (type === FrameType.member) this.#onUpdate(decodeGroupUpdate(content), from);
     else {
       assert(type === FrameType.returned, 'five frames are about share groups', type);
       const { number, outcome } = decodeOutcome(content);
-      const member = this.#elsewhere.get(from.epoch)?.onOutcome(number, outcome);
-      if (member !== undefined) this.#deps.shares.onRoom(member);
+      const member = this.#remote.get(from.epoch)?.onOutcome(number, outcome);
+      if (member !== undefined) this.#deps.shares.onCapacity(member);
     }
   }
 
@@ -266,7 +266,7 @@ export class GroupCoordinator {
     const endMs = clock.now() + UNACKNOWLEDGED_MS_MAX;
     // Only remote members are still connected.
     const isWaiting = () => others.listed.length > 1 && [...shares.backlogs()].some(({ hasAssigned }) => hasAssigned);
-    while (isWaiting() && clock.now() < endMs) await pause(clock, AGAIN_MS);
+    while (isWaiting() && clock.now() < endMs) await pause(clock, RETRY_MS);
   }
 
   /**
@@ -275,17 +275,17 @@ export class GroupCoordinator {
    */
   get isSettled(): boolean {
     const { others } = this.#deps;
-    const isKnown = (epoch: number) => epoch === others.epoch || this.#elsewhere.get(epoch)?.state === 'known';
-    return others.isSettled && others.silent.length === 0 && others.listed.every(({ epoch }) => isKnown(epoch));
+    const isKnown = (epoch: number) => epoch === others.epoch || this.#remote.get(epoch)?.state === 'known';
+    return others.isSettled && others.unreachable.length === 0 && others.listed.every(({ epoch }) => isKnown(epoch));
   }
 
   /**
    * Whether this broker knows the cursors of all groups, so that trimming removes no message that a group needs. False
    * during shutdown, when cursors are no longer loaded for new members.
    */
-  get hasPlaces(): boolean {
+  get hasAllCursors(): boolean {
     const isOpen = !this.#ended.signal.aborted;
-    return isOpen && this.isSettled && this.#deps.shares.handsOut === 'here' && this.#uncounted === 0;
+    return isOpen && this.isSettled && this.#deps.shares.isCoordinator === 'here' && this.#uncounted === 0;
   }
 
   /** Takes over the cursors of all groups after the previous coordinator has stopped. */
@@ -296,16 +296,16 @@ export class GroupCoordinator {
       try {
         if (!others.isSettling) {
           await catchUp(); // advance past all group cursors
-          await this.#readNotes();
+          await this.#readHandover();
           break;
         }
-        await pause(clock, AGAIN_MS, signal);
+        await pause(clock, RETRY_MS, signal);
       } catch (error) {
         logger.debug({ error: errorMessage(error) }, 'the messages of share groups cannot be handed out yet');
-        await pause(clock, AGAIN_MS, signal);
+        await pause(clock, RETRY_MS, signal);
       }
     if (signal.aborted) return;
-    shares.handsOut = 'here';
+    shares.isCoordinator = 'here';
     this.#begin();
     for (const { membership, waiters } of this.#own.values())
       void this.#ensureCursor(membership, 'known').then(() => {
@@ -314,10 +314,10 @@ export class GroupCoordinator {
   }
 
   /** Reads the state that the previous coordinator left in the metadata. Errors: MetaError. */
-  async #readNotes(): Promise<void> {
-    const { options, kept, ahead } = this.#deps;
+  async #readHandover(): Promise<void> {
+    const { options, persisted, ahead } = this.#deps;
     await ahead.take();
-    for (const name of await kept.read()) this.#emptied.set(consumerOfGroup(options.tenant, name), name);
+    for (const name of await persisted.read()) this.#emptied.set(consumerOfGroup(options.tenant, name), name);
   }
 
   /** Ensures that the group has a stored cursor, if it needs one. Never rejects. */
@@ -331,9 +331,9 @@ export class GroupCoordinator {
   /** Determines the group's cursor and stores it. A failed write is retried. */
   async #resolveCursor(name: GroupName, age: 'new' | 'known'): Promise<void> {
     const { index, shares, cursors, knownEnds } = this.#deps;
-    if (shares.handsOut === 'elsewhere') await this.#begun;
+    if (shares.isCoordinator === 'elsewhere') await this.#begun;
     const group = index.groupOf(name);
-    if (group === undefined || shares.handsOut === 'elsewhere') return; // group gone, or broker stopping
+    if (group === undefined || shares.isCoordinator === 'elsewhere') return; // group gone, or broker stopping
     if (!shares.needsCursor(group)) return;
     const backlog = shares.backlogOf(group);
     const { consumer } = backlog;
@@ -356,17 +356,18 @@ export class GroupCoordinator {
 
   /** Resumes the group from its stored cursor, if it has one. */
   async #loadCursor({ consumer, name }: ShareBacklog, age: 'new' | 'known'): Promise<void> {
-    const { clock, logger, index, shares, cursors, floors, awayPlaces, ends, knownEnds, ahead, onTaken } = this.#deps;
+    const { clock, logger, index, shares, cursors, lowWatermarks, offlineIndex, ends, knownEnds, ahead, onTaken } =
+      this.#deps;
     const { signal } = this.#ended;
     const since = age === 'new' ? knownEnds() : ends();
     while (!signal.aborted)
       try {
         const places = (await cursors.find(consumer)) ?? since;
-        await floors.lowerTo(places);
+        await lowWatermarks.lowerTo(places);
         const group = index.groupOf(name); // the members may have changed
         if (group === undefined) return;
         const backlog = shares.backlogOf(group);
-        awayPlaces.addUnexplored(ends().map((to, shard) => ({ shard, offset: places[shard] ?? to, to })));
+        offlineIndex.addUnscanned(ends().map((to, shard) => ({ shard, offset: places[shard] ?? to, to })));
         backlog.becomeDurable(places, ahead.of(name, ends()));
         await this.#commitCursor(backlog);
         shares.wake(backlog);
@@ -374,7 +375,7 @@ export class GroupCoordinator {
         return;
       } catch (error) {
         logger.warn({ ...name, error: errorMessage(error) }, 'a share group cannot go on yet: trying again');
-        await pause(clock, AGAIN_MS, signal);
+        await pause(clock, RETRY_MS, signal);
       }
   }
 
@@ -383,12 +384,12 @@ export class GroupCoordinator {
    * rejects the new local members. New remote members time out instead.
    */
   async #commitCursor(backlog: ShareBacklog): Promise<void> {
-    const { clock, logger, shares, cursors, kept } = this.#deps;
+    const { clock, logger, shares, cursors, persisted } = this.#deps;
     const { signal } = this.#ended;
     for (;;) {
       try {
-        await kept.add(backlog.name);
-        await cursors.commitWhole(backlog);
+        await persisted.add(backlog.name);
+        await cursors.commitAllShards(backlog);
       } catch (error) {
         logger.debug({ ...backlog.name, error: errorMessage(error) }, 'a share group cannot be noted yet');
       }
@@ -397,7 +398,7 @@ export class GroupCoordinator {
       const error = new StorageError('UNAVAILABLE', 'the cursor of a shared subscription could not be stored');
       for (const { session } of backlog.group.members)
         this.#own.get(keyOf({ ...backlog.name, clientId: session.clientId }))?.refuse?.(error);
-      await pause(clock, AGAIN_MS, signal);
+      await pause(clock, RETRY_MS, signal);
     }
   }
 
@@ -413,9 +414,9 @@ export class GroupCoordinator {
    * may have migrated to a peer that has not reported it.
    */
   async #releaseCursor(backlog: ShareBacklog): Promise<void> {
-    const { cursors, kept } = this.#deps;
-    kept.add(backlog.name).catch(() => {}); // best effort; earlier versions did not record every group
-    await cursors.commitWhole(backlog);
+    const { cursors, persisted } = this.#deps;
+    persisted.add(backlog.name).catch(() => {}); // best effort; earlier versions did not record every group
+    await cursors.commitAllShards(backlog);
     cursors.release(backlog);
     this.#emptied.set(backlog.consumer, backlog.name);
   }
@@ -424,7 +425,7 @@ export class GroupCoordinator {
   #dropCursor(backlog: ShareBacklog): void {
     const { shares, cursors } = this.#deps;
     const { consumer, name, group } = backlog;
-    if (!backlog.isDurable || shares.needsCursor(group) || backlog.isBehind || this.#taking.has(consumer)) return;
+    if (!backlog.isDurable || shares.needsCursor(group) || backlog.hasUnread || this.#taking.has(consumer)) return;
     backlog.becomeTransient();
     cursors.release(backlog);
     this.#deleteCursor(consumer, name);
@@ -432,10 +433,10 @@ export class GroupCoordinator {
 
   /** Deletes a group's cursor. Members that join meanwhile wait for the deletion. */
   #deleteCursor(consumer: string, name: GroupName): void {
-    const { logger, cursors, kept } = this.#deps;
+    const { logger, cursors, persisted } = this.#deps;
     const deleting = cursors
       .remove(consumer)
-      .then(() => kept.remove(name))
+      .then(() => persisted.remove(name))
       .catch((error: unknown) => {
         this.#emptied.set(consumer, name);
         const fields = { ...name, error: errorMessage(error) };
@@ -445,30 +446,30 @@ export class GroupCoordinator {
     this.#taking.set(consumer, deleting);
   }
 
-  #onNews(news: GroupNews, from: PeerConnection): void {
+  #onUpdate(update: GroupUpdate, from: PeerConnection): void {
     const { options, index, shares } = this.#deps;
-    const members = this.#elsewhere.get(from.epoch) ?? new RemoteMembers(from, options.queuedBytesMax);
-    this.#elsewhere.set(from.epoch, members);
-    if (news.is === 'all') members.state = 'known';
-    else if (news.is === 'room') {
-      const member = members.get(news.clientId);
-      member?.connected(news.room);
-      if (member !== undefined && news.room > 0) shares.onRoom(member);
-    } else if (news.is === 'gone') this.#remove(members, news);
+    const members = this.#remote.get(from.epoch) ?? new RemoteMembers(from, options.queuedBytesMax);
+    this.#remote.set(from.epoch, members);
+    if (update.is === 'all') members.state = 'known';
+    else if (update.is === 'room') {
+      const member = members.get(update.clientId);
+      member?.connected(update.room);
+      if (member !== undefined && update.room > 0) shares.onCapacity(member);
+    } else if (update.is === 'gone') this.#remove(members, update);
     else {
-      const { clientId, group, filter, lifetime, room, age } = news;
-      const { qos, retainAsPublished, subscriptionIdentifier } = news;
+      const { clientId, group, filter, lifetime, room, age } = update;
+      const { qos, retainAsPublished, subscriptionIdentifier } = update;
       const member = members.open(clientId, lifetime);
       member.connected(room);
-      member.groups.set(keyOf(news), { group, filter });
+      member.groups.set(keyOf(update), { group, filter });
       const subscription = { session: member, qos, retainAsPublished, subscriptionIdentifier };
       if (index.addShared({ group, filter }, subscription) === 'added') this.foreign++;
       assert(this.foreign <= index.sharedSize, 'members elsewhere are some of all');
-      void this.#ensureCursor(news, age).then(() => {
-        if (shares.handsOut === 'elsewhere') return;
-        if (this.#ended.signal.aborted && !this.#hasPlace(news)) return; // left to the next coordinator
-        from.send(FrameType.counted, encodeMembership(news));
-        this.joined(news);
+      void this.#ensureCursor(update, age).then(() => {
+        if (shares.isCoordinator === 'elsewhere') return;
+        if (this.#ended.signal.aborted && !this.#hasCursor(update)) return; // left to the next coordinator
+        from.send(FrameType.counted, encodeMembership(update));
+        this.joined(update);
       });
     }
   }
@@ -476,7 +477,7 @@ export class GroupCoordinator {
   /**
    * Returns whether the group's cursor is stored for the next coordinator. A stopping broker may not have written it.
    */
-  #hasPlace(name: GroupName): boolean {
+  #hasCursor(name: GroupName): boolean {
     const { index, shares, cursors } = this.#deps;
     const group = index.groupOf(name);
     return group !== undefined && cursors.committedOf(shares.backlogOf(group)) !== undefined;
@@ -501,25 +502,25 @@ export class GroupCoordinator {
     for (const resolve of this.#own.get(keyOf(membership))?.waiters.splice(0) ?? []) resolve();
   }
 
-  async #tellAll(handsOut: number): Promise<void> {
-    await inPortions(this.#deps.clock, this.#own.values(), (member) => this.#tellOf(member, 'known'));
-    if (this.#handsOut === handsOut) this.#tell({ is: 'all' });
+  async #announceAll(isCoordinator: number): Promise<void> {
+    await inPortions(this.#deps.clock, this.#own.values(), (member) => this.#announceMember(member, 'known'));
+    if (this.#coordinatorEpoch === isCoordinator) this.#sendUpdate({ is: 'all' });
   }
 
-  #tellOf({ membership, subscription }: OwnMember, age: 'new' | 'known'): void {
+  #announceMember({ membership, subscription }: OwnMember, age: 'new' | 'known'): void {
     const { session, qos, retainAsPublished, subscriptionIdentifier } = subscription;
     const { lifetime } = session;
     const terms = { qos, retainAsPublished, subscriptionIdentifier };
-    this.#tell({ is: 'come', ...membership, age, lifetime, ...terms, room: this.#roomOf(session) });
+    this.#sendUpdate({ is: 'come', ...membership, age, lifetime, ...terms, room: this.#capacityOf(session) });
   }
 
   /** Sends a membership update to the coordinator, if the coordinator is a peer. */
-  #tell(news: GroupNews): void {
-    if (this.#handsOut !== undefined)
-      this.#deps.others.peerOf(this.#handsOut)?.send(FrameType.member, encodeNews(news));
+  #sendUpdate(update: GroupUpdate): void {
+    if (this.#coordinatorEpoch !== undefined)
+      this.#deps.others.peerOf(this.#coordinatorEpoch)?.send(FrameType.member, encodeGroupUpdate(update));
   }
 
-  #roomOf({ link }: Session): number {
+  #capacityOf({ link }: Session): number {
     return link === undefined || link.port.isLeaving
       ? 0
       : Math.min(link.port.receiveMaximum, this.#deps.options.inflightMax);

@@ -10,7 +10,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { list, object, wholeNumber } from '../session/json-field-validators.js';
-import { DeliveredOffsets, type HandedAheadOffsets, NOTHING_AHEAD } from './delivered-offsets.js';
+import { DeliveredOffsets, type DeliveredOffsetsByShard, NONE_DELIVERED } from './delivered-offsets.js';
 import type { ShareBacklog } from './share-backlog.js';
 import type { GroupName } from './share-groups.js';
 
@@ -22,7 +22,7 @@ export class HandoverRecord {
   readonly #logger: Logger;
   readonly #key: string;
   /** The offsets read from the record, by group and filter. */
-  #found: ReadonlyMap<string, HandedAheadOffsets> = new Map();
+  #found: ReadonlyMap<string, DeliveredOffsetsByShard> = new Map();
 
   constructor(meta: MetaClient, { tenant, logger }: { readonly tenant: string; readonly logger: Logger }) {
     this.#meta = meta;
@@ -44,7 +44,7 @@ export class HandoverRecord {
    */
   of(name: GroupName, ends: readonly number[]): DeliveredOffsets {
     const found = this.#found.get(keyOf(name));
-    if (found === undefined) return NOTHING_AHEAD;
+    if (found === undefined) return NONE_DELIVERED;
     return new DeliveredOffsets({ ...found, to: found.to.map((offset, shard) => Math.min(offset, ends[shard] ?? 0)) });
   }
 
@@ -53,7 +53,7 @@ export class HandoverRecord {
     const groups: string[] = [];
     let bytes = 0;
     for (const backlog of backlogs) {
-      const ahead = backlog.handedAhead();
+      const ahead = backlog.deliveredAhead();
       if (ahead === undefined) continue;
       const group = `${JSON.stringify(keyOf(backlog.name))}:${JSON.stringify(ahead)}`;
       bytes += Buffer.byteLength(group) + 1;
@@ -73,7 +73,7 @@ export class HandoverRecord {
 const keyOf = ({ group, filter }: GroupName): string => `${group}/${filter}`; // group names contain no slash
 
 /** Returns an empty map for an unreadable record, which only causes duplicate deliveries. */
-function decode(value: Buffer): ReadonlyMap<string, HandedAheadOffsets> {
+function decode(value: Buffer): ReadonlyMap<string, DeliveredOffsetsByShard> {
   const offsets = (given: unknown) => list(given, 'offsets').map((offset) => wholeNumber(offset, 'offset'));
   try {
     const groups = Object.entries(object(JSON.parse(value.toString('utf8')), 'handed-ahead'));

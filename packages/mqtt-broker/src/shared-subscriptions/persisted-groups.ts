@@ -13,7 +13,7 @@ import type { GroupName } from './share-groups.js';
 export class PersistedGroups {
   readonly #meta: MetaClient;
   readonly #prefix: string;
-  readonly #noted = new Set<string>();
+  readonly #recorded = new Set<string>();
 
   constructor(meta: MetaClient, tenant: string) {
     this.#meta = meta;
@@ -23,7 +23,7 @@ export class PersistedGroups {
   /** Reads the names of all recorded groups. Errors: MetaError. */
   async read(): Promise<readonly GroupName[]> {
     const { entries } = await readPrefix(this.#meta, this.#prefix);
-    for (const name of entries.keys()) this.#noted.add(this.#prefix + name);
+    for (const name of entries.keys()) this.#recorded.add(this.#prefix + name);
     return Array.from(entries.values(), (name) => {
       const [group = '', ...levels] = name.toString('utf8').split('/'); // group names contain no slash
       return { group, filter: levels.join('/') };
@@ -33,15 +33,15 @@ export class PersistedGroups {
   /** Errors: MetaError. */
   async add(name: GroupName): Promise<void> {
     const key = this.#keyOf(name);
-    if (this.#noted.has(key)) return;
+    if (this.#recorded.has(key)) return;
     await this.#meta.put(key, Buffer.from(`${name.group}/${name.filter}`));
-    this.#noted.add(key);
+    this.#recorded.add(key);
   }
 
   /** Errors: MetaError. */
   async remove(name: GroupName): Promise<void> {
     const key = this.#keyOf(name);
-    this.#noted.delete(key);
+    this.#recorded.delete(key);
     await this.#meta.delete({ key });
   }
 

@@ -1,14 +1,14 @@
 import { expect, it } from '@jest/globals';
 import { FrameType } from '../cluster/broker-frames.js';
 import {
-  decodeLent,
+  decodeForwarded,
+  decodeGroupUpdate,
   decodeMembership,
-  decodeNews,
   decodeOutcome,
+  encodeGroupUpdate,
   encodeMembership,
-  encodeNews,
   encodeOutcome,
-  type GroupNews,
+  type GroupUpdate,
 } from '../cluster/group-frames.js';
 import type { PeerConnection } from '../cluster/peer-connection.js';
 import type { Assignment } from '../delivery/session-delivery.js';
@@ -21,7 +21,7 @@ const MEMBER = { clientId: 'über', group: 'g', filter: 'a/#' };
 
 it('says of members and lent messages what it was told', () => {
   const terms = { qos: 2, retainAsPublished: true, subscriptionIdentifier: 7 } as const;
-  const news: readonly GroupNews[] = [
+  const news: readonly GroupUpdate[] = [
     { is: 'come', ...MEMBER, age: 'new', lifetime: 'durable', ...terms, room: 3 },
     {
       is: 'come',
@@ -36,7 +36,7 @@ it('says of members and lent messages what it was told', () => {
     { is: 'room', clientId: 'c', room: 65_535 },
     { is: 'all' },
   ];
-  for (const one of news) expect(decodeNews(encodeNews(one))).toEqual(one);
+  for (const one of news) expect(decodeGroupUpdate(encodeGroupUpdate(one))).toEqual(one);
   expect(decodeMembership(encodeMembership(MEMBER))).toEqual(MEMBER);
   expect(decodeOutcome(encodeOutcome(0xffff_ffff, 'declined'))).toEqual({ number: 0xffff_ffff, outcome: 'declined' });
   expect(() => decodeOutcome(Buffer.from([0, 0, 0, 1, 9]))).toThrow('not understood here');
@@ -76,7 +76,7 @@ it('lends a client no more than it takes, and has back what its broker does not 
   expect(['1', '2', '3'].map((payload) => member.take(offer(payload)))).toEqual(['taken', 'taken', 'refused']);
   expect(member.take(offer('0', 0))).toBe('taken'); // QoS 0 needs no window
   expect(fleeting).toHaveLength(1);
-  const lent = sent.map(decodeLent);
+  const lent = sent.map(decodeForwarded);
   expect(lent[0]).toMatchObject({ clientId: 'c', at: { shard: 3, offset: 2 ** 40 }, terms: offer('1').terms });
   expect(new StoredMessage(lent[0]?.stored ?? Buffer.alloc(0)).payload.toString()).toBe('1');
 

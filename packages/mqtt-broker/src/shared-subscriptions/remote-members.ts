@@ -8,13 +8,13 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { encodeFrame, FrameType } from '../cluster/broker-frames.js';
-import { encodeLent, type GroupMembership, type LoanOutcome } from '../cluster/group-frames.js';
+import { encodeForwarded, type ForwardOutcome, type GroupMembership } from '../cluster/group-frames.js';
 import type { PeerConnection } from '../cluster/peer-connection.js';
 import type { GroupMember } from '../delivery/group-member.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
 import type { Assignment } from '../delivery/session-delivery.js';
 
-interface Loan {
+interface Forwarding {
   readonly member: RemoteMember;
   readonly assignment: Assignment;
 }
@@ -28,7 +28,7 @@ export class RemoteMembers {
   /** Maximum bytes lent to one client at a time. */
   readonly bytesMax: number;
   readonly #members = new Map<string, RemoteMember>();
-  readonly #loans = new Map<number, Loan>();
+  readonly #forwardings = new Map<number, Forwarding>();
   #lastNumber = 0;
   /** `known`: the peer has sent its complete initial member snapshot. */
   state: 'telling' | 'known' | 'ended' = 'telling';
@@ -38,7 +38,7 @@ export class RemoteMembers {
     this.bytesMax = bytesMax;
   }
 
-  get isHeard(): boolean {
+  get isReachable(): boolean {
     return this.#peer.isHeard;
   }
 
@@ -69,12 +69,12 @@ export class RemoteMembers {
     if (groups.size === 0) this.#members.delete(clientId);
   }
 
-  lend(member: RemoteMember, assignment: Assignment): void {
+  forward(member: RemoteMember, assignment: Assignment): void {
     assert(this.state !== 'ended', 'nothing is lent to a broker that has ended');
     const { message, terms, at } = assignment;
     const { clientId } = member;
     if (lowerQoS(message.qos, terms.qos) === 0) {
-      const content = encodeLent(message, { number: 0, clientId, terms, at: undefined });
+      const content = encodeForwarded(message, { number: 0, clientId, terms, at: undefined });
       this.#peer.sendFleeting(encodeFrame(FrameType.lentFleeting, content));
       return;
     }
@@ -82,22 +82,22 @@ export class RemoteMembers {
     // When the number wraps around, the oldest loan has long ended.
     this.#lastNumber = this.#lastNumber === NUMBER_MAX ? 1 : this.#lastNumber + 1;
     const number = this.#lastNumber;
-    assert(!this.#loans.has(number), 'a number is free when it is given');
-    this.#loans.set(number, { member, assignment });
+    assert(!this.#forwardings.has(number), 'a number is free when it is given');
+    this.#forwardings.set(number, { member, assignment });
     member.heldBytes += message.heldBytes;
     member.inflightCount++;
     assert(member.inflightCount <= member.room, 'no more is lent to a client than it takes at one time');
-    this.#peer.send(FrameType.lent, encodeLent(message, { number, clientId, terms, at }));
+    this.#peer.send(FrameType.lent, encodeForwarded(message, { number, clientId, terms, at }));
   }
 
   /** Ends a loan and returns its member, which can now accept another message. */
-  onOutcome(number: number, outcome: LoanOutcome): RemoteMember | undefined {
-    const loan = this.#loans.get(number);
-    if (loan === undefined) return undefined; // lent by an earlier coordinator
-    this.#loans.delete(number);
-    const { member, assignment } = loan;
+  onOutcome(number: number, outcome: ForwardOutcome): RemoteMember | undefined {
+    const forwarding = this.#forwardings.get(number);
+    if (forwarding === undefined) return undefined; // lent by an earlier coordinator
+    this.#forwardings.delete(number);
+    const { member, assignment } = forwarding;
     if (outcome === 'declined') member.decline(assignment.message.topicName);
-    this.#end(loan, outcome === 'done' ? 'settled' : 'returned');
+    this.#end(forwarding, outcome === 'done' ? 'settled' : 'returned');
     return member;
   }
 
@@ -105,13 +105,13 @@ export class RemoteMembers {
   end(): void {
     this.state = 'ended';
     for (const member of this.#members.values()) member.room = 0;
-    const loans = [...this.#loans.values()];
-    this.#loans.clear();
-    for (const loan of loans) this.#end(loan, 'returned');
-    assert(this.#loans.size === 0, 'what comes back is lent to others');
+    const forwardings = [...this.#forwardings.values()];
+    this.#forwardings.clear();
+    for (const forwarding of forwardings) this.#end(forwarding, 'returned');
+    assert(this.#forwardings.size === 0, 'what comes back is lent to others');
   }
 
-  #end({ member, assignment }: Loan, how: 'settled' | 'returned'): void {
+  #end({ member, assignment }: Forwarding, how: 'settled' | 'returned'): void {
     member.heldBytes -= assignment.message.heldBytes;
     assert(member.heldBytes >= 0, 'bytes that come back were lent');
     member.inflightCount--;
@@ -145,7 +145,7 @@ export class RemoteMember implements GroupMember {
   }
 
   get canTakeMessage(): boolean {
-    return this.inflightCount < this.room && this.heldBytes <= this.#broker.bytesMax && this.#broker.isHeard;
+    return this.inflightCount < this.room && this.heldBytes <= this.#broker.bytesMax && this.#broker.isReachable;
   }
 
   take(assignment: Assignment): 'taken' | 'refused' {
@@ -153,7 +153,7 @@ export class RemoteMember implements GroupMember {
     const isAcknowledged = lowerQoS(message.qos, terms.qos) > 0;
     if (this.#declined?.has(message.topicName) || !(isAcknowledged ? this.canTakeMessage : this.isConnected))
       return 'refused';
-    this.#broker.lend(this, assignment);
+    this.#broker.forward(this, assignment);
     return 'taken';
   }
 

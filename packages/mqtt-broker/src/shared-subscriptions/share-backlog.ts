@@ -23,7 +23,7 @@ import { OffsetSets } from '../log/offset-sets.js';
 import type { ShardReader } from '../log/shard-reader.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SharedGroup } from '../routing/shared-group.js';
-import { type HandedAheadOffsets, NOTHING_AHEAD } from './delivered-offsets.js';
+import { type DeliveredOffsetsByShard, NONE_DELIVERED } from './delivered-offsets.js';
 
 /** A message that waits for a member. */
 export interface WaitingMessage {
@@ -35,11 +35,11 @@ export interface WaitingMessage {
 export interface ShareBacklogDeps extends SubscriberQueueDeps {
   readonly options: SubscriberQueueDeps['options'] & { readonly tenant: string };
   readonly log: Omit<LogPositionsDeps, 'places'>;
-  readonly awayPlaces: OfflineIndex;
+  readonly offlineIndex: OfflineIndex;
 }
 
 /** Records the positions of the group's messages while all members are offline. */
-class GroupPlaces extends FilterOffsets {
+class GroupOffsets extends FilterOffsets {
   readonly #backlog: ShareBacklog;
 
   constructor(backlog: ShareBacklog) {
@@ -49,7 +49,7 @@ class GroupPlaces extends FilterOffsets {
 
   lower(offsets: Map<number, number>): Iterable<void> {
     for (const [shard, offset] of offsets)
-      offsets.set(shard, Math.min(offset, this.#backlog.awaySince(shard) ?? offset));
+      offsets.set(shard, Math.min(offset, this.#backlog.offlineSince(shard) ?? offset));
     return [];
   }
 }
@@ -70,13 +70,13 @@ export class ShareBacklog implements CursorOwner {
   #positions: LogPositions | undefined;
   /** The group's start offset, by message shard. */
   #since: readonly number[] = [];
-  #ahead = NOTHING_AHEAD;
+  #ahead = NONE_DELIVERED;
   readonly #deps: ShareBacklogDeps;
   /** Created when the group first needs to redispatch a message or read the log. */
   reader: ShardReader | undefined;
   /** Receives the outcomes of the messages assigned to members. */
   owner: AssignmentOwner | undefined;
-  readonly places: FilterOffsets = new GroupPlaces(this);
+  readonly places: FilterOffsets = new GroupOffsets(this);
 
   constructor(group: SharedGroup<GroupMember>, deps: ShareBacklogDeps) {
     this.consumer = consumerOfGroup(deps.options.tenant, group);
@@ -92,17 +92,17 @@ export class ShareBacklog implements CursorOwner {
   }
 
   get hasWork(): boolean {
-    return this.returned.length > 0 || this.waiting.length > 0 || this.isBehind;
+    return this.returned.length > 0 || this.waiting.length > 0 || this.hasUnread;
   }
 
   /**
    * Switches the group's backlog from memory to the log. `ahead` lists the messages above `positions` that members have
    * already received.
    */
-  becomeDurable(positions: readonly number[], ahead = NOTHING_AHEAD): void {
-    const { log, awayPlaces } = this.#deps;
+  becomeDurable(positions: readonly number[], ahead = NONE_DELIVERED): void {
+    const { log, offlineIndex } = this.#deps;
     assert(this.#positions === undefined, 'a group that has its place goes on from there');
-    this.#positions = new LogPositions(positions, { ...log, places: awayPlaces.of(() => [this.places]) });
+    this.#positions = new LogPositions(positions, { ...log, places: offlineIndex.of(() => [this.places]) });
     this.#since = positions;
     this.cursorState = 'kept';
     this.#ahead = ahead;
@@ -114,7 +114,7 @@ export class ShareBacklog implements CursorOwner {
   }
 
   /** Returns the messages above the cursor that members have received, or undefined if there are none. */
-  handedAhead(): HandedAheadOffsets | undefined {
+  deliveredAhead(): DeliveredOffsetsByShard | undefined {
     if (this.#positions === undefined) return undefined;
     const ahead = this.#ahead.offsetsWith(this.#positions.lowest(), this.#assigned.values());
     const cursors = this.cursors();
@@ -125,7 +125,7 @@ export class ShareBacklog implements CursorOwner {
    * Returns whether the message was published before the group had a member. A lagging log reader can encounter such
    * messages.
    */
-  beginsBehind({ shard, offset }: StoredAt): boolean {
+  startsAfter({ shard, offset }: StoredAt): boolean {
     return offset < (this.#since[shard] ?? 0);
   }
 
@@ -135,13 +135,13 @@ export class ShareBacklog implements CursorOwner {
   }
 
   /** Returns the offset from which positions are recorded for the offline group. */
-  awaySince(shard: number): number | undefined {
-    return this.#positions?.awaySince(shard);
+  offlineSince(shard: number): number | undefined {
+    return this.#positions?.offlineSince(shard);
   }
 
   /** Takes the group online if a member is connected. Returns whether the group is online. */
   arrive(): boolean {
-    if (this.#positions?.isAway !== true) return true;
+    if (this.#positions?.isOffline !== true) return true;
     if (!this.group.members.some(({ session }) => session.isConnected)) return false;
     this.#positions.arrive();
     return true;
@@ -152,17 +152,17 @@ export class ShareBacklog implements CursorOwner {
     return this.#positions === undefined || this.#positions.isLive(shard);
   }
 
-  putOff(at: StoredAt): void {
+  markUnread(at: StoredAt): void {
     assert(this.#positions !== undefined, 'what is put off lies in the log');
     this.#positions.markUnread(at);
   }
 
   /** Whether the log has unread messages for the group. */
-  get isBehind(): boolean {
+  get hasUnread(): boolean {
     if (this.#positions === undefined) return false;
-    if (this.#positions.isBehind) return true;
+    if (this.#positions.hasUnread) return true;
     const { endOf } = this.#deps.log;
-    return this.#positions.isAway && this.#positions.lowest().some((offset, shard) => offset < endOf(shard));
+    return this.#positions.isOffline && this.#positions.lowest().some((offset, shard) => offset < endOf(shard));
   }
 
   /** Returns the next range of the log to read. */

@@ -65,11 +65,11 @@ it('An acknowledgement concerns the groups of its client, however many others ha
   const workers = Array.from({ length: GROUPS }, (_, i) => new Worker(`w${i}`));
   const { index, shares } = waitingGroups(workers);
   const asked = () => workers.reduce((sum, worker) => sum + worker.asked, 0);
-  shares.onRoom(new Worker('in no group'));
+  shares.onCapacity(new Worker('in no group'));
   expect(asked()).toBe(0);
   const seventh = workers[7] as Worker; // below GROUPS
   seventh.room = 1;
-  shares.onRoom(seventh);
+  shares.onCapacity(seventh);
   expect(seventh.taken).toEqual(['jobs/7']);
   expect(asked()).toBe(seventh.asked);
   expect(index.removeShared({ group: 'g', filter: 'jobs/7' }, seventh)).toBe(true);
@@ -80,10 +80,10 @@ it('A client with little room is handed what it has room for, and its other grou
   const worker = new Worker('w');
   const { shares } = waitingGroups([worker]);
   worker.room = 2;
-  shares.onRoom(worker);
+  shares.onCapacity(worker);
   expect(worker.taken).toEqual(['jobs/0', 'jobs/1']);
   expect(worker.asked).toBeLessThan(20);
   worker.room = GROUPS;
-  shares.onRoomSomewhere();
+  shares.onAnyCapacity();
   expect(worker.taken).toHaveLength(GROUPS);
 });

@@ -12,7 +12,7 @@ import type { GroupMember } from '../delivery/group-member.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
-import type { Assignment, AssignmentOwner, SubscriptionTerms } from '../delivery/session-delivery.js';
+import type { Assignment, AssignmentOwner, SubscriptionGrant } from '../delivery/session-delivery.js';
 import { type SubscriberQueueDeps, shareName } from '../delivery/subscriber-queue.js';
 import type { LogPositionsDeps, UnreadRange } from '../log/log-positions.js';
 import type { StoredAt } from '../log/message-position.js';
@@ -29,7 +29,7 @@ export interface ShareDispatcherDeps extends SubscriberQueueDeps {
   readonly clock: Clock;
   readonly reader: MessageReader;
   readonly log: Omit<LogPositionsDeps, 'places'>;
-  readonly awayPlaces: OfflineIndex;
+  readonly offlineIndex: OfflineIndex;
   readonly cursors: CursorCommitter;
   /** Returns the groups to which the member belongs. */
   readonly groupsOf: (member: GroupMember) => ReadonlySet<SharedGroup<GroupMember>> | undefined;
@@ -45,7 +45,7 @@ export class ShareDispatcher {
   /** Backlogs that have messages to dispatch, by group. Checked when a member has capacity again. */
   readonly #working = new Map<SharedGroup<GroupMember>, ShareBacklog>();
   /** Whether this broker is the group coordinator. */
-  handsOut: 'here' | 'elsewhere' = 'here';
+  isCoordinator: 'here' | 'elsewhere' = 'here';
   readonly storesAll: boolean;
   #state: 'open' | 'paused' = 'open';
 
@@ -92,33 +92,37 @@ export class ShareDispatcher {
     const backlog = this.backlogOf(group);
     // The group's cursor is still being loaded, and is at or before this message.
     if (message.qos > 0 && !backlog.isDurable && this.storesAll) return;
-    if (at !== undefined && backlog.isDurable && (backlog.beginsBehind(at) || !this.#isTold(backlog, { message, at })))
+    if (
+      at !== undefined &&
+      backlog.isDurable &&
+      (backlog.startsAfter(at) || !this.#dispatchesNow(backlog, { message, at }))
+    )
       return;
     const stored = backlog.isDurable ? at : undefined;
     // Returned messages are dispatched before new ones.
     const busy = backlog.returned.length > 0 || backlog.waiting.length > 0;
     if (message.qos === 0) {
-      if (this.#handOut(backlog, { message, at: undefined }) === 'taken') return;
-      if (this.#handOut(backlog, { message, at: undefined, isBurst: true }) === 'taken') return;
+      if (this.#offerToMembers(backlog, { message, at: undefined }) === 'taken') return;
+      if (this.#offerToMembers(backlog, { message, at: undefined, isBurst: true }) === 'taken') return;
       const dropped = { client: shareName(group), topic: message.topicName };
       if (group.members.some(({ session }) => session.isConnected)) this.#deps.stats.onCongested(undefined, dropped);
       else this.#deps.stats.drop('congested', dropped); // not a limit: QoS 0 is not queued for offline members
-    } else if (busy || this.#handOut(backlog, { message, at: stored }) === 'refused')
+    } else if (busy || this.#offerToMembers(backlog, { message, at: stored }) === 'refused')
       this.#wait(backlog, { message, at: stored });
   }
 
   /**
    * Returns whether a stored message is dispatched to the group now. If not, its position is recorded for a later read.
    */
-  #isTold(
+  #dispatchesNow(
     backlog: ShareBacklog,
     { message, at }: { readonly message: OutgoingMessage; readonly at: StoredAt },
   ): boolean {
     const isHere = backlog.arrive();
     if (isHere && backlog.isLive(at.shard)) return true;
     if (message.qos === 0) return false;
-    if (isHere) backlog.putOff(at);
-    else this.#deps.awayPlaces.note([backlog.places], at);
+    if (isHere) backlog.markUnread(at);
+    else this.#deps.offlineIndex.record([backlog.places], at);
     this.#working.set(backlog.group, backlog);
     return false;
   }
@@ -127,7 +131,7 @@ export class ShareDispatcher {
    * Called when the member has capacity again or has reconnected. Runs for every acknowledgement, so it is cheap when
    * nothing is queued.
    */
-  onRoom(member: GroupMember): void {
+  onCapacity(member: GroupMember): void {
     const groups = this.#working.size === 0 ? undefined : this.#deps.groupsOf(member);
     if (groups === undefined) return;
     // Iterate over the smaller set, because either may be large.
@@ -140,7 +144,7 @@ export class ShareDispatcher {
   }
 
   /** Called when members of any group may have capacity again. */
-  onRoomSomewhere(): void {
+  onAnyCapacity(): void {
     for (const backlog of [...this.#working.values()]) this.#pump(backlog);
   }
 
@@ -166,14 +170,14 @@ export class ShareDispatcher {
 
   #wait(backlog: ShareBacklog, waiting: WaitingMessage): void {
     const wasCrowded = backlog.waiting.isCrowded;
-    if (waiting.at !== undefined) backlog.putOff(waiting.at);
+    if (waiting.at !== undefined) backlog.markUnread(waiting.at);
     else if (backlog.waiting.push(waiting, backlog.name) === 'dropped') return;
-    if (!wasCrowded && backlog.waiting.isCrowded) for (const { session } of backlog.group.members) session.hurry?.();
+    if (!wasCrowded && backlog.waiting.isCrowded) for (const { session } of backlog.group.members) session.expedite?.();
     this.#working.set(backlog.group, backlog);
   }
 
   /** Offers the message to each member until one accepts it. */
-  #handOut(backlog: ShareBacklog, waiting: Offered): 'taken' | 'refused' {
+  #offerToMembers(backlog: ShareBacklog, waiting: Offered): 'taken' | 'refused' {
     if (this.#state === 'paused') return 'refused';
     const { message } = waiting;
     const tried = new Set<GroupMember>();
@@ -193,7 +197,7 @@ export class ShareDispatcher {
     const { session, qos, retainAsPublished, subscriptionIdentifier } = member;
     const { message, at, isBurst = false } = waiting;
     const subscriptionIdentifiers = subscriptionIdentifier === undefined ? undefined : [subscriptionIdentifier];
-    const terms: SubscriptionTerms = { qos, retainAsPublished, subscriptionIdentifiers };
+    const terms: SubscriptionGrant = { qos, retainAsPublished, subscriptionIdentifiers };
     const isAcknowledged = lowerQoS(message.qos, qos) > 0;
     if (isAcknowledged) backlog.assign(at);
     backlog.owner ??= this.#ownerFor(backlog);
@@ -235,7 +239,7 @@ export class ShareDispatcher {
         const isWanted = message.qos > 0 && topicMatches(backlog.name.filter, message.topicName);
         if (!isWanted || backlog.hadBefore(at)) return 'taken';
         if (!checkExpiry(message, nowMs, this.#deps.stats, backlog.shareName)) return 'taken';
-        return this.#handOut(backlog, { message, at });
+        return this.#offerToMembers(backlog, { message, at });
       },
       moveTo: (at) => backlog.moveTo(at),
     });
@@ -246,25 +250,25 @@ export class ShareDispatcher {
    */
   #next(backlog: ShareBacklog): UnreadRange | undefined {
     if (!this.#working.has(backlog.group)) return undefined;
-    if (this.#handOutReturned(backlog) === 'refused' || this.#handOutWaiting(backlog) === 'refused') return undefined;
+    if (this.#dispatchReturned(backlog) === 'refused' || this.#dispatchQueued(backlog) === 'refused') return undefined;
     if (!backlog.hasWork) this.#working.delete(backlog.group);
     return backlog.next();
   }
 
-  #handOutWaiting(backlog: ShareBacklog): 'taken' | 'refused' {
+  #dispatchQueued(backlog: ShareBacklog): 'taken' | 'refused' {
     const { waiting } = backlog;
     for (let next = waiting.peek(); next !== undefined; next = waiting.peek()) {
-      if (this.#isInTime(next, backlog) && this.#handOut(backlog, next) === 'refused') return 'refused';
+      if (this.#checkExpiry(next, backlog) && this.#offerToMembers(backlog, next) === 'refused') return 'refused';
       waiting.shift();
     }
     return 'taken';
   }
 
-  #handOutReturned(backlog: ShareBacklog): 'taken' | 'refused' {
+  #dispatchReturned(backlog: ShareBacklog): 'taken' | 'refused' {
     const { returned } = backlog;
     for (let next = returned.peek(); next !== undefined; next = returned.peek()) {
       backlog.settle(next.at); // reassigned when a member accepts it
-      if (this.#isInTime(next, backlog) && this.#handOut(backlog, next) === 'refused') {
+      if (this.#checkExpiry(next, backlog) && this.#offerToMembers(backlog, next) === 'refused') {
         backlog.assign(next.at); // must still hold back the cursor
         return 'refused';
       }
@@ -274,7 +278,7 @@ export class ShareDispatcher {
     return 'taken';
   }
 
-  #isInTime({ message }: WaitingMessage, { shareName: group }: ShareBacklog): boolean {
+  #checkExpiry({ message }: WaitingMessage, { shareName: group }: ShareBacklog): boolean {
     return checkExpiry(message, this.#deps.clock.wallTime(), this.#deps.stats, group);
   }
 }

@@ -136,9 +136,9 @@ export class ReplaySubscriptions {
     }
     const shard = this.shardOf(session, request, record) ?? this.#deps.streams.coveringOrThrow(filter).shard;
     if (known !== undefined) this.#drop(known);
-    const sentAgain = how === 'resume' ? (session.durable?.sentAgain(shard) ?? NONE) : NONE;
+    const resentOffsets = how === 'resume' ? (session.durable?.resentOffsets(shard) ?? NONE) : NONE;
     const replay = this.#add(session, {
-      ...{ record, filter, shard, sentAgain },
+      ...{ record, filter, shard, resentOffsets },
       isAcknowledged: start.isAcknowledged === true,
       until: rangeOf(start)?.until,
     });
@@ -179,7 +179,7 @@ export class ReplaySubscriptions {
     const { cursors } = this.#deps;
     if (last !== undefined) await cursors.commit(last); // finish its pending commit first
     if (replay.session.lifetime !== 'durable' || replay.state !== 'open') return;
-    await cursors.commitWhole(replay);
+    await cursors.commitAllShards(replay);
     if (replay.state === 'open' && cursors.committedOf(replay) === undefined)
       throw new StorageError('UNAVAILABLE', 'the place of a replay could not be stored');
   }
@@ -203,9 +203,9 @@ export class ReplaySubscriptions {
       const { shard, consumer, position } = replay;
       const offset = at(replay.cursors(), shard);
       if (position === undefined || offset >= endOf(shard)) return undefined;
-      const termsFor = (message: OutgoingMessage, { offset }: StoredAt) =>
+      const grantFor = (message: OutgoingMessage, { offset }: StoredAt) =>
         replay.wants(message, offset) ? replay.terms : undefined;
-      return oldestPublishTime([{ shard, offset }], { reader, termsFor }, consumer);
+      return oldestPublishTime([{ shard, offset }], { reader, grantFor }, consumer);
     });
     return earliest(await Promise.all(found));
   }
@@ -256,7 +256,7 @@ export class ReplaySubscriptions {
       if (position !== offset || reader?.isReading || replay.before !== undefined || this.#isDeferred(replay)) {
         // The replay lags and will read the message from the log. Wake its reader, which is idle if the gap contains
         // only records without receivers.
-        if (position !== undefined && position < offset && !reader?.isUnderWay) this.#pump(replay);
+        if (position !== undefined && position < offset && !reader?.isInFlight) this.#pump(replay);
         continue;
       }
       if (isOver || !replay.wants(message, offset) || this.#offer(replay, message, offset) === 'taken')
@@ -270,7 +270,7 @@ export class ReplaySubscriptions {
 
   #add(
     session: Session,
-    asked: Pick<ReplayFields, 'record' | 'filter' | 'shard' | 'sentAgain' | 'isAcknowledged' | 'until'>,
+    asked: Pick<ReplayFields, 'record' | 'filter' | 'shard' | 'resentOffsets' | 'isAcknowledged' | 'until'>,
   ): Replay {
     const { record, shard } = asked;
     const replay = new Replay({
@@ -356,12 +356,12 @@ export class ReplaySubscriptions {
     const id = at(ids, shard);
     const end = () => knownEndOf(shard);
     if (how === 'resume') {
-      const kept = (await storage.committedOffsets(consumer)).find((place) => place.shard === id);
-      if (kept !== undefined) {
-        const position = await findReplayStart({ kind: 'offset', offset: kept.offset }, { storage, shard: id, end });
+      const stored = (await storage.committedOffsets(consumer)).find((place) => place.shard === id);
+      if (stored !== undefined) {
+        const position = await findReplayStart({ kind: 'offset', offset: stored.offset }, { storage, shard: id, end });
         replay.position = position;
-        if (position < kept.offset)
-          await cursors.commitWhole(replay); // the log was truncated: the cursor must not exceed its end
+        if (position < stored.offset)
+          await cursors.commitAllShards(replay); // the log was truncated: the cursor must not exceed its end
         else cursors.restored(replay, replay.cursors());
         return position;
       }
@@ -443,7 +443,7 @@ export class ReplaySubscriptions {
  */
 function canTake({ session, terms, before }: Replay): boolean {
   if (before !== undefined) return false;
-  if (terms.qos > 0) return session.delivery.roomForAssignments > 0;
+  if (terms.qos > 0) return session.delivery.assignmentCapacity > 0;
   const port = session.openPort;
   return port !== undefined && !port.congested;
 }

@@ -8,7 +8,7 @@
 //     as acknowledged once it is in the session log (durable-inflight.ts).
 
 import { assert } from '@robustmq/stdx/assert';
-import type { Assignment, AssignmentOwner, SubscriptionTerms } from '../delivery/session-delivery.js';
+import type { Assignment, AssignmentOwner, SubscriptionGrant } from '../delivery/session-delivery.js';
 import type { CursorOwner } from '../log/cursor-owner.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { ShardReader } from '../log/shard-reader.js';
@@ -28,7 +28,7 @@ export interface ReplayFields {
   readonly consumer: string;
   readonly onProgress: (replay: Replay) => void;
   /** Offsets of messages that the session itself resends or has resent, for this replay or for a share group. */
-  readonly sentAgain: ReadonlySet<number>;
+  readonly resentOffsets: ReadonlySet<number>;
   /** Whether QoS 0 messages are upgraded to QoS 1, so that they are acknowledged. */
   readonly isAcknowledged: boolean;
   /** The exclusive end offset of a bounded replay (a range); undefined if the replay is unbounded. */
@@ -59,9 +59,9 @@ export class Replay implements AssignmentOwner, CursorOwner {
   readonly #shards: number;
   readonly #onProgress: (replay: Replay) => void;
   readonly #unacknowledged = new Set<number>();
-  readonly #sentAgain: ReadonlySet<number>;
+  readonly #resentOffsets: ReadonlySet<number>;
 
-  constructor({ session, record, filter, shard, shards, consumer, onProgress, sentAgain, ...more }: ReplayFields) {
+  constructor({ session, record, filter, shard, shards, consumer, onProgress, resentOffsets, ...more }: ReplayFields) {
     this.isAcknowledged = more.isAcknowledged;
     this.until = more.until;
     this.session = session;
@@ -71,7 +71,7 @@ export class Replay implements AssignmentOwner, CursorOwner {
     this.consumer = consumer;
     this.#shards = shards;
     this.#onProgress = onProgress;
-    this.#sentAgain = sentAgain;
+    this.#resentOffsets = resentOffsets;
   }
 
   /** Whether this is a bounded replay with unsent messages. */
@@ -81,17 +81,17 @@ export class Replay implements AssignmentOwner, CursorOwner {
 
   wants(message: OutgoingMessage, offset: number): boolean {
     if (this.until !== undefined && offset >= this.until) return false;
-    if (this.#sentAgain.has(offset) && this.#isTheOnlyOne(message)) return false;
+    if (this.#resentOffsets.has(offset) && this.#isTheOnlyOne(message)) return false;
     if (this.record.noLocal && message.publisherId === this.session.clientId) return false; // [MQTT-3.8.3-3]
     return topicMatches(this.filter, message.topicName);
   }
 
   /** Returns whether only this replay can have dispatched the message. */
   #isTheOnlyOne(message: OutgoingMessage): boolean {
-    return this.session.groupTermsFor(message) === undefined && this.session.replaysOf(message) === 1;
+    return this.session.groupGrantFor(message) === undefined && this.session.replaysOf(message) === 1;
   }
 
-  get terms(): SubscriptionTerms {
+  get terms(): SubscriptionGrant {
     const { qos, retainAsPublished, identifier } = this.record;
     return { qos, retainAsPublished, subscriptionIdentifiers: identifier === undefined ? undefined : [identifier] };
   }

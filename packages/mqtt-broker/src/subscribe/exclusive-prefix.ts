@@ -1,18 +1,18 @@
 // A filter with and without `$exclusive/` counts as one subscription. The newer form replaces the older.
 
 import type { SubscriptionTarget } from '../protocol/topic-filter.js';
-import type { HeldSubscription, Session } from '../session/session.js';
+import type { ActiveSubscription, Session } from '../session/session.js';
 
 const EXCLUSIVE = '$exclusive/';
 
 export const isExclusive = (topicFilter: string): boolean => topicFilter.startsWith(EXCLUSIVE);
 
 /** Returns the session's subscription to this filter, with or without `$exclusive/`. */
-export function heldLike(
+export function subscriptionInEitherForm(
   { subscriptions }: Session,
   topicFilter: string,
   target: SubscriptionTarget,
-): HeldSubscription | undefined {
+): ActiveSubscription | undefined {
   return subscriptions.get(topicFilter) ?? subscriptions.get(otherForm(target) ?? '');
 }
 

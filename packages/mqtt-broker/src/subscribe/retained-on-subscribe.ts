@@ -12,9 +12,9 @@
 import type { Logger } from '@robustmq/stdx/logger';
 import type { RetainedReader } from '../retained/retained-reader.js';
 import type { RetainedStore } from '../retained/retained-store.js';
-import type { HeldSubscription, Session } from '../session/session.js';
+import type { ActiveSubscription, Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
-import { heldLike } from './exclusive-prefix.js';
+import { subscriptionInEitherForm } from './exclusive-prefix.js';
 
 export interface RetainedOnSubscribeDeps {
   readonly retained: RetainedStore;
@@ -25,7 +25,7 @@ export interface RetainedOnSubscribeDeps {
 export class RetainedOnSubscribe {
   readonly #deps: RetainedOnSubscribeDeps;
   /** Acknowledged subscriptions whose retained messages are not known yet. */
-  readonly #asking = new WeakSet<SubscriptionRecord>();
+  readonly #resolving = new WeakSet<SubscriptionRecord>();
   /** The latest subscription to each topic filter that is waiting for the retained store to catch up. */
   readonly #waiting = new WeakMap<Session, Map<string, SubscriptionRecord>>();
 
@@ -34,9 +34,9 @@ export class RetainedOnSubscribe {
   }
 
   /** Sends retained messages after SUBACK, or to a reconnected client for which they are pending. Never rejects. */
-  async send(session: Session, subscriptions: readonly HeldSubscription[]): Promise<void> {
+  async send(session: Session, subscriptions: readonly ActiveSubscription[]): Promise<void> {
     if (subscriptions.length === 0) return;
-    for (const { record } of subscriptions) this.#asking.add(record);
+    for (const { record } of subscriptions) this.#resolving.add(record);
     const known = await this.#deps.retained.settledSoon();
     for (const subscription of subscriptions) this.#begin(session, subscription);
     if (known === 'all') return;
@@ -44,23 +44,23 @@ export class RetainedOnSubscribe {
   }
 
   /** Returns a subscription's record for a handover, marked if retained messages are pending. */
-  recordToGive(record: SubscriptionRecord): SubscriptionRecord {
-    return this.#asking.has(record) ? { ...record, retained: 'owed' } : record;
+  recordForHandover(record: SubscriptionRecord): SubscriptionRecord {
+    return this.#resolving.has(record) ? { ...record, retained: 'owed' } : record;
   }
 
-  #begin(session: Session, { record, target }: HeldSubscription): void {
+  #begin(session: Session, { record, target }: ActiveSubscription): void {
     const { retained, retainedReader } = this.#deps;
-    this.#asking.delete(record);
-    const held = heldLike(session, record.topicFilter, target);
+    this.#resolving.delete(record);
+    const held = subscriptionInEitherForm(session, record.topicFilter, target);
     if (held?.record.number !== record.number) return; // unsubscribed meanwhile
-    const isOwed = held.record.retained === 'owed';
+    const isPending = held.record.retained === 'owed';
     // Most subscriptions match no retained message, and a read costs an event-loop iteration.
-    if (!isOwed && !retained.mayMatch(target.filter)) return;
+    if (!isPending && !retained.mayMatch(target.filter)) return;
     // A newer subscription to this filter sends the retained messages itself. If it requested none, they are still sent
     // for the older subscription.
     const isReplaced = held.record !== record;
     if (isReplaced && held.record.retainHandling === 0) return;
-    retainedReader.begin(session, isOwed ? held : this.#owe(session, held));
+    retainedReader.begin(session, isPending ? held : this.#markPending(session, held));
   }
 
   /** Sends all retained messages once the retained store has caught up. The client may receive some twice. */
@@ -68,7 +68,7 @@ export class RetainedOnSubscribe {
     const { topicFilter } = subscription;
     const before = session.subscriptions.get(topicFilter);
     // Use a new record, so that finishing the current send does not clear the pending mark.
-    if (before?.record.number === subscription.number) this.#owe(session, before);
+    if (before?.record.number === subscription.number) this.#markPending(session, before);
     const waiting = this.#waiting.get(session) ?? new Map<string, SubscriptionRecord>();
     this.#waiting.set(session, waiting);
     const isAsked = waiting.has(topicFilter);
@@ -88,11 +88,11 @@ export class RetainedOnSubscribe {
    * Marks the subscription's retained messages as pending, so that they are sent after a restart or adoption. Applies
    * only to persistent sessions at QoS 1 or 2.
    */
-  #owe(session: Session, held: HeldSubscription): HeldSubscription {
+  #markPending(session: Session, held: ActiveSubscription): ActiveSubscription {
     if (session.lifetime !== 'durable' || held.record.qos === 0) return held;
-    const owed = { record: { ...held.record, retained: 'owed' }, target: held.target } as const;
-    session.hold(owed);
-    void session.note(this.#deps.logger, 'subscriptions');
-    return owed;
+    const pending = { record: { ...held.record, retained: 'owed' }, target: held.target } as const;
+    session.hold(pending);
+    void session.writeChanges(this.#deps.logger, 'subscriptions');
+    return pending;
   }
 }

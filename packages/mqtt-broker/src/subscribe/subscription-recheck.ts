@@ -10,7 +10,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { inPortions, PortionedLoop } from '@robustmq/stdx/portioned-loop';
-import type { CurrentRights } from '../access/permission-recheck.js';
+import type { CurrentPermissions } from '../access/permission-recheck.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -35,11 +35,11 @@ interface SubscriptionRecheckDeps {
   readonly events: Pick<EventLog, 'add'>;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly rights: CurrentRights;
+  readonly rights: CurrentPermissions;
   readonly subscriptions: Pick<Subscriptions, 'withdrawWhere'>;
   readonly dispatcher: Pick<Dispatcher, 'receiversChanged'>;
   readonly sessions: () => Iterable<Session>;
-  readonly onRoom: (session: Session) => void;
+  readonly onCapacity: (session: Session) => void;
 }
 
 export class SubscriptionRecheck {
@@ -47,7 +47,7 @@ export class SubscriptionRecheck {
   readonly #loop: PortionedLoop<void>;
   #changes = 0;
   /** For each connection, the value of `#changes` when its subscriptions were checked in advance. */
-  readonly #askedAhead = new WeakMap<SessionPort, number>();
+  readonly #prechecked = new WeakMap<SessionPort, number>();
 
   constructor(deps: SubscriptionRecheckDeps) {
     this.#deps = deps;
@@ -66,44 +66,44 @@ export class SubscriptionRecheck {
    * Checks a reconnecting client's subscriptions in batches before it is attached. Returns undefined if they are few
    * enough to check in one pass.
    */
-  askAhead(session: Session, port: SessionPort): Promise<void> | undefined {
+  precheck(session: Session, port: SessionPort): Promise<void> | undefined {
     if (session.subscriptionCount <= STEP_SUBSCRIPTIONS) return undefined;
-    return this.#askInPortions(session, port);
+    return this.#checkInBatches(session, port);
   }
 
-  async #askInPortions(session: Session, port: SessionPort): Promise<void> {
-    for (let round = 0; round < ROUNDS_MAX && this.#askedAhead.get(port) !== this.#changes; round++) {
+  async #checkInBatches(session: Session, port: SessionPort): Promise<void> {
+    for (let round = 0; round < ROUNDS_MAX && this.#prechecked.get(port) !== this.#changes; round++) {
       const asOf = this.#changes;
       await inPortions(this.#deps.clock, stepsThrough(session), (some) => this.#withdraw(session, port, some));
-      this.#askedAhead.set(port, asOf);
+      this.#prechecked.set(port, asOf);
     }
   }
 
-  /** Checks all subscriptions of a client in one pass, unless `askAhead()` has done so. */
+  /** Checks all subscriptions of a client in one pass, unless `precheck()` has done so. */
   recheck(session: Session): void {
     const port = session.link?.port;
     if (port === undefined) return;
-    if (this.#askedAhead.get(port) !== this.#changes) {
+    if (this.#prechecked.get(port) !== this.#changes) {
       const ended = this.#withdraw(session, port, [...session.subscriptions.keys()]);
       this.#finish(session, port, ended);
     }
-    this.#askNoLonger(port);
+    this.#stopCheckingPerMessage(port);
     this.granting(port);
   }
 
   /** Must be called before new subscriptions take effect. */
   granting(port: SessionPort): void {
-    if (this.#deps.rights.readsPart(port)) this.#askWithEach(port);
+    if (this.#deps.rights.readsPart(port)) this.#checkPerMessage(port);
   }
 
-  #askWithEach(port: SessionPort): void {
+  #checkPerMessage(port: SessionPort): void {
     const { rights, dispatcher } = this.#deps;
     if (port.mayRead !== undefined) return;
     port.mayRead = (topicName) => rights.mayRead(port, topicName) === 'allow';
     dispatcher.receiversChanged();
   }
 
-  #askNoLonger(port: SessionPort): void {
+  #stopCheckingPerMessage(port: SessionPort): void {
     const { rights, dispatcher } = this.#deps;
     if (port.mayRead === undefined || rights.readsPart(port)) return;
     port.mayRead = undefined;
@@ -119,10 +119,10 @@ export class SubscriptionRecheck {
   }
 
   *#stepsOf(session: Session): Generator<void> {
-    const { onRoom } = this.#deps;
+    const { onCapacity } = this.#deps;
     const port = session.link?.port;
     if (port === undefined) return; // offline: checked on reconnect
-    this.#askWithEach(port);
+    this.#checkPerMessage(port);
     const ended: string[] = [];
     for (const some of stepsThrough(session)) {
       if (session.link?.port !== port) break;
@@ -130,8 +130,8 @@ export class SubscriptionRecheck {
       yield;
     }
     this.#finish(session, port, ended);
-    this.#askNoLonger(port);
-    onRoom(session); // a share group may have withheld messages
+    this.#stopCheckingPerMessage(port);
+    onCapacity(session); // a share group may have withheld messages
   }
 
   #withdraw(session: Session, port: SessionPort, topicFilters: readonly string[]): readonly string[] {
@@ -146,7 +146,7 @@ export class SubscriptionRecheck {
     for (const topic of ended.slice(0, EVENTS_MAX))
       events.add('refused', { client, user, topic, action: 'subscribe', reason: WITHDRAWN });
     // After a crash before this write, the subscriptions are restored and checked again.
-    if (ended.length > 0 && session.lifetime === 'durable') void session.note(logger, 'subscriptions');
+    if (ended.length > 0 && session.lifetime === 'durable') void session.writeChanges(logger, 'subscriptions');
     // The session keeps its queue, but nothing is delivered until the authorizer responds.
     if (isUndecided) port.disconnect(ReasonCode.serverBusy, 'the authorizer threw while it checked a subscription');
     return ended;

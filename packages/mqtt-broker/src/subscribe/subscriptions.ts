@@ -13,7 +13,7 @@ import { inPortions } from '@robustmq/stdx/portioned-loop';
 import { isBridge } from '../access/bridge-client-id.js';
 import type { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { ExclusiveFilters } from '../cluster/exclusive-filters.js';
-import type { FilterAnnouncer, KnowledgeOfMove } from '../cluster/filter-announcer.js';
+import type { FilterAnnouncer, MigrationKnowledge } from '../cluster/filter-announcer.js';
 import type { FilterKind } from '../cluster/filter-table.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
@@ -29,13 +29,13 @@ import { whyImplausible } from '../protocol/replay-start.js';
 import { parseTopicFilter, type SubscriptionTarget } from '../protocol/topic-filter.js';
 import type { RetainedReader } from '../retained/retained-reader.js';
 import type { RetainedStore } from '../retained/retained-store.js';
-import type { HeldSubscription, LinkToClient, Session } from '../session/session.js';
+import type { ActiveSubscription, LinkToClient, Session } from '../session/session.js';
 import type { SessionIndex } from '../session/session-index.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
 import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import { besideOwn, type IdentifiedRequest } from './auto-subscribe-request.js';
-import { heldLike, isExclusive } from './exclusive-prefix.js';
+import { isExclusive, subscriptionInEitherForm } from './exclusive-prefix.js';
 import { earlierOf } from './qos-downgrade.js';
 import type { RetainedOnSubscribe } from './retained-on-subscribe.js';
 import { sendMqtt31Suback, sendUnsuback, withSubackTimeout } from './subscribe-acks.js';
@@ -51,10 +51,10 @@ export interface SubscriptionsDeps {
   readonly retainedOnSubscribe: RetainedOnSubscribe;
   /** Returns the start offsets of a new subscription: the log ends of the message shards in which the session lags. */
   readonly sinceFor: (session: Session) => ReadonlyMap<number, number>;
-  readonly shareGroups: Pick<GroupCoordinator, 'came' | 'joined' | 'left'>;
+  readonly groups: Pick<GroupCoordinator, 'register' | 'joined' | 'left'>;
   readonly replays: ReplaySubscriptions;
   /** Announces this broker's filters to its peers. */
-  readonly told: FilterAnnouncer;
+  readonly announcer: FilterAnnouncer;
   readonly changed: ChangedSubscriptions;
   /** The cluster-wide ownership of exclusive filters. */
   readonly exclusive: ExclusiveFilters;
@@ -67,23 +67,23 @@ interface Refused {
   readonly why: string;
 }
 
-interface Granted extends HeldSubscription {
+interface Granted extends ActiveSubscription {
   readonly kept: Promise<void>;
   /** The client's previous subscription to this filter. */
-  readonly before: HeldSubscription | undefined;
+  readonly before: ActiveSubscription | undefined;
   /** Whether retained messages are sent for the subscription. */
   readonly retained: 'begin' | 'none';
 }
 
 /** The inputs to a subscription record that do not come from the client. */
-interface Asked {
+interface RecordInputs {
   readonly target: SubscriptionTarget;
   readonly known: SubscriptionRecord | undefined;
   readonly ends: ReadonlyMap<number, number>;
   readonly hasRetained: boolean;
 }
 
-interface Enforced {
+interface Activated {
   readonly target: SubscriptionTarget;
   readonly record: SubscriptionRecord;
   /** Whether a replay restarts or resumes from its cursor. */
@@ -104,7 +104,7 @@ export class Subscriptions {
   /** The local session that holds each exclusive filter. */
   readonly #exclusive = new Map<string, Session>();
   /** Maps each subscription that could not be stored to its predecessor, so that a later rollback skips it. */
-  readonly #notStored = new WeakMap<SubscriptionRecord, HeldSubscription | undefined>();
+  readonly #notStored = new WeakMap<SubscriptionRecord, ActiveSubscription | undefined>();
 
   constructor(deps: SubscriptionsDeps) {
     this.#deps = deps;
@@ -127,7 +127,7 @@ export class Subscriptions {
     if (!kept) for (const one of granted.reverse()) await this.#rollBack(session, one);
     const reasonCodes = kept ? codes : codes.map((code) => (code < 0x80 ? ReasonCode.unspecifiedError : code));
     if (packet.packetId === NO_PACKET) {
-      if (reasonCodes.some(isFailure)) this.#reportUnasked(session, packet, reasonCodes);
+      if (reasonCodes.some(isFailure)) this.#logRefusedAutomatic(session, packet, reasonCodes);
     } else if (link.port.version === 3) {
       if (kept) sendMqtt31Suback(link, packet, reasonCodes);
       else link.port.disconnect(ReasonCode.unspecifiedError); // MQTT 3.1 has no failure code
@@ -173,7 +173,7 @@ export class Subscriptions {
     for (const { record } of granted) {
       const target = session.subscriptions.get(record.topicFilter)?.target;
       if (target?.kind === 'replay') this.#deps.replays.granted(session, record);
-      if (target?.kind === 'shared') this.#deps.shareGroups.joined(target);
+      if (target?.kind === 'shared') this.#deps.groups.joined(target);
     }
     const wanted = granted.filter(({ retained }) => retained === 'begin');
     await this.#deps.retainedOnSubscribe.send(session, wanted);
@@ -205,7 +205,7 @@ export class Subscriptions {
   async restore(session: Session, subscriptions: readonly SubscriptionRecord[]): Promise<readonly number[]> {
     assert(session.subscriptionCount === 0, 'the subscriptions of a session come back once');
     const dropped: number[] = [];
-    const enforced: Promise<void>[] = [];
+    const activated: Promise<void>[] = [];
     for (const subscription of subscriptions) {
       const target = this.#parse(subscription.topicFilter);
       if (target.kind === 'invalid') {
@@ -224,26 +224,26 @@ export class Subscriptions {
         dropped.push(subscription.number);
         continue;
       }
-      enforced.push(this.#activate(session, { target, record: subscription, replay: 'resume' }));
+      activated.push(this.#activate(session, { target, record: subscription, replay: 'resume' }));
     }
     // Wait for all of them, because callers rely on every filter having been announced.
-    for (const outcome of await Promise.allSettled(enforced)) if (outcome.status === 'rejected') throw outcome.reason;
+    for (const outcome of await Promise.allSettled(activated)) if (outcome.status === 'rejected') throw outcome.reason;
     return dropped;
   }
 
   /** Removes the subscriptions locally, because the session has moved to a peer. */
-  release(session: Session, others: KnowledgeOfMove): void {
-    const { replays, told, clock } = this.#deps;
+  release(session: Session, others: MigrationKnowledge): void {
+    const { replays, announcer, clock } = this.#deps;
     replays.release(session);
     for (const held of others === 'know' ? [] : session.subscriptions.values()) {
       const kind = this.#kindOf(session, held);
-      if (held.target.kind !== 'replay' && kind !== 'live') told.leave(held.target.filter, kind, clock.now());
+      if (held.target.kind !== 'replay' && kind !== 'live') announcer.leave(held.target.filter, kind, clock.now());
     }
     void this.withdrawAll(session, 'elsewhere');
   }
 
-  /** Returns whether takeExclusive() must be called before subscribe(). */
-  needsOthers({ subscriptions }: SubscribePacket): boolean {
+  /** Returns whether acquireExclusive() must be called before subscribe(). */
+  needsPeers({ subscriptions }: SubscribePacket): boolean {
     return subscriptions.some(({ topicFilter }) => isExclusive(topicFilter));
   }
 
@@ -251,7 +251,7 @@ export class Subscriptions {
    * Acquires the packet's exclusive filters for the session. Returns the rejections to pass to subscribe().
    * leaveUnused() releases the filters that were not subscribed to. Never rejects.
    */
-  async takeExclusive(
+  async acquireExclusive(
     session: Session,
     { subscriptions }: SubscribePacket,
     refusals: readonly (ReasonCode | undefined)[] = [],
@@ -261,9 +261,9 @@ export class Subscriptions {
       subscriptions.map(async (one, i) => {
         const filter = this.#exclusiveOf(one);
         if (refusals[i] !== undefined || filter === undefined) return refusals[i];
-        if (this.#isAnothers(filter, session)) return undefined; // subscribe() rejects it
+        if (this.#isHeldByAnother(filter, session)) return undefined; // subscribe() rejects it
         try {
-          return (await exclusive.take(filter, session)) === 'refused' ? ReasonCode.quotaExceeded : undefined;
+          return (await exclusive.acquire(filter, session)) === 'refused' ? ReasonCode.quotaExceeded : undefined;
         } catch (error) {
           const fields = { clientId: session.clientId, topicFilter: one.topicFilter, error: errorMessage(error) };
           logger.error(fields, 'it could not be found out whether another client has a filter to itself');
@@ -277,12 +277,12 @@ export class Subscriptions {
   leaveUnused(session: Session, { subscriptions }: SubscribePacket): void {
     for (const one of subscriptions) {
       const filter = this.#exclusiveOf(one);
-      if (filter !== undefined && !this.#exclusive.has(filter)) void this.#deps.exclusive.giveBack(filter, session);
+      if (filter !== undefined && !this.#exclusive.has(filter)) void this.#deps.exclusive.release(filter, session);
     }
   }
 
   /** Returns whether another local client holds the exclusive filter. */
-  #isAnothers(filter: string, session: Session): boolean {
+  #isHeldByAnother(filter: string, session: Session): boolean {
     return (this.#exclusive.get(filter) ?? session) !== session;
   }
 
@@ -295,20 +295,20 @@ export class Subscriptions {
    * Moves a received session's exclusive filters to this broker. Must be called only once the record names this broker,
    * or a broker that lost the race would take them from the session's owner.
    */
-  takeExclusiveAgain(session: Session): void {
+  reacquireExclusive(session: Session): void {
     for (const { record, target } of session.subscriptions.values())
-      if (target.kind === 'exclusive') void this.#takeAgain(session, record.topicFilter, target.filter);
+      if (target.kind === 'exclusive') void this.#reacquire(session, record.topicFilter, target.filter);
   }
 
   /**
    * Reacquires an exclusive filter, for example after a network partition. Ends the subscription if another client
    * acquired it first.
    */
-  async #takeAgain(session: Session, topicFilter: string, filter: string): Promise<void> {
+  async #reacquire(session: Session, topicFilter: string, filter: string): Promise<void> {
     const { exclusive, logger } = this.#deps;
     const fields = { clientId: session.clientId, topicFilter };
     try {
-      if ((await exclusive.take(filter, session)) === 'taken') return;
+      if ((await exclusive.acquire(filter, session)) === 'taken') return;
     } catch (error) {
       logger.error({ ...fields, error: errorMessage(error) }, 'an exclusive subscription could not be noted in meta');
       return;
@@ -316,13 +316,13 @@ export class Subscriptions {
     if (this.#exclusive.get(filter) !== session) return;
     this.#withdraw(session, topicFilter, 'elsewhere');
     logger.warn(fields, 'a subscription has ended: another client has it to itself by now');
-    await session.note(logger, 'subscriptions');
+    await session.writeChanges(logger, 'subscriptions');
   }
 
   /** Removes all subscriptions of an ending session: synchronously if there are few, otherwise in batches. */
-  async withdrawAll(session: Session, goesOn: 'nowhere' | 'elsewhere' = 'nowhere'): Promise<void> {
+  async withdrawAll(session: Session, continues: 'nowhere' | 'elsewhere' = 'nowhere'): Promise<void> {
     const filters = session.subscriptions.keys();
-    await inPortions(this.#deps.clock, filters, (topicFilter) => this.#withdraw(session, topicFilter, goesOn));
+    await inPortions(this.#deps.clock, filters, (topicFilter) => this.#withdraw(session, topicFilter, continues));
   }
 
   /**
@@ -332,7 +332,7 @@ export class Subscriptions {
   withdrawWhere(
     session: Session,
     topicFilters: readonly string[],
-    matches: (held: HeldSubscription) => boolean,
+    matches: (held: ActiveSubscription) => boolean,
   ): readonly string[] {
     const withdrawn: string[] = [];
     for (const topicFilter of topicFilters) {
@@ -357,7 +357,7 @@ export class Subscriptions {
         this.#deps.reached.reached('topic', { clientId: session.clientId, why: target.why });
       return target;
     }
-    const before = heldLike(session, topicFilter, target);
+    const before = subscriptionInEitherForm(session, topicFilter, target);
     const refusal = this.#refusalOf(session, target, before);
     if (refusal !== undefined) return refusal;
     const hasRetained = this.#getsRetained(target, { retainHandling, isNew: before === undefined });
@@ -372,13 +372,13 @@ export class Subscriptions {
     return noLocal && this.#parse(topicFilter).kind === 'shared';
   }
 
-  #refusalOf(session: Session, target: SubscriptionTarget, before: HeldSubscription | undefined): Refused | undefined {
+  #refusalOf(session: Session, target: SubscriptionTarget, before?: ActiveSubscription): Refused | undefined {
     const why = target.kind === 'replay' && before === undefined ? whyImplausible(target.start) : undefined;
     if (why !== undefined) return { reasonCode: ReasonCode.topicFilterInvalid, why };
     if (target.kind === 'replay' && this.#deps.replays.shardOf(session, target) === undefined)
       return { reasonCode: ReasonCode.implementationSpecificError, why: 'no stream keeps all of it' };
     if (before === undefined && this.#isFull(session)) return refused(ReasonCode.quotaExceeded);
-    if (target.kind === 'exclusive' && this.#isAnothers(target.filter, session))
+    if (target.kind === 'exclusive' && this.#isHeldByAnother(target.filter, session))
       return { reasonCode: ReasonCode.quotaExceeded, why: 'another client has it to itself' };
     return undefined;
   }
@@ -399,14 +399,14 @@ export class Subscriptions {
   #recordOf(
     session: Session,
     { topicFilter, noLocal, retainAsPublished, retainHandling, identifier, qos: asked }: IdentifiedRequest,
-    { target, known, ends, hasRetained }: Asked,
+    { target, known, ends, hasRetained }: RecordInputs,
   ): SubscriptionRecord {
     const { options, retained: store, replays } = this.#deps;
     const isPinned = target.kind === 'replay' && isBridge(session.clientId);
     const qos = lowerQoS(asked, options.maximumQoS);
     // An upgrade from QoS 0 needs new start offsets, which exclude the messages already delivered.
     const wasStored = known !== undefined && (known.qos > 0 || qos === 0);
-    const isOwed = hasRetained && qos > 0 && session.lifetime === 'durable' && store.mayMatch(target.filter);
+    const isPending = hasRetained && qos > 0 && session.lifetime === 'durable' && store.mayMatch(target.filter);
     // List every field, because an object created by spreading takes 50% more memory.
     return {
       number: known === undefined ? session.freeNumber() : known.number,
@@ -418,7 +418,7 @@ export class Subscriptions {
       identifier,
       since: wasStored ? known.since : (this.#sinceRaised(session, target, known) ?? ends),
       earlier: target.kind === 'shared' || target.kind === 'replay' ? undefined : earlierOf(session, known, qos, ends),
-      retained: isOwed ? 'owed' : known?.retained,
+      retained: isPending ? 'owed' : known?.retained,
       shard: isPinned ? replays.shardOf(session, target, retainHandling === 0 ? undefined : known) : undefined,
     };
   }
@@ -452,7 +452,7 @@ export class Subscriptions {
   }
 
   /** Logs rejected automatic subscriptions, because the client receives no SUBACK for them. */
-  #reportUnasked({ clientId }: Session, { subscriptions }: SubscribePacket, codes: readonly ReasonCode[]): void {
+  #logRefusedAutomatic({ clientId }: Session, { subscriptions }: SubscribePacket, codes: readonly ReasonCode[]): void {
     const refused = subscriptions.flatMap(({ topicFilter }, i) => {
       const code = codes[i] ?? 0;
       return code < 0x80 ? [] : [{ topicFilter, reasonCode: `0x${code.toString(16)}` }];
@@ -466,9 +466,9 @@ export class Subscriptions {
   }
 
   /** Activates a subscription immediately. Resolves when its state outside the session record is stored. */
-  async #activate(session: Session, { target, record, replay }: Enforced): Promise<void> {
+  async #activate(session: Session, { target, record, replay }: Activated): Promise<void> {
     assert(session.state === 'open', 'a session that has ended subscribes to nothing');
-    const before = heldLike(session, record.topicFilter, target);
+    const before = subscriptionInEitherForm(session, record.topicFilter, target);
     const kindBefore = before && this.#kindOf(session, before);
     if (before !== undefined && before.record.topicFilter !== record.topicFilter) this.#dropOtherForm(session, before);
     session.hold({ record, target });
@@ -483,14 +483,14 @@ export class Subscriptions {
     if (target.kind === 'exclusive') this.#exclusive.set(target.filter, session);
     if (target.kind === 'shared') this.#deps.index.addShared(target, subscription);
     else this.#deps.index.add(target.filter, subscription);
-    const { told, changed, shareGroups } = this.#deps;
+    const { announcer, changed, groups } = this.#deps;
     if (before !== undefined && kindBefore !== undefined) changed.replaced(session, before, { kind: kindBefore, qos });
     const kind = this.#kindOf(session, { target, record });
-    const isKnown = told.hold(target.filter, kind);
+    const isKnown = announcer.hold(target.filter, kind);
     // Release the old filter after announcing the new one, so that peers never see a gap.
     if (kindBefore === 'live' && kind === 'kept') changed.releaseLive(target.filter);
-    else if (kindBefore !== undefined) told.release(target.filter, kindBefore);
-    if (target.kind === 'shared') await shareGroups.came(target, subscription, replay === 'resume' ? 'known' : 'new');
+    else if (kindBefore !== undefined) announcer.release(target.filter, kindBefore);
+    if (target.kind === 'shared') await groups.register(target, subscription, replay === 'resume' ? 'known' : 'new');
     await isKnown;
   }
 
@@ -498,21 +498,21 @@ export class Subscriptions {
    * Removes the older subscription to this filter, with or without `$exclusive/`, because the newer one replaces it.
    * [MQTT-3.8.4-3] Messages from peers continue as for an ordinary resubscribe.
    */
-  #dropOtherForm(session: Session, { record, target }: HeldSubscription): void {
+  #dropOtherForm(session: Session, { record, target }: ActiveSubscription): void {
     session.drop(record.topicFilter);
     this.#dropExclusive(session, target, 'nowhere');
     this.#deps.retainedReader.stop(session, target.filter);
   }
 
-  #dropExclusive(session: Session, { kind, filter }: SubscriptionTarget, goesOn: 'nowhere' | 'elsewhere'): void {
+  #dropExclusive(session: Session, { kind, filter }: SubscriptionTarget, continues: 'nowhere' | 'elsewhere'): void {
     if (kind !== 'exclusive' || this.#exclusive.get(filter) !== session) return;
     this.#exclusive.delete(filter);
-    if (goesOn === 'elsewhere') this.#deps.exclusive.leave(filter, session);
-    else void this.#deps.exclusive.giveBack(filter, session);
+    if (continues === 'elsewhere') this.#deps.exclusive.leave(filter, session);
+    else void this.#deps.exclusive.release(filter, session);
   }
 
   /** `elsewhere` means that a peer owns the session, or that another client holds the exclusive filter. */
-  #withdraw(session: Session, topicFilter: string, goesOn: 'nowhere' | 'elsewhere' = 'nowhere'): boolean {
+  #withdraw(session: Session, topicFilter: string, continues: 'nowhere' | 'elsewhere' = 'nowhere'): boolean {
     const held = session.subscriptions.get(topicFilter);
     if (held === undefined) return false;
     session.drop(topicFilter);
@@ -521,14 +521,14 @@ export class Subscriptions {
     const { target } = held;
     if (target.kind === 'shared') {
       assert(this.#deps.index.removeShared(target, session), 'a subscription that is held is in the index');
-      this.#deps.shareGroups.left(target, session);
-      this.#deps.told.release(target.filter, this.#kindOf(session, held));
+      this.#deps.groups.left(target, session);
+      this.#deps.announcer.release(target.filter, this.#kindOf(session, held));
     } else if (target.kind === 'replay') this.#deps.replays.end(session, topicFilter);
     else {
-      this.#dropExclusive(session, target, goesOn);
+      this.#dropExclusive(session, target, continues);
       assert(this.#deps.index.remove(target.filter, session), 'a subscription that is held is in the index');
       const kind = this.#kindOf(session, held);
-      this.#deps.told.release(target.filter, kind);
+      this.#deps.announcer.release(target.filter, kind);
       if (kind === 'kept') this.#deps.changed.ended(session, held);
       this.#deps.retainedReader.stop(session, target.filter); // [MQTT-3.10.4-2]
     }
@@ -546,7 +546,7 @@ export class Subscriptions {
     this.#notStored.set(taken, before);
     if (session.subscriptions.get(taken.topicFilter)?.record !== taken) return;
     const fields = { clientId: session.clientId, topicFilter: before?.record.topicFilter };
-    const isLost = before?.target.kind === 'exclusive' && this.#isAnothers(before.target.filter, session);
+    const isLost = before?.target.kind === 'exclusive' && this.#isHeldByAnother(before.target.filter, session);
     if (isLost) this.#deps.logger.warn(fields, 'a subscription has ended: another client has it to itself by now');
     if (before === undefined || isLost || session.state === 'ended') {
       this.#withdraw(session, taken.topicFilter);
@@ -554,9 +554,9 @@ export class Subscriptions {
     }
     const { record, target } = before;
     try {
-      const enforced = this.#activate(session, { ...before, replay: 'resume' });
-      if (target.kind === 'exclusive') void this.#takeAgain(session, record.topicFilter, target.filter);
-      await withSubackTimeout(this.#deps.clock, [enforced]);
+      const activated = this.#activate(session, { ...before, replay: 'resume' });
+      if (target.kind === 'exclusive') void this.#reacquire(session, record.topicFilter, target.filter);
+      await withSubackTimeout(this.#deps.clock, [activated]);
       const held = session.subscriptions.get(record.topicFilter);
       // The replacement may have stopped the retained messages.
       if (held?.record.retained === 'owed') this.#deps.retainedReader.begin(session, held);
@@ -569,7 +569,7 @@ export class Subscriptions {
   }
 
   /** Returns how messages from peers reach the subscription. */
-  #kindOf(session: Session, { target, record: { qos } }: HeldSubscription): FilterKind {
+  #kindOf(session: Session, { target, record: { qos } }: ActiveSubscription): FilterKind {
     if (target.kind === 'shared') return 'shared';
     const isRead = qos > 0 || this.#deps.changed.isLowered(session, target.filter);
     return session.lifetime === 'durable' && isRead ? 'kept' : 'live';

@@ -1,5 +1,5 @@
 import type { ConnectionCounters } from '../connection/connection-deps.js';
-import type { ReadTurn } from '../connection/read-scheduler.js';
+import type { ReadScheduler } from '../connection/read-scheduler.js';
 import type { FlushScheduler } from '../delivery/flush-scheduler.js';
 import type { InboundMemory } from '../delivery/inbound-memory.js';
 import type { EngineStats } from '../engine-api/engine-contract.js';
@@ -9,7 +9,7 @@ import type { ProtocolChecks } from '../limits/protocol-checks.js';
 export interface BrokerNumbers {
   readonly counters: ConnectionCounters;
   readonly turn: FlushScheduler;
-  readonly reads: ReadTurn;
+  readonly reads: ReadScheduler;
   readonly packets: InboundMemory;
   readonly connections: () => number;
   readonly connectionsRejected: () => number;

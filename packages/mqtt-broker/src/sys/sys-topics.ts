@@ -72,7 +72,7 @@ export class SysTopics {
     const { counters, turn } = numbers;
     const engine = numbers.engine();
     const connected = engine.sessionsOnline;
-    const away = engine.sessions - connected;
+    const offline = engine.sessions - connected;
     const dropped = Object.values(engine.messagesDropped).reduce((sum, count) => sum + count, 0);
     const packetsSent = engine.messagesDelivered + turn.packetsWritten;
     const stored = engine.retainedMessages + engine.delayedMessages + engine.messagesKept;
@@ -96,8 +96,8 @@ export class SysTopics {
       uptime: `${Math.floor((nowMs - this.#startMs) / 1000)} seconds`,
       'clients/connected': connected,
       'clients/active': connected,
-      'clients/disconnected': away,
-      'clients/inactive': away,
+      'clients/disconnected': offline,
+      'clients/inactive': offline,
       'clients/expired': engine.sessionsExpired,
       'clients/total': engine.sessions,
       'clients/maximum': engine.sessionsOnlineMost,

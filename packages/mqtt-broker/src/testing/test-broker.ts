@@ -52,11 +52,11 @@ export class TestBroker implements AsyncDisposable {
   #links: MemoryLink[] = [];
   #clientIds = 0;
   /** The number of in-flight deliveries on all connections. */
-  #underWay = 0;
+  #inFlight = 0;
   readonly #later = (deliver: () => void): void => {
-    this.#underWay++;
+    this.#inFlight++;
     this.clock.setImmediate(() => {
-      this.#underWay--;
+      this.#inFlight--;
       deliver();
     });
   };
@@ -124,7 +124,7 @@ export class TestBroker implements AsyncDisposable {
     for (let quiet = 0, turns = 0; quiet < QUIET_TURNS; turns++) {
       if (turns > TURNS_MAX) throw new RangeError(`the broker was still busy after ${TURNS_MAX} turns`);
       await new Promise<void>((resolve) => this.clock.setImmediate(resolve));
-      quiet = this.#underWay === 0 && this.broker.connectionsInLine === 0 ? quiet + 1 : 0;
+      quiet = this.#inFlight === 0 && this.broker.connectionsInLine === 0 ? quiet + 1 : 0;
     }
   }
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { parseProxyHeader } from './proxy-header.js';
-import { peerBehind } from './socket-acceptor.js';
+import { proxiedPeer } from './socket-acceptor.js';
 import { TrustedAddresses } from './trusted-addresses.js';
 
 const signature = Buffer.from('\r\n\r\n\0\r\nQUIT\n', 'latin1');
@@ -165,6 +165,6 @@ it('A client is on this machine only when the proxy is, and says so', () => {
     [far, 'local', 'remote'],
     [near, 'unknown', 'remote'],
   ] as const) {
-    expect(peerBehind(proxy, source ?? 'unknown').scope).toBe(scope);
+    expect(proxiedPeer(proxy, source ?? 'unknown').scope).toBe(scope);
   }
 });

@@ -47,12 +47,12 @@ export class SocketAcceptor {
   #inheritsNoDelay = false;
 
   /** `behind` is the inner TCP, TLS or HTTP server, which must not be listening. */
-  constructor(behind: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: 'yes' | 'no' }) {
-    assert(!behind.listening, 'clients come to a server through its acceptor, which counts them');
-    this.#inner = behind;
+  constructor(inner: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: 'yes' | 'no' }) {
+    assert(!inner.listening, 'clients come to a server through its acceptor, which counts them');
+    this.#inner = inner;
     this.#options = options;
     const { sockets, trusted } = options;
-    behind.emit('listening'); // starts an HTTP server's request timeouts
+    inner.emit('listening'); // starts an HTTP server's request timeouts
     const allowHalfOpen = options.allowHalfOpen === 'yes';
     const take = (socket: Socket): void => {
       const address = plainAddress(socket.remoteAddress);
@@ -130,7 +130,7 @@ export class SocketAcceptor {
 
   #pass(socket: Socket, { source, commonName, length }: ReadHeader, rest: Buffer): void {
     if (socket.destroyed) return;
-    const peer = peerBehind(peerOfSocket(socket), source);
+    const peer = proxiedPeer(peerOfSocket(socket), source);
     const hasName = commonName !== undefined && this.#options.certificates === 'trusted';
     const certificate = hasName ? { commonName, alternativeNames: [], fingerprint: '' } : undefined;
     this.#peers.set(socket, certificate === undefined ? peer : { ...peer, certificate });
@@ -153,7 +153,7 @@ export function peerOfSocket(socket: Socket): PeerAddress {
 }
 
 /** Returns the client behind a proxy. The client is local only if the proxy is also local. */
-export function peerBehind(proxy: PeerAddress, source: Source | 'local' | 'unknown'): PeerAddress {
+export function proxiedPeer(proxy: PeerAddress, source: Source | 'local' | 'unknown'): PeerAddress {
   if (source === 'local') return proxy;
   if (source === 'unknown') return { ...proxy, scope: 'remote' };
   const scope = proxy.scope === 'loopback' ? scopeOf(source.address) : 'remote';

@@ -121,7 +121,7 @@ export class TlsCredentials {
     try {
       bytes = await readAll(this.#options);
       if (areEqual(bytes, this.#loaded.bytes)) {
-        this.#sayExpiry();
+        this.#logExpiry();
         return 'same';
       }
       this.#loaded = build(this.#options, bytes, this.#deps.ticketKeys);
@@ -143,7 +143,7 @@ export class TlsCredentials {
 
   /** Warns about expiring files and about CA or revocation list problems that would cause clients to be refused. */
   #report(): void {
-    this.#sayExpiry();
+    this.#logExpiry();
     const { ca, crl } = this.#options;
     if (ca === undefined) return;
     const pem = this.#loaded.bytes[this.#loaded.files.indexOf(ca)] ?? Buffer.alloc(0);
@@ -166,7 +166,7 @@ export class TlsCredentials {
     }
   }
 
-  #sayExpiry(): void {
+  #logExpiry(): void {
     const { files, bytes } = this.#loaded;
     this.#expiry.look(files.map((file, index) => ({ file, pem: bytes[index] ?? Buffer.alloc(0) })));
   }

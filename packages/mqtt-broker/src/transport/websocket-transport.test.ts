@@ -24,7 +24,7 @@ function openTransport({ mayBeProxied } = { mayBeProxied: true }) {
     mayBeProxied,
     stream: new PassThrough(),
     clock,
-    strangerBytesMax: 1000,
+    unauthenticatedBytesMax: 1000,
     onTooLarge: () => {},
   });
   const receiver: TransportReceiver = {

@@ -46,7 +46,7 @@ export interface WebSocketCarrier {
   readonly stream: Duplex;
   readonly clock: Clock;
   /** Maximum bytes that a client may send before it is accepted. */
-  readonly strangerBytesMax: number;
+  readonly unauthenticatedBytesMax: number;
   /** Called when a client exceeds `strangerBytesMax` or the message size limit. */
   readonly onTooLarge: (peer: PeerAddress) => void;
 }
@@ -61,20 +61,20 @@ export class WebSocketTransport implements ClientTransport {
   #idleTimer: Timer | undefined;
   #isSilent = true;
   /** Estimated bytes received of the current message. */
-  #gatheredBytes = 0;
+  #messageBytes = 0;
   /** The payload of the last unanswered ping. */
   #lastPing: Buffer | undefined;
   readonly #sent = (error?: Error): void => {
     if (!error && this.#socket.bufferedAmount === 0) this.#receiver?.onDrain();
   };
   readonly #gather = (chunk: Buffer): void => {
-    this.#gatheredBytes += chunk.length;
-    if (chunk.length > PING_BYTES_MAX || this.#gatheredBytes > LARGE_BYTES)
-      this.#receiver?.onGathering?.(this.#gatheredBytes);
+    this.#messageBytes += chunk.length;
+    if (chunk.length > PING_BYTES_MAX || this.#messageBytes > LARGE_BYTES)
+      this.#receiver?.onGathering?.(this.#messageBytes);
   };
   readonly #count = (chunk: Buffer): void => {
     this.#unauthenticatedBytes += chunk.length;
-    if (this.#unauthenticatedBytes > this.#carrier.strangerBytesMax)
+    if (this.#unauthenticatedBytes > this.#carrier.unauthenticatedBytesMax)
       this.#tooLarge('more than a CONNECT came before it was let in');
   };
 
@@ -105,7 +105,7 @@ export class WebSocketTransport implements ClientTransport {
     const socket = this.#socket;
     this.#carrier.stream.on('data', this.#count);
     socket.on('message', (message, isBinary) => {
-      this.#gatheredBytes = 0;
+      this.#messageBytes = 0;
       receiver.onFrame?.();
       // binaryType is nodebuffer: a message is one Buffer.
       if (isBinary) receiver.onBytes(message as Buffer);
@@ -117,7 +117,7 @@ export class WebSocketTransport implements ClientTransport {
     });
     socket.on('ping', (payload) => {
       receiver.onFrame?.();
-      if (this.#lastPing === undefined) queueMicrotask(() => this.#answerPing()); // after the rest of the chunk
+      if (this.#lastPing === undefined) queueMicrotask(() => this.#sendPong()); // after the rest of the chunk
       this.#lastPing = payload;
     });
     socket.on('pong', () => receiver.onFrame?.());
@@ -165,7 +165,7 @@ export class WebSocketTransport implements ClientTransport {
   }
 
   /** Sends one pong for the last of several pings, as RFC 6455 §5.5.3 allows. */
-  #answerPing(): void {
+  #sendPong(): void {
     const payload = this.#lastPing;
     this.#lastPing = undefined;
     if (this.#socket.bufferedAmount <= PONG_PENDING_BYTES_MAX) this.#socket.pong(payload, undefined, this.#sent);

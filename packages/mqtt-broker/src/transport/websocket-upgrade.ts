@@ -13,7 +13,7 @@ import type { PeerAddress } from './transport.js';
 import type { TrustedAddresses } from './trusted-addresses.js';
 import { type WebSocketCarrier, WebSocketTransport } from './websocket-transport.js';
 
-export interface UpgradeOptions extends Pick<WebSocketCarrier, 'strangerBytesMax' | 'onTooLarge'> {
+export interface UpgradeOptions extends Pick<WebSocketCarrier, 'unauthenticatedBytesMax' | 'onTooLarge'> {
   /**
    * The URL path, with an optional trailing slash. `/` is also accepted, for clients that specify no path. Other paths
    * get a 404.
@@ -52,12 +52,12 @@ export function messageLimits({
   reached,
 }: Pick<OpenListenerDeps, 'packetBytes' | 'reached'>): Pick<
   UpgradeOptions,
-  'messageBytesMax' | 'strangerBytesMax' | 'onTooLarge'
+  'messageBytesMax' | 'unauthenticatedBytesMax' | 'onTooLarge'
 > {
   const messageBytesMax = Math.min(ofClients * PACKETS_PER_MESSAGE, ofClients + BEYOND_PACKET_BYTES);
   return {
     messageBytesMax,
-    strangerBytesMax: ofStrangers + READ_BYTES,
+    unauthenticatedBytesMax: ofStrangers + READ_BYTES,
     onTooLarge: ({ address }) =>
       reached.reached('packet_bytes', {
         address,
@@ -71,7 +71,7 @@ export function upgradesTo(
   accept: Accept,
   options: UpgradeOptions & Pick<OpenListenerDeps, 'refusals' | 'clock'>,
 ): (upgrade: Upgrade, direct: PeerAddress) => void {
-  const { refusals, clock, strangerBytesMax, onTooLarge, trustedProxies } = options;
+  const { refusals, clock, unauthenticatedBytesMax: unauthenticatedBytesMax, onTooLarge, trustedProxies } = options;
   const sockets = new WebSocketServer({
     noServer: true,
     clientTracking: false,
@@ -103,7 +103,7 @@ export function upgradesTo(
     }
     const mayBeProxied = client !== from || from.scope === 'loopback';
     const kind = isTls ? 'wss' : 'ws';
-    const carrier = { kind, peer, mayBeProxied, stream, clock, strangerBytesMax, onTooLarge } as const;
+    const carrier = { kind, peer, mayBeProxied, stream, clock, unauthenticatedBytesMax, onTooLarge } as const;
     sockets.handleUpgrade(request, stream, head, (socket) => accept(new WebSocketTransport(socket, carrier)));
   };
 }

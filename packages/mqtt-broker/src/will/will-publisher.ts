@@ -21,7 +21,7 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { ownCopy } from '@robustmq/stdx/packed-bytes';
 import type { Producer } from '@robustmq/storage-adapter';
-import type { CurrentRights } from '../access/permission-recheck.js';
+import type { CurrentPermissions } from '../access/permission-recheck.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { isLate, READING_MS } from '../limits/late-timers.js';
 import type { Message } from '../protocol/message.js';
@@ -37,7 +37,7 @@ export interface WillPublisherDeps {
   readonly tenant: string;
   readonly publishPath: PublishPath;
   readonly retained: RetainedStore;
-  readonly rights: CurrentRights;
+  readonly rights: CurrentPermissions;
   readonly stats: DeliveryStats;
   /** Called when a will's append starts. `stored` settles when the append completes. */
   readonly onSent?: (clientId: string, stored: Promise<void>) => void;
@@ -62,7 +62,7 @@ assert(BLOCKING_MS_MAX < RETRY_MS, 'nobody waits for a will that is tried again'
 /**
  * `gone`: published, abandoned, or there was no will. `waits`: not appended yet, so the session still holds the will.
  */
-export type WillFate = 'gone' | 'waits';
+export type WillOutcome = 'gone' | 'waits';
 
 interface DueWill {
   readonly session: Session;
@@ -71,7 +71,7 @@ interface DueWill {
   /** When the will became due; 0 if unknown. */
   readonly sinceMs: number;
   /** Called when a will in the `waits` state is finally published or abandoned. */
-  readonly onGone: () => void;
+  readonly onDone: () => void;
 }
 
 export class WillPublisher {
@@ -79,7 +79,7 @@ export class WillPublisher {
   readonly #refusals: LimitedLog;
   readonly #retries = new Set<Timer>();
   /** The state of each due will. Ensures that a will is sent once, however often its session disconnects or ends. */
-  readonly #fates = new WeakMap<WillRecord, WillFate>();
+  readonly #outcomes = new WeakMap<WillRecord, WillOutcome>();
   #state: 'open' | 'closed' = 'open';
 
   constructor(deps: WillPublisherDeps) {
@@ -92,11 +92,11 @@ export class WillPublisher {
    * have already passed. If the will is due now, resolves after the first attempt. `onGone` is called if the will
    * completes later.
    */
-  async connectionLost(session: Session, elapsedMs: number, onGone: () => void): Promise<void> {
+  async connectionLost(session: Session, elapsedMs: number, onDone: () => void): Promise<void> {
     const delaySeconds = session.will?.will.properties?.willDelayInterval ?? 0;
     const delayMs = Math.min(delaySeconds, session.expirySeconds) * 1000;
     if (delayMs <= Math.max(0, elapsedMs)) {
-      await this.publish(session, onGone);
+      await this.publish(session, onDone);
       return;
     }
     if (session.will === undefined || this.#state === 'closed') return;
@@ -105,7 +105,7 @@ export class WillPublisher {
     const dueMs = clock.now() + delayMs - elapsedMs;
     const publish = () => {
       session.willTimer = undefined;
-      void notifyWhenDone(this.publish(session, onGone), onGone);
+      void notifyWhenDone(this.publish(session, onDone), onDone);
     };
     session.willTimer = clock.setTimer(dueMs - clock.now(), () => {
       if (isLate(clock, dueMs)) session.willTimer = clock.setTimer(READING_MS, publish);
@@ -136,7 +136,7 @@ export class WillPublisher {
     const last = session.will;
     assert(!last || !next || next.epoch > last.epoch, 'a will is told from the last one of its client by its epoch');
     session.will = next && { ...next, will: ownWill(next.will) };
-    if (last === undefined || this.#fates.get(last) !== 'waits') return;
+    if (last === undefined || this.#outcomes.get(last) !== 'waits') return;
     const late = [...(session.lateWills ?? []), last];
     session.lateWills = late.slice(-LATE_WILLS_MAX);
     const { clientId } = session;
@@ -148,15 +148,16 @@ export class WillPublisher {
   }
 
   /** Moves a will that is due but not appended yet to `lateWills`, before the session migrates to another broker. */
-  keepDue(session: Session): void {
-    if (session.will !== undefined && this.#fates.get(session.will) === 'waits') this.replace(session, undefined);
+  persistDue(session: Session): void {
+    if (session.will !== undefined && this.#outcomes.get(session.will) === 'waits') this.replace(session, undefined);
   }
 
   /** Publishes the wills that a peer or a previous broker instance could not publish. `onGone` is called for each. */
-  resumeLate(session: Session, onGone: () => void): void {
+  resumeLate(session: Session, onDone: () => void): void {
     for (const record of session.lateWills ?? []) {
       assert(record !== session.will, 'a late will is of an earlier connection');
-      if (!this.#fates.has(record)) void notifyWhenDone(this.#begin({ session, record, sinceMs: 0, onGone }), onGone);
+      if (!this.#outcomes.has(record))
+        void notifyWhenDone(this.#begin({ session, record, sinceMs: 0, onDone }), onDone);
     }
   }
 
@@ -164,19 +165,19 @@ export class WillPublisher {
    * Publishes the session's will, if any. After a result of `waits`, attempts continue and `onGone` is called when they
    * end.
    */
-  async publish(session: Session, onGone: () => void): Promise<WillFate> {
+  async publish(session: Session, onDone: () => void): Promise<WillOutcome> {
     this.cancelDelay(session);
     const record = session.will;
     if (record === undefined) return 'gone';
-    const fate = this.#fates.get(record);
-    if (fate === 'gone') session.will = undefined; // completed during a CONNECT that was then refused
-    return fate ?? (await this.#begin({ session, record, sinceMs: this.#deps.clock.wallTime(), onGone }));
+    const outcome = this.#outcomes.get(record);
+    if (outcome === 'gone') session.will = undefined; // completed during a CONNECT that was then refused
+    return outcome ?? (await this.#begin({ session, record, sinceMs: this.#deps.clock.wallTime(), onDone }));
   }
 
-  async #begin(given: Omit<DueWill, 'producer'>): Promise<WillFate> {
+  async #begin(given: Omit<DueWill, 'producer'>): Promise<WillOutcome> {
     const { session, record } = given;
-    assert(!this.#fates.has(record), 'a will comes due once');
-    this.#fates.set(record, 'waits');
+    assert(!this.#outcomes.has(record), 'a will comes due once');
+    this.#outcomes.set(record, 'waits');
     const { clientId, born } = session;
     // The producer id is unique to this will and the same for all attempts.
     const id = `mqtt/${this.#deps.tenant}/will/${clientId}/${born}/${record.epoch}`;
@@ -185,16 +186,16 @@ export class WillPublisher {
   }
 
   /** Resolves after the first attempt or after PATIENCE_MS, so that a will cannot block its client's reconnect. */
-  #sendWithTimeout(due: DueWill): Promise<WillFate> {
+  #sendWithTimeout(due: DueWill): Promise<WillOutcome> {
     const attempt = this.#send(due, RETRIES_MAX);
     return new Promise((resolve) => {
       const timer = this.#deps.clock.setTimer(BLOCKING_MS_MAX, () => {
         resolve('waits');
-        void notifyWhenDone(attempt, due.onGone);
+        void notifyWhenDone(attempt, due.onDone);
       });
-      void attempt.then((fate) => {
+      void attempt.then((outcome) => {
         timer.cancel();
-        resolve(fate);
+        resolve(outcome);
       });
     });
   }
@@ -208,7 +209,7 @@ export class WillPublisher {
     return false;
   }
 
-  async #send(due: DueWill, retries: number): Promise<WillFate> {
+  async #send(due: DueWill, retries: number): Promise<WillOutcome> {
     const { clientId } = due.session;
     const { will } = due.record;
     const { publishPath, logger, retained, clock } = this.#deps;
@@ -236,14 +237,14 @@ export class WillPublisher {
     if (this.#state === 'closed') return;
     const timer = this.#deps.clock.setTimer(RETRY_MS, () => {
       this.#retries.delete(timer);
-      void notifyWhenDone(this.#send(due, retries), due.onGone);
+      void notifyWhenDone(this.#send(due, retries), due.onDone);
     });
     this.#retries.add(timer);
   }
 
-  #settle({ session, record }: DueWill): WillFate {
-    assert(this.#fates.get(record) === 'waits', 'a will ends once');
-    this.#fates.set(record, 'gone');
+  #settle({ session, record }: DueWill): WillOutcome {
+    assert(this.#outcomes.get(record) === 'waits', 'a will ends once');
+    this.#outcomes.set(record, 'gone');
     if (session.will === record) session.will = undefined; // otherwise a later connection set it
     const late = session.lateWills?.filter((one) => one !== record);
     session.lateWills = late?.length === 0 ? undefined : late;
@@ -273,6 +274,6 @@ function ownWill(will: Will): Will {
   };
 }
 
-async function notifyWhenDone(attempt: Promise<WillFate>, onGone: () => void): Promise<void> {
-  if ((await attempt) === 'gone') onGone();
+async function notifyWhenDone(attempt: Promise<WillOutcome>, onDone: () => void): Promise<void> {
+  if ((await attempt) === 'gone') onDone();
 }

@@ -14,7 +14,7 @@ import type {
   SubscriptionAckPacket,
   UnsubscribePacket,
 } from '../packets.js';
-import { PropertyPlace as Place, type PropertyPlace, type PropertyRule, RULES_BY_PLACE } from '../property-rules.js';
+import { PropertyScope as Place, type PropertyRule, type PropertyScope, RULES_BY_SCOPE } from '../property-rules.js';
 import { ALLOWED_REASON_CODES, ReasonCode } from '../reason-codes.js';
 
 const text = fc.string({ unit: 'grapheme', maxLength: 24 }).filter((value) => !value.includes('\u0000'));
@@ -27,7 +27,7 @@ const payload = fc.oneof({ weight: 9, arbitrary: bytes }, { weight: 1, arbitrary
 const packetId = fc.integer({ min: 1, max: 65_535 });
 const qos = fc.constantFrom<QoS>(0, 1, 2);
 
-function propertyValue(rule: PropertyRule, place: PropertyPlace): fc.Arbitrary<unknown> {
+function propertyValue(rule: PropertyRule, place: PropertyScope): fc.Arbitrary<unknown> {
   switch (rule.encoding) {
     case 'flag':
       return fc.constantFrom(0, 1);
@@ -51,8 +51,8 @@ function propertyValue(rule: PropertyRule, place: PropertyPlace): fc.Arbitrary<u
   }
 }
 
-export function properties(place: PropertyPlace): fc.Arbitrary<Properties | undefined> {
-  const rules = (RULES_BY_PLACE.get(place) ?? []).filter(
+export function properties(place: PropertyScope): fc.Arbitrary<Properties | undefined> {
+  const rules = (RULES_BY_SCOPE.get(place) ?? []).filter(
     (rule) => !(place === Place.publishFromClient && rule.name === 'subscriptionIdentifiers'),
   );
   const values = Object.fromEntries(rules.map((rule) => [rule.name, propertyValue(rule, place)]));

@@ -19,25 +19,25 @@ import { capOffsets, refersToLostMessages } from '../../session/load-sessions.js
 import { isFenced } from '../../session/record-writer.js';
 import type { Session } from '../../session/session.js';
 import { BEFORE, type SessionHolder } from '../../session/session-record.js';
-import type { HeldSession, SessionStore, StoredSession } from '../../session/session-store.js';
+import type { OwnedSession, SessionStore, StoredSession } from '../../session/session-store.js';
 import type { SessionLogs } from '../session-logs.js';
 import type { SessionRegistry } from '../session-registry.js';
 import type { CatchUp } from './catch-up.js';
-import type { LeftState, SessionMoves } from './session-moves.js';
+import type { SessionMigration, StoppedBrokerState } from './session-moves.js';
 import { SessionPrefetch, type SessionPrefetchDeps } from './session-prefetch.js';
 
 export interface AdoptionDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly others: ClusterView;
-  readonly registry: Pick<SessionRegistry, 'inTurn' | 'get'>;
-  readonly moves: SessionMoves;
+  readonly registry: Pick<SessionRegistry, 'withLock' | 'get'>;
+  readonly moves: SessionMigration;
   readonly catchUp: CatchUp;
-  readonly store: Pick<SessionStore, 'heldBy' | 'read' | 'readWhole' | 'readMany' | 'write'>;
+  readonly store: Pick<SessionStore, 'ownedBy' | 'read' | 'readWithSubscriptions' | 'readMany' | 'write'>;
   readonly cursors: SessionPrefetchDeps['cursors'];
   readonly consumerOf: SessionPrefetchDeps['consumerOf'];
   readonly logs: Pick<SessionLogs, 'recover' | 'remove' | 'endsNow'>;
-  readonly floors: Pick<LowWatermarks, 'of' | 'forget'>;
+  readonly lowWatermarks: Pick<LowWatermarks, 'of' | 'forget'>;
   /** Called after sessions were adopted, because they may have queued messages. */
   readonly onAdopted: () => void;
   /** Called after a session was adopted because its client connected to this broker. */
@@ -60,9 +60,9 @@ const OWN_MS = 1300;
 const SAMPLE_SIZE = 16;
 
 /** A snapshot of the state that a stopped broker left. */
-interface Left extends LeftState {
+interface OrphanedState extends StoppedBrokerState {
   /** The stopped broker's sessions, by client id. */
-  readonly held: ReadonlyMap<string, HeldSession>;
+  readonly held: ReadonlyMap<string, OwnedSession>;
   readonly prepared: SessionPrefetch;
   /** The log end offsets of the message shards after the broker stopped. A higher offset refers to a lost message. */
   readonly ends: readonly number[];
@@ -72,9 +72,9 @@ interface Left extends LeftState {
 
 export class Adoption {
   readonly #deps: AdoptionDeps;
-  readonly #left = new Map<number, Promise<Left>>();
+  readonly #orphaned = new Map<number, Promise<OrphanedState>>();
   /** The sessions of each stopped broker, by broker epoch. Set as soon as they have been read. */
-  readonly #clients = new Map<number, ReadonlyMap<string, HeldSession>>();
+  readonly #clients = new Map<number, ReadonlyMap<string, OwnedSession>>();
   readonly #running = new Map<number, Promise<void>>();
   readonly #ended = new AbortController();
   taken = 0;
@@ -84,7 +84,7 @@ export class Adoption {
   }
 
   /** Starts adopting the sessions of all stopped brokers. */
-  look(): void {
+  check(): void {
     for (const { epoch } of this.#deps.others.ended) void this.run(epoch);
   }
 
@@ -124,42 +124,42 @@ export class Adoption {
   async #takeFound(clientId: string, epoch: number): Promise<Session | undefined> {
     const session = await this.#takePrepared(clientId, epoch);
     if (session !== undefined) return session;
-    const stored = await this.#deps.store.readWhole(clientId);
+    const stored = await this.#deps.store.readWithSubscriptions(clientId);
     return stored && (await this.#take(stored, epoch));
   }
 
   async #takePrepared(clientId: string, epoch: number): Promise<Session | undefined> {
-    const { prepared } = await this.#leftBy(epoch);
+    const { prepared } = await this.#orphanedBy(epoch);
     const found = await prepared.take(clientId);
     return found && (await this.#take(found.stored, epoch, found.places));
   }
 
   /** `places` is undefined if the cursors have not been read yet. */
-  async #take(stored: StoredSession, epoch: number, places?: readonly number[]): Promise<Session | undefined> {
+  async #take(stored: StoredSession, epoch: number, cursors?: readonly number[]): Promise<Session | undefined> {
     assert(epoch !== this.#deps.others.epoch, 'a broker takes no session over from itself');
-    if (!this.#isLeftBy(stored.record.holder, epoch)) return undefined;
-    const left = await this.#leftBy(epoch);
-    const session = refersToLostMessages(stored, left.ends)
-      ? await this.#takeLowered(stored, left)
-      : await this.#deps.moves.adopt(stored, left, places);
+    if (!this.#isOrphanOf(stored.record.holder, epoch)) return undefined;
+    const orphaned = await this.#orphanedBy(epoch);
+    const session = refersToLostMessages(stored, orphaned.ends)
+      ? await this.#takeLowered(stored, orphaned)
+      : await this.#deps.moves.adopt(stored, orphaned, cursors);
     if (session === undefined) return undefined;
-    left.takenMs = this.#deps.clock.now();
+    orphaned.takenMs = this.#deps.clock.now();
     this.taken++;
     this.#deps.onProgress?.(`taking over the sessions of stopped brokers, ${this.taken} so far`);
     return session;
   }
 
   /** Adopts a session that refers to messages that storage lost while no broker was running (load-sessions.ts). */
-  async #takeLowered(session: StoredSession, left: Left): Promise<Session | undefined> {
+  async #takeLowered(session: StoredSession, orphaned: OrphanedState): Promise<Session | undefined> {
     const { store, moves } = this.#deps;
-    const lowered = await capOffsets(store, { session, ends: left.ends }).catch((error: unknown) => {
+    const lowered = await capOffsets(store, { session, ends: orphaned.ends }).catch((error: unknown) => {
       if (!isFenced(error)) throw error; // fenced: a peer adopted it first
     });
-    return lowered ? await moves.adopt(lowered, left) : undefined;
+    return lowered ? await moves.adopt(lowered, orphaned) : undefined;
   }
 
   /** Returns the epoch of the broker instance whose session log has the in-flight packets of `holder`'s sessions. */
-  lifeOf(holder: SessionHolder | undefined): number {
+  instanceOf(holder: SessionHolder | undefined): number {
     return holder !== undefined && this.#deps.others.isRemembered(holder.broker) ? holder.broker : BEFORE;
   }
 
@@ -179,14 +179,14 @@ export class Adoption {
     const beganMs = clock.now();
     while (!signal.aborted) {
       try {
-        await this.#takeAway(epoch);
+        await this.#takeOffline(epoch);
         await this.#awaitClients(epoch, beganMs);
-        await this.#takeRest(epoch, beganMs);
+        await this.#takeRemaining(epoch, beganMs);
         if (!signal.aborted) await this.#forget(epoch);
         return;
       } catch (error) {
         if (signal.aborted) return;
-        this.#left.delete(epoch); // reload on retry
+        this.#orphaned.delete(epoch); // reload on retry
         logger.warn(
           { epoch, error: errorMessage(error) },
           'sessions of a broker that has ended could not be taken over: trying again',
@@ -197,16 +197,16 @@ export class Adoption {
   }
 
   /** Adopts the sessions that need no grace period: the client was already offline, or a will is due. */
-  async #takeAway(epoch: number): Promise<void> {
+  async #takeOffline(epoch: number): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this.#ended;
-    const others = await this.#takePart(epoch, clientsOf(await this.#leftBy(epoch), 'away'), 'own');
-    const othersFromMs = clock.now() + OWN_MS;
-    while (!signal.aborted && clock.now() < othersFromMs) {
-      if (!(await this.#isAnyLeft(others, epoch))) return;
+    const others = await this.#takeShare(epoch, clientsOf(await this.#orphanedBy(epoch), 'away'), 'own');
+    const peersFromMs = clock.now() + OWN_MS;
+    while (!signal.aborted && clock.now() < peersFromMs) {
+      if (!(await this.#hasOrphans(others, epoch))) return;
       await pause(clock, POLL_MS, signal);
     }
-    await this.#takePart(epoch, others, 'all');
+    await this.#takeShare(epoch, others, 'all');
   }
 
   /**
@@ -215,10 +215,10 @@ export class Adoption {
    */
   async #awaitClients(epoch: number, beganMs: number): Promise<void> {
     const { clock } = this.#deps;
-    const left = await this.#leftBy(epoch);
-    if (clientsOf(left, 'connected').length === 0) return;
-    const isComing = () => this.#mayWait(beganMs) && clock.now() - left.takenMs < GRACE_MS;
-    while (!this.#ended.signal.aborted && isComing()) await pause(clock, POLL_MS, this.#ended.signal);
+    const orphaned = await this.#orphanedBy(epoch);
+    if (clientsOf(orphaned, 'connected').length === 0) return;
+    const isReconnecting = () => this.#mayWait(beganMs) && clock.now() - orphaned.takenMs < GRACE_MS;
+    while (!this.#ended.signal.aborted && isReconnecting()) await pause(clock, POLL_MS, this.#ended.signal);
   }
 
   /**
@@ -231,66 +231,66 @@ export class Adoption {
   }
 
   /** Adopts the remaining sessions, starting with this broker's share. */
-  async #takeRest(epoch: number, beganMs: number): Promise<void> {
+  async #takeRemaining(epoch: number, beganMs: number): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this.#ended;
     let others: readonly string[] = [];
     let takenAtScan = -1;
-    let othersFromMs = Number.POSITIVE_INFINITY;
+    let peersFromMs = Number.POSITIVE_INFINITY;
     for (let round = 0; !signal.aborted; round++) {
-      if (!this.#mayWait(beganMs)) othersFromMs = Math.min(othersFromMs, clock.now() + OWN_MS);
-      const part = clock.now() < othersFromMs ? 'own' : 'all';
-      if (part === 'all' || !(await this.#isAnyLeft(others, epoch))) {
+      if (!this.#mayWait(beganMs)) peersFromMs = Math.min(peersFromMs, clock.now() + OWN_MS);
+      const part = clock.now() < peersFromMs ? 'own' : 'all';
+      if (part === 'all' || !(await this.#hasOrphans(others, epoch))) {
         // If nothing was adopted since the last scan, this scan is only a poll and reports no progress.
         const found = await this.#find(epoch, this.taken > takenAtScan ? this.#deps.onProgress : undefined);
         takenAtScan = this.taken;
         if (found.length === 0) return;
-        others = await this.#takePart(epoch, found, part);
+        others = await this.#takeShare(epoch, found, part);
       }
       await pause(clock, Math.min(RETRY_MS.first * 2 ** round, RETRY_MS.longest), signal);
     }
   }
 
   async #forget(epoch: number): Promise<void> {
-    const { others, logs, floors, onAdopted } = this.#deps;
+    const { others, logs, lowWatermarks, onAdopted } = this.#deps;
     onAdopted(); // for sessions adopted on CONNECT
     this.#clients.delete(epoch); // first, so that no lookup reads the state deleted below
     if (epoch !== BEFORE) {
       await logs.remove(epoch); // the single-broker log is never deleted
-      await floors.forget(epoch);
+      await lowWatermarks.forget(epoch);
       await others.forget(epoch);
     }
-    this.#left.delete(epoch); // last, or a late client would reload everything
+    this.#orphaned.delete(epoch); // last, or a late client would reload everything
   }
 
   /** Returns the client ids whose records name the stopped broker. */
   async #find(epoch: number, onProgress: AdoptionDeps['onProgress']): Promise<string[]> {
-    const { held } = await this.#leftBy(epoch);
-    return held.size === 0 ? [] : [...(await this.#heldBy(epoch, onProgress)).keys()];
+    const { held } = await this.#orphanedBy(epoch);
+    return held.size === 0 ? [] : [...(await this.#ownedBy(epoch, onProgress)).keys()];
   }
 
-  #heldBy(epoch: number, onProgress?: AdoptionDeps['onProgress']): Promise<Map<string, HeldSession>> {
-    return this.#deps.store.heldBy((holder) => this.#isLeftBy(holder, epoch), onProgress);
+  #ownedBy(epoch: number, onProgress?: AdoptionDeps['onProgress']): Promise<Map<string, OwnedSession>> {
+    return this.#deps.store.ownedBy((holder) => this.#isOrphanOf(holder, epoch), onProgress);
   }
 
   /** Returns whether the stopped broker still owns sessions, judging by the first few client ids. */
-  async #isAnyLeft(clientIds: readonly string[], epoch: number): Promise<boolean> {
+  async #hasOrphans(clientIds: readonly string[], epoch: number): Promise<boolean> {
     const kept = await Promise.all(clientIds.slice(0, SAMPLE_SIZE).map((clientId) => this.#deps.store.read(clientId)));
-    return kept.some((one) => one !== undefined && this.#isLeftBy(one.record.holder, epoch));
+    return kept.some((one) => one !== undefined && this.#isOrphanOf(one.record.holder, epoch));
   }
 
   /** Adopts this broker's share of the sessions, or all of them. Returns the client ids left to peers. */
-  async #takePart(epoch: number, found: readonly string[], part: 'own' | 'all'): Promise<readonly string[]> {
+  async #takeShare(epoch: number, found: readonly string[], part: 'own' | 'all'): Promise<readonly string[]> {
     const { others, registry } = this.#deps;
     const brokers = others.listed.map((broker) => broker.epoch);
     const isMine = (clientId: string) => part === 'all' || chosenFor(clientId, brokers) === others.epoch;
     const mine = found.filter(isMine);
     const { signal } = this.#ended;
-    const { prepared } = await this.#leftBy(epoch);
+    const { prepared } = await this.#orphanedBy(epoch);
     prepared.expect(mine);
     for (let i = 0; i < mine.length && !signal.aborted; i += CONCURRENCY) {
       const some = mine.slice(i, i + CONCURRENCY);
-      await Promise.all(some.map((clientId) => registry.inTurn(clientId, () => this.#takeAbsent(clientId, epoch))));
+      await Promise.all(some.map((clientId) => registry.withLock(clientId, () => this.#takeAbsent(clientId, epoch))));
     }
     this.#deps.onAdopted();
     return found.filter((clientId) => !isMine(clientId));
@@ -301,40 +301,48 @@ export class Adoption {
     if (this.#deps.registry.get(clientId) === undefined) await this.#takeFound(clientId, epoch);
   }
 
-  #isLeftBy(holder: SessionHolder | undefined, epoch: number): boolean {
+  #isOrphanOf(holder: SessionHolder | undefined, epoch: number): boolean {
     if (holder !== undefined && this.#deps.others.isListed(holder.broker)) return false;
-    return this.lifeOf(holder) === epoch;
+    return this.instanceOf(holder) === epoch;
   }
 
   /** Returns the stopped broker's state, which is read once for all its sessions. */
-  #leftBy(epoch: number): Promise<Left> {
-    const known = this.#left.get(epoch) ?? this.#read(epoch);
-    this.#left.set(epoch, known);
-    known.catch(() => this.#left.delete(epoch)); // the caller gets the error
+  #orphanedBy(epoch: number): Promise<OrphanedState> {
+    const known = this.#orphaned.get(epoch) ?? this.#read(epoch);
+    this.#orphaned.set(epoch, known);
+    known.catch(() => this.#orphaned.delete(epoch)); // the caller gets the error
     return known;
   }
 
-  async #read(epoch: number): Promise<Left> {
-    const { clock, others, logs, floors, catchUp } = this.#deps;
-    const held = await this.#heldBy(epoch, this.#deps.onProgress);
+  async #read(epoch: number): Promise<OrphanedState> {
+    const { clock, others, logs, lowWatermarks, catchUp } = this.#deps;
+    const held = await this.#ownedBy(epoch, this.#deps.onProgress);
     this.#clients.set(epoch, held); // can only shrink: the stopped broker writes nothing
-    const lostAtMs = others.ended.find((life) => life.epoch === epoch)?.lostAtMs;
-    const prepared = new SessionPrefetch(this.#deps, ({ record }) => this.#isLeftBy(record.holder, epoch));
-    const left = { lostAtMs, recovered: new Map(), floor: [], ends: [], held, prepared, takenMs: clock.now() };
-    if (held.size === 0) return left;
-    const [{ sessions }, floor, ends] = await Promise.all([
+    const lostAtMs = others.ended.find((instance) => instance.epoch === epoch)?.lostAtMs;
+    const prepared = new SessionPrefetch(this.#deps, ({ record }) => this.#isOrphanOf(record.holder, epoch));
+    const orphaned = {
+      lostAtMs,
+      recovered: new Map(),
+      lowWatermark: [],
+      ends: [],
+      held,
+      prepared,
+      takenMs: clock.now(),
+    };
+    if (held.size === 0) return orphaned;
+    const [{ sessions }, lowWatermark, ends] = await Promise.all([
       logs.recover(epoch, (clientId) => held.get(clientId)?.since),
-      floors.of(epoch),
+      lowWatermarks.of(epoch),
       logs.endsNow(),
     ]);
     await catchUp.to(ends);
-    prepared.expect(clientsOf(left, 'connected'));
+    prepared.expect(clientsOf(orphaned, 'connected'));
     void prepared.readAhead(this.#ended.signal);
-    const within = floor.map((offset, shard) => Math.min(offset, ends[shard] ?? offset));
-    return { ...left, recovered: sessions, floor: within, ends, takenMs: clock.now() };
+    const within = lowWatermark.map((offset, shard) => Math.min(offset, ends[shard] ?? offset));
+    return { ...orphaned, recovered: sessions, lowWatermark: within, ends, takenMs: clock.now() };
   }
 }
 
-function clientsOf({ held }: Pick<Left, 'held'>, where: HeldSession['client']): string[] {
+function clientsOf({ held }: Pick<OrphanedState, 'held'>, where: OwnedSession['client']): string[] {
   return Array.from(held).flatMap(([clientId, { client }]) => (client === where ? [clientId] : []));
 }

@@ -1,16 +1,16 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import type { EngineMessages } from '../../pipeline/message-pipeline.js';
+import type { MessagePipeline } from '../../pipeline/message-pipeline.js';
 import { MqttError } from '../../protocol/errors.js';
 
 export interface CatchUpDeps {
   readonly clock: Clock;
-  readonly messages: Pick<EngineMessages, 'path' | 'handedOut'>;
+  readonly messages: Pick<MessagePipeline, 'path' | 'dispatched'>;
   /** Returns the current log end offsets of the message shards, including appends by peers. Errors: StorageError. */
   readonly endsNow: () => Promise<readonly number[]>;
 }
 
-const LOOK_MS = 2;
+const CHECK_MS = 2;
 /** Timeout for storage. If a client's messages take longer, the peer refuses the client, which then reconnects. */
 export const SETTLED_MS_MAX = 3_000;
 
@@ -33,17 +33,17 @@ export class CatchUp {
   async to(ends: readonly number[]): Promise<void> {
     const { clock, messages } = this.#deps;
     for (const [shard, end] of ends.entries()) messages.path.onGrown(shard, end);
-    const isReached = () => ends.every((end, shard) => messages.handedOut.endOf(shard) >= end);
+    const isReached = () => ends.every((end, shard) => messages.dispatched.endOf(shard) >= end);
     await waitUntil(clock, isReached, 'this node is behind with reading messages');
   }
 }
 
 /** Polls until the condition holds. Errors: SESSION_ELSEWHERE after three seconds. */
-export async function waitUntil(clock: Clock, isSo: () => boolean, why: string): Promise<void> {
+export async function waitUntil(clock: Clock, condition: () => boolean, why: string): Promise<void> {
   const endMs = clock.now() + SETTLED_MS_MAX;
-  while (!isSo()) {
+  while (!condition()) {
     if (clock.now() >= endMs)
       throw new MqttError('SESSION_ELSEWHERE', `a session cannot go on at another node now: ${why}`);
-    await pause(clock, LOOK_MS);
+    await pause(clock, CHECK_MS);
   }
 }

@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { LEASE_MS } from '../../cluster/broker-membership.js';
 import type { ClusterView } from '../../cluster/cluster-view.js';
-import { ANSWER_MS_MAX, type ConnectTicket, type SessionRequest } from '../../cluster/session-takeover.js';
+import { type ConnectTicket, REPLY_MS_MAX, type SessionRequest } from '../../cluster/session-takeover.js';
 import type { AttachOutcome, AttachRequest } from '../../engine-api/engine-contract.js';
 import { CONNECTION_OPTIONS } from '../../limits/option-tables.js';
 import type { DispatchedOffsets } from '../../log/dispatched-offsets.js';
@@ -16,19 +16,19 @@ import { BEFORE } from '../../session/session-record.js';
 import { NO_REVISION, type SessionStore } from '../../session/session-store.js';
 import type { MetaTimeout } from '../meta-timeout.js';
 import { isOver, needsRecord } from '../session-checks.js';
-import type { SessionRegistry, SessionsElsewhere } from '../session-registry.js';
+import type { RemoteSessions, SessionRegistry } from '../session-registry.js';
 import type { Adoption } from './adoption.js';
-import type { SessionMoves } from './session-moves.js';
+import type { SessionMigration } from './session-moves.js';
 
 export interface SessionFetcherDeps {
   readonly clock: Clock;
   readonly others: ClusterView;
   readonly registry: SessionRegistry;
-  readonly moves: SessionMoves;
+  readonly moves: SessionMigration;
   readonly adoption: Adoption;
   readonly store: Pick<SessionStore, 'read'>;
-  readonly handedOut: Pick<DispatchedOffsets, 'noteEnd'>;
-  readonly silence: MetaTimeout;
+  readonly dispatched: Pick<DispatchedOffsets, 'recordEnd'>;
+  readonly metaTimeout: MetaTimeout;
 }
 
 /** The session record as read by an earlier attempt that could not acquire the session. */
@@ -47,17 +47,17 @@ interface Fetched {
  * A stopped or stalled broker leaves the broker list after 10 s, and adopting its sessions takes a few more seconds.
  * Must be below the 15 s of `admissionTimeoutMs`.
  */
-const PATIENCE_MS = 14_000;
-const AGAIN_MS = 250;
+const FETCH_MS_MAX = 14_000;
+const RETRY_MS = 250;
 /** A whole fleet may be waiting for one broker, so the metadata service is polled less often than the peers. */
-const READ_AGAIN_MS = 2000;
-assert(ANSWER_MS_MAX < PATIENCE_MS, 'a client waits longer than for one broker that does not answer');
-assert(LEASE_MS < PATIENCE_MS, 'a client waits until the broker that had its session is off the list');
-assert(PATIENCE_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard, 'a client hears why it has no session');
+const POLL_MS = 2000;
+assert(REPLY_MS_MAX < FETCH_MS_MAX, 'a client waits longer than for one broker that does not answer');
+assert(LEASE_MS < FETCH_MS_MAX, 'a client waits until the broker that had its session is off the list');
+assert(FETCH_MS_MAX < CONNECTION_OPTIONS.admissionTimeoutMs.standard, 'a client hears why it has no session');
 
 const NOTHING: Fetched = { settle: () => {} };
 
-export class SessionFetcher implements SessionsElsewhere {
+export class SessionFetcher implements RemoteSessions {
   readonly #deps: SessionFetcherDeps;
 
   constructor(deps: SessionFetcherDeps) {
@@ -65,10 +65,10 @@ export class SessionFetcher implements SessionsElsewhere {
   }
 
   async attach(request: AttachRequest): Promise<AttachOutcome> {
-    const { registry, silence } = this.#deps;
+    const { registry, metaTimeout } = this.#deps;
     const { clientId } = request.connect;
     // before any takeover
-    if (needsRecord(request) && !registry.isKeptAsConnected(clientId)) await silence.untilWritable();
+    if (needsRecord(request) && !registry.isStoredAsConnected(clientId)) await metaTimeout.untilWritable();
     const known = registry.get(clientId);
     // If the end of a session could not be stored, a peer may have resumed that session.
     if (known !== undefined && isOver(known)) await registry.discard(known);
@@ -79,7 +79,7 @@ export class SessionFetcher implements SessionsElsewhere {
   async #attachOwn(request: AttachRequest): Promise<AttachOutcome> {
     const { registry } = this.#deps;
     try {
-      return await registry.attachHere(request);
+      return await registry.attachLocal(request);
     } catch (error) {
       if (!isFenced(error)) throw error;
       const session = registry.get(request.connect.clientId);
@@ -94,7 +94,7 @@ export class SessionFetcher implements SessionsElsewhere {
     const fetched = await this.#fetch(question, request.ticket);
     let outcome: 'taken' | 'returned' = 'returned';
     try {
-      const attached = await this.#deps.registry.attachHere(request);
+      const attached = await this.#deps.registry.attachLocal(request);
       outcome = 'taken';
       return attached;
     } finally {
@@ -102,26 +102,26 @@ export class SessionFetcher implements SessionsElsewhere {
     }
   }
 
-  findOut(session: Session): void {
-    void this.#deps.moves.giveBack(session, { settle: () => {} });
+  locate(session: Session): void {
+    void this.#deps.moves.resolveUnadmitted(session, { settle: () => {} });
   }
 
   /**
    * Closes the client's connection on any peer, and activates the session here if it is resumed. The caller must call
    * `settle` once it knows whether the client was attached. Errors: SESSION_ELSEWHERE, MetaError.
    */
-  async #fetch(question: SessionRequest, ticket: ConnectTicket): Promise<Fetched> {
-    const { clock, others, moves, adoption, handedOut } = this.#deps;
-    const { clientId } = question;
-    const endMs = clock.now() + PATIENCE_MS;
+  async #fetch(request: SessionRequest, ticket: ConnectTicket): Promise<Fetched> {
+    const { clock, others, moves, adoption, dispatched } = this.#deps;
+    const { clientId } = request;
+    const endMs = clock.now() + FETCH_MS_MAX;
     const seen: SeenRecord = { revision: NO_REVISION, readMs: 0 };
     for (;;) {
-      const wasNobodys = adoption.hasNothingOf(clientId); // else a peer may adopt it after responding
-      const asked = await others.questions.ask(question, ticket);
+      const wasUnowned = adoption.hasNothingOf(clientId); // else a peer may adopt it after responding
+      const asked = await others.takeover.request(request, ticket);
       // New subscriptions start after the messages that the client may have received in an earlier session.
-      for (const [shard, offset] of asked.ends.entries()) handedOut.noteEnd({ shard, offset });
+      for (const [shard, offset] of asked.ends.entries()) dispatched.recordEnd({ shard, offset });
       if (asked.session !== undefined) {
-        const { session, told } = await moves.receive(clientId, asked.session).catch((error: unknown) => {
+        const { session, announcer: told } = await moves.receive(clientId, asked.session).catch((error: unknown) => {
           asked.settle('returned');
           throw error;
         });
@@ -136,46 +136,46 @@ export class SessionFetcher implements SessionsElsewhere {
         };
         return {
           settle: (outcome) => {
-            if (outcome === 'returned') void moves.giveBack(session, { settle });
+            if (outcome === 'returned') void moves.resolveUnadmitted(session, { settle });
             else settle(outcome);
           },
         };
       }
-      const isNobodys = asked.isComplete && wasNobodys && adoption.hasNothingOf(clientId);
-      if (isNobodys || (await adoption.adoptPrepared(clientId, seen.holder)) !== undefined) return NOTHING;
-      if ((await this.#findLeft(clientId, asked.without, seen)) === 'found') return NOTHING;
+      const isUnowned = asked.isComplete && wasUnowned && adoption.hasNothingOf(clientId);
+      if (isUnowned || (await adoption.adoptPrepared(clientId, seen.holder)) !== undefined) return NOTHING;
+      if ((await this.#findOrphaned(clientId, asked.without, seen)) === 'found') return NOTHING;
       if (clock.now() >= endMs)
         throw new MqttError(
           'SESSION_ELSEWHERE',
           `the node that has the session of client "${clientId}" does not answer`,
         );
-      await pause(clock, AGAIN_MS);
+      await pause(clock, RETRY_MS);
     }
   }
 
   /**
    * Returns `found` if the session is now local or does not exist. Errors: SESSION_ELSEWHERE, MetaError, StorageError.
    */
-  async #findLeft(clientId: string, without: readonly number[], seen: SeenRecord): Promise<'found' | 'not yet'> {
+  async #findOrphaned(clientId: string, without: readonly number[], seen: SeenRecord): Promise<'found' | 'not yet'> {
     const { clock, others, adoption, store } = this.#deps;
-    const isSilent = seen.holder !== undefined && others.isListed(seen.holder) && !without.includes(seen.holder);
+    const isUnreachable = seen.holder !== undefined && others.isListed(seen.holder) && !without.includes(seen.holder);
     // A new owner would respond to the request. The record is still polled, because that owner may have stopped.
-    if (isSilent && clock.now() - seen.readMs < READ_AGAIN_MS) return 'not yet';
+    if (isUnreachable && clock.now() - seen.readMs < POLL_MS) return 'not yet';
     seen.readMs = clock.now();
-    const kept = await store.read(clientId);
-    const holder = kept?.record.holder;
-    if (kept === undefined) return 'found';
+    const stored = await store.read(clientId);
+    const holder = stored?.record.holder;
+    if (stored === undefined) return 'found';
     if (holder !== undefined && others.isListed(holder.broker)) {
-      const isNew = seen.revision !== kept.revision;
-      seen.revision = kept.revision;
+      const isNew = seen.revision !== stored.revision;
+      seen.revision = stored.revision;
       seen.holder = holder.broker;
       if (holder.broker === others.epoch) return 'found'; // stale record
       // The peer may have acquired the session since it responded.
       if (without.includes(holder.broker)) return isNew ? 'not yet' : 'found';
       return 'not yet'; // unreachable: it will respond or leave the broker list
     }
-    const life = adoption.lifeOf(holder);
-    if (life !== BEFORE && !others.ended.some(({ epoch }) => epoch === life)) return 'not yet'; // it may still write
-    return (await adoption.adopt(clientId, life)) === undefined ? 'not yet' : 'found';
+    const instance = adoption.instanceOf(holder);
+    if (instance !== BEFORE && !others.ended.some(({ epoch }) => epoch === instance)) return 'not yet'; // it may still write
+    return (await adoption.adopt(clientId, instance)) === undefined ? 'not yet' : 'found';
   }
 }

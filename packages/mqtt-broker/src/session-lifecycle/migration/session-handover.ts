@@ -4,9 +4,9 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { GivenOutcome } from '../../cluster/session-takeover.js';
-import type { MovedSession } from '../../cluster/session-transfer-format.js';
-import type { EngineMessages } from '../../pipeline/message-pipeline.js';
+import type { HandoverOutcome } from '../../cluster/session-takeover.js';
+import type { TransferredSession } from '../../cluster/session-transfer-format.js';
+import type { MessagePipeline } from '../../pipeline/message-pipeline.js';
 import { MqttError } from '../../protocol/errors.js';
 import { isFenced } from '../../session/record-writer.js';
 import type { Session } from '../../session/session.js';
@@ -17,17 +17,17 @@ import { waitUntil } from './catch-up.js';
  * More epochs than an older release uses for a session that it acquires and then releases: one on arrival, one for the
  * connection.
  */
-const EPOCHS_OF_A_TAKER = 3;
+const RECEIVER_EPOCHS = 3;
 
-interface GiveAwayDeps {
+interface HandoverDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly messages: EngineMessages;
+  readonly messages: MessagePipeline;
 }
 
 /** A peer's request for a session. */
-interface Giving {
-  readonly hand: (session: MovedSession) => Promise<GivenOutcome>;
+interface Handover {
+  readonly hand: (session: TransferredSession) => Promise<HandoverOutcome>;
   /** The epoch of the requesting broker. */
   readonly asker: number;
   /** Returns an epoch above all session epochs known to this broker. */
@@ -41,23 +41,23 @@ interface Giving {
  *   - `here`: this broker, because the session was never sent.
  *   - `kept`: this broker, because it rewrote the record. A late claim by the requester fails.
  */
-export async function giveAway(
+export async function handOverSession(
   session: Session,
-  { hand, asker, above }: Giving,
-  deps: GiveAwayDeps,
+  { hand, asker, above }: Handover,
+  deps: HandoverDeps,
 ): Promise<'taken' | 'gone' | 'here' | 'kept' | 'unknown'> {
   const { logger } = deps;
   const { clientId, writer } = session;
-  let packed: MovedSession;
+  let packed: TransferredSession;
   try {
     packed = await pack(session, deps);
   } catch (error) {
-    sayNotGiven(logger, clientId, error);
+    logHandoverFailure(logger, clientId, error);
     return isFenced(error) ? 'gone' : 'here';
   }
   const { is, epoch } = await hand(packed);
   if (is === 'taken') return 'taken';
-  session.epoch = Math.max(session.epoch + EPOCHS_OF_A_TAKER, above());
+  session.epoch = Math.max(session.epoch + RECEIVER_EPOCHS, above());
   // it may have written the record first
   if (is === 'returned') writer.doubt({ broker: asker, epoch: epoch ?? Number.MAX_VALUE });
   try {
@@ -72,7 +72,7 @@ export async function giveAway(
 }
 
 /** Logs a failed handover. The peer gets no response and refuses its client. */
-export function sayNotGiven(logger: Logger, clientId: string, error: unknown): void {
+export function logHandoverFailure(logger: Logger, clientId: string, error: unknown): void {
   logger.warn({ clientId, error: errorMessage(error) }, 'a session could not be given to another broker');
 }
 
@@ -80,7 +80,10 @@ export function sayNotGiven(logger: Logger, clientId: string, error: unknown): v
  * Collects the state that a peer needs to resume an offline session. Errors: SESSION_ELSEWHERE, SESSION_FENCED,
  * MetaError.
  */
-export async function pack(session: Session, { clock, messages }: Omit<GiveAwayDeps, 'logger'>): Promise<MovedSession> {
+export async function pack(
+  session: Session,
+  { clock, messages }: Omit<HandoverDeps, 'logger'>,
+): Promise<TransferredSession> {
   const { durable, incoming, writer } = session;
   assert(durable, 'a session that goes on elsewhere outlives its connection');
   assert(session.link === undefined, 'a session goes on elsewhere when its client has left');
@@ -89,19 +92,19 @@ export async function pack(session: Session, { clock, messages }: Omit<GiveAwayD
   await waitUntil(clock, () => !isStoring(), 'messages of the client are still on their way to storage');
   await waitUntil(clock, () => !durable.holdsReplays, 'the session log does not have all messages for the client yet');
   await messages.replays.commit(session); // the peer reads the replay cursors from storage
-  if (messages.hasGivenUp())
+  if (messages.hasAbandonedAppend())
     throw new MqttError('SESSION_ELSEWHERE', 'this broker ends, and only its log tells which messages are stored');
-  await writer.quiet();
+  await writer.whenIdle();
   if (writer.revision === undefined) await writer.save(); // the peer needs a revision to replace
-  messages.cursors.lend(durable);
+  messages.cursors.suspend(durable);
   return {
     record: session.record(),
     revision: writer.revision,
     subscriptions: Array.from(session.subscriptions.values(), ({ record }) =>
-      messages.retainedOnSubscribe.recordToGive(record),
+      messages.retainedOnSubscribe.recordForHandover(record),
     ),
-    ends: messages.handedOut.ends(),
-    unread: durable.left(),
+    ends: messages.dispatched.ends(),
+    unread: durable.unackedRanges(),
     sentBelow: durable.sentBelow(),
     handshakes: stateOf(session)?.kept ?? [],
     received: Array.from(incoming.entries()).flatMap(([packetId, packet]) =>

@@ -12,10 +12,10 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import type { LowWatermarks } from '../../cluster/low-watermarks.js';
-import { ANSWER_MS_MAX, type AskedSession } from '../../cluster/session-takeover.js';
-import type { MovedSession } from '../../cluster/session-transfer-format.js';
-import type { EngineMessages } from '../../pipeline/message-pipeline.js';
-import { owed } from '../../retained/pending-retained.js';
+import { REPLY_MS_MAX, type TakeoverResult } from '../../cluster/session-takeover.js';
+import type { TransferredSession } from '../../cluster/session-transfer-format.js';
+import type { MessagePipeline } from '../../pipeline/message-pipeline.js';
+import { pending } from '../../retained/pending-retained.js';
 import type { CursorCommitter } from '../../session/cursor-committer.js';
 import { isFenced, isTransient } from '../../session/record-writer.js';
 import type { Session } from '../../session/session.js';
@@ -24,55 +24,55 @@ import { type RecoveredSession, recoveredFrom } from '../../session/session-log-
 import type { StoredSession } from '../../session/session-store.js';
 import type { Subscriptions } from '../../subscribe/subscriptions.js';
 import type { MetaTimeout } from '../meta-timeout.js';
-import type { FoundPlaces, KeptSession, SessionFactory } from '../session-factory.js';
+import type { PersistedSession, RestoredPositions, SessionFactory } from '../session-factory.js';
 import type { SessionRegistry } from '../session-registry.js';
 import { stateOf } from '../unreleased-qos2.js';
 import { type CatchUp, SETTLED_MS_MAX } from './catch-up.js';
 import { PENDING_WRITES_MS_MAX } from './pending-writes.js';
 
-export interface SessionMovesDeps {
+export interface SessionMigrationDeps {
   readonly clock: Clock;
   readonly registry: SessionRegistry;
   readonly factory: SessionFactory;
   readonly subscriptions: Subscriptions;
-  readonly messages: EngineMessages;
+  readonly messages: MessagePipeline;
   readonly cursors: CursorCommitter;
   readonly sessionLog: SessionLog;
-  readonly floors: LowWatermarks;
-  readonly silence: MetaTimeout;
+  readonly lowWatermarks: LowWatermarks;
+  readonly metaTimeout: MetaTimeout;
   readonly catchUp: CatchUp;
 }
 
 /** The session state that a stopped broker left, apart from the session records. */
-export interface LeftState {
+export interface StoppedBrokerState {
   readonly lostAtMs: number | undefined;
   readonly recovered: ReadonlyMap<string, RecoveredSession>;
   /** The stopped broker's low watermark in each message shard. Messages below it may have been trimmed. */
-  readonly floor: readonly number[];
+  readonly lowWatermark: readonly number[];
 }
 
-const CLAIM_AGAIN_MS = 500;
+const CLAIM_RETRY_MS = 500;
 assert(
-  PENDING_WRITES_MS_MAX + SETTLED_MS_MAX < ANSWER_MS_MAX,
+  PENDING_WRITES_MS_MAX + SETTLED_MS_MAX < REPLY_MS_MAX,
   'who asks for a session waits until its messages are settled',
 );
 
-export class SessionMoves {
-  readonly #deps: SessionMovesDeps;
+export class SessionMigration {
+  readonly #deps: SessionMigrationDeps;
 
-  constructor(deps: SessionMovesDeps) {
+  constructor(deps: SessionMigrationDeps) {
     this.#deps = deps;
   }
 
   /** Activates a session handed over by a peer. Requires the client lock. Errors: SESSION_ELSEWHERE, MetaError. */
   async receive(
     clientId: string,
-    moved: MovedSession,
-  ): Promise<{ readonly session: Session; readonly told: Promise<void> }> {
-    const { messages, registry, floors, silence } = this.#deps;
+    moved: TransferredSession,
+  ): Promise<{ readonly session: Session; readonly announcer: Promise<void> }> {
+    const { messages, registry, lowWatermarks, metaTimeout } = this.#deps;
     const { record, subscriptions, ends: endsThere, received } = moved;
     await this.#deps.catchUp.to(endsThere);
-    const positions = messages.handedOut.ends();
+    const positions = messages.dispatched.ends();
     assert(
       endsThere.every((end, shard) => (positions[shard] ?? 0) >= end),
       'what the other broker has handed out does not come twice',
@@ -88,20 +88,20 @@ export class SessionMoves {
     } as const;
     const recovered = recoveredFrom(moved.handshakes);
     const places = { positions, unread, recovered, sentBelow: moved.sentBelow };
-    const { session, told } = this.#enforce(stored, places);
+    const { session, announcer } = this.#enforce(stored, places);
     // These subscription records may not be stored yet.
-    session.giveBackUnsaved(new Map(owed(session).map(({ record }) => [record.number, record])));
+    session.restoreUnsaved(new Map(pending(session).map(({ record }) => [record.number, record])));
     for (const packetId of received)
       session.incoming.set(packetId, { kind: 'received', at: recovered.inbound.get(packetId) });
-    for (const [packetId, content] of moved.contents) session.incoming.noteContent(packetId, content);
+    for (const [packetId, content] of moved.contents) session.incoming.recordContent(packetId, content);
     try {
-      if (session.durable !== undefined) await silence.waitFor(floors.lowerTo(session.durable.needed()));
-      await this.#noteState(session);
+      if (session.durable !== undefined) await metaTimeout.waitFor(lowWatermarks.lowerTo(session.durable.needed()));
+      await this.#logState(session);
     } catch (error) {
       registry.release(session);
       throw error;
     }
-    return { session, told };
+    return { session, announcer };
   }
 
   /**
@@ -110,17 +110,19 @@ export class SessionMoves {
    */
   async adopt(
     stored: StoredSession,
-    { lostAtMs, recovered, floor }: LeftState,
+    { lostAtMs, recovered, lowWatermark }: StoppedBrokerState,
     places?: readonly number[],
   ): Promise<Session | undefined> {
-    const { registry, cursors, messages, floors, silence } = this.#deps;
+    const { registry, cursors, messages, lowWatermarks, metaTimeout } = this.#deps;
     const { clientId } = stored;
     // The cursors of an idle session are rarely committed, so they may be below the low watermark.
-    const positions = raisedTo(floor, places ?? (await this.#placesOf(stored)));
+    const positions = raisedTo(lowWatermark, places ?? (await this.#positionsOf(stored)));
     const pinned = { ...stored, subscriptions: await messages.replays.pinned(clientId, stored.subscriptions) };
-    const { session, told } = this.#enforce(pinned, { positions, recovered: recovered.get(clientId) });
-    const ends = messages.handedOut.ends();
-    messages.awayPlaces.addUnexplored(positions.map((offset, shard) => ({ shard, offset, to: ends[shard] ?? offset })));
+    const { session, announcer } = this.#enforce(pinned, { positions, recovered: recovered.get(clientId) });
+    const ends = messages.dispatched.ends();
+    messages.offlineIndex.addUnscanned(
+      positions.map((offset, shard) => ({ shard, offset, to: ends[shard] ?? offset })),
+    );
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
     const { will, offlineSinceMs = lostAtMs ?? this.#deps.clock.wallTime() } = session;
     // Without a will, the record still shows the client as connected, because most clients reconnect before it must be
@@ -128,9 +130,9 @@ export class SessionMoves {
     if (will !== undefined) session.offlineSinceMs = offlineSinceMs;
     try {
       // The stopped broker's low watermark no longer protects the session once the record names this broker.
-      if (session.durable !== undefined) await silence.waitFor(floors.lowerTo(session.durable.needed()));
-      await told;
-      await this.#noteState(session);
+      if (session.durable !== undefined) await metaTimeout.waitFor(lowWatermarks.lowerTo(session.durable.needed()));
+      await announcer;
+      await this.#logState(session);
       await this.#claim(session);
     } catch (error) {
       registry.release(session);
@@ -138,15 +140,15 @@ export class SessionMoves {
       throw error;
     }
     this.taken(session);
-    const isKeptAsConnected = session.offlineSinceMs === undefined;
+    const isStoredAsConnected = session.offlineSinceMs === undefined;
     session.offlineSinceMs = offlineSinceMs;
     await registry.resumeTimers(session);
-    if (session.will !== will) await registry.note(session);
-    else if (isKeptAsConnected && session.state === 'open') registry.noteLater(session);
+    if (session.will !== will) await registry.writeRecord(session);
+    else if (isStoredAsConnected && session.state === 'open') registry.deferOfflineWrite(session);
     return session.state === 'open' ? session : undefined;
   }
 
-  async #placesOf({ clientId, record }: StoredSession): Promise<readonly number[]> {
+  async #positionsOf({ clientId, record }: StoredSession): Promise<readonly number[]> {
     const { factory, cursors } = this.#deps;
     return record.beginnings.length > 0 ? await cursors.read(factory.consumerOf(clientId), record) : [];
   }
@@ -154,7 +156,7 @@ export class SessionMoves {
   /** Called once the record of a received session names this broker. */
   taken(session: Session): void {
     this.#deps.registry.arrived(session);
-    this.#deps.subscriptions.takeExclusiveAgain(session);
+    this.#deps.subscriptions.reacquireExclusive(session);
   }
 
   /**
@@ -162,19 +164,19 @@ export class SessionMoves {
    * made this broker the owner, and the peer may never learn that the session was returned. Therefore the broker that
    * can write the record owns the session. Never rejects.
    */
-  async giveBack(session: Session, { settle }: Pick<AskedSession, 'settle'>): Promise<void> {
+  async resolveUnadmitted(session: Session, { settle }: Pick<TakeoverResult, 'settle'>): Promise<void> {
     const { clock, registry } = this.#deps;
     for (;;) {
-      const fate = await registry.inTurn(session.clientId, () => this.#tryToKeep(session));
-      if (fate !== 'unknown') {
-        settle(fate, session.epoch);
+      const outcome = await registry.withLock(session.clientId, () => this.#tryToClaim(session));
+      if (outcome !== 'unknown') {
+        settle(outcome, session.epoch);
         return;
       }
-      await pause(clock, CLAIM_AGAIN_MS);
+      await pause(clock, CLAIM_RETRY_MS);
     }
   }
 
-  async #tryToKeep(session: Session): Promise<'taken' | 'returned' | 'unknown'> {
+  async #tryToClaim(session: Session): Promise<'taken' | 'returned' | 'unknown'> {
     const { registry } = this.#deps;
     // A peer, possibly the sender, wrote the record first. Without a record, the session has simply ended.
     if (session.state === 'ended') return session.hasRecord ? 'returned' : 'taken';
@@ -184,7 +186,7 @@ export class SessionMoves {
       await session.writer.save();
       registry.arrived(session);
       await registry.resumeTimers(session);
-      if (session.will !== will) await registry.note(session);
+      if (session.will !== will) await registry.writeRecord(session);
       return 'taken';
     } catch (error) {
       if (isTransient(error) && !registry.isClosed) return 'unknown';
@@ -199,17 +201,20 @@ export class SessionMoves {
    * Activates a received session synchronously, so that no message is dispatched in between. `told` resolves when all
    * peers know its filters.
    */
-  #enforce(stored: KeptSession, found: FoundPlaces): { readonly session: Session; readonly told: Promise<void> } {
+  #enforce(
+    stored: PersistedSession,
+    found: RestoredPositions,
+  ): { readonly session: Session; readonly announcer: Promise<void> } {
     const { registry, factory, subscriptions, messages } = this.#deps;
     const session = factory.restore(stored, found);
     registry.receive(session, stored.record);
-    const told = subscriptions.restore(session, stored.subscriptions).then((dropped) => {
-      if (dropped.length > 0) session.giveBackUnsaved(new Map(dropped.map((number) => [number, undefined])));
+    const announcer = subscriptions.restore(session, stored.subscriptions).then((dropped) => {
+      if (dropped.length > 0) session.restoreUnsaved(new Map(dropped.map((number) => [number, undefined])));
     });
     if (stored.subscriptionsAre === 'apart') session.takeUnsaved(); // already stored unchanged
-    messages.owedRetained.restored(session);
-    told.catch(() => {}); // the caller gets the error
-    return { session, told };
+    messages.pendingRetained.restored(session);
+    announcer.catch(() => {}); // the caller gets the error
+    return { session, announcer };
   }
 
   /**
@@ -224,14 +229,14 @@ export class SessionMoves {
         return;
       } catch (error) {
         if (!isTransient(error) || registry.isClosed) throw error;
-        await pause(clock, CLAIM_AGAIN_MS);
+        await pause(clock, CLAIM_RETRY_MS);
       }
     }
   }
 
-  async #noteState(session: Session): Promise<void> {
+  async #logState(session: Session): Promise<void> {
     const state = stateOf(session);
-    if (state !== undefined) await this.#deps.sessionLog.noteState(state);
+    if (state !== undefined) await this.#deps.sessionLog.appendState(state);
   }
 }
 
@@ -239,7 +244,7 @@ export class SessionMoves {
  * Raises each cursor to its low watermark. Returns the same array if nothing changes, because many sessions share one
  * array.
  */
-function raisedTo(floor: readonly number[], places: readonly number[]): readonly number[] {
-  if (places.every((offset, shard) => offset >= (floor[shard] ?? 0))) return places;
-  return places.map((offset, shard) => Math.max(offset, floor[shard] ?? 0));
+function raisedTo(lowWatermark: readonly number[], places: readonly number[]): readonly number[] {
+  if (places.every((offset, shard) => offset >= (lowWatermark[shard] ?? 0))) return places;
+  return places.map((offset, shard) => Math.max(offset, lowWatermark[shard] ?? 0));
 }

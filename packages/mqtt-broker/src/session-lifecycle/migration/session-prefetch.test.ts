@@ -19,11 +19,11 @@ it('Sessions are read ahead that nobody has taken, and whose places stand as the
     session('beyond'),
   ];
   const asked: string[] = [];
-  const lookAt = async (consumers: readonly { readonly consumer: string }[]) => {
+  const peekAll = async (consumers: readonly { readonly consumer: string }[]) => {
     asked.push(...consumers.map(({ consumer }) => consumer));
     return consumers.map(({ consumer }) => (consumer === 'of beyond' ? undefined : [4]));
   };
-  const deps = { store: { readMany: async () => all }, cursors: { lookAt }, consumerOf: (id: string) => `of ${id}` };
+  const deps = { store: { readMany: async () => all }, cursors: { peekAll }, consumerOf: (id: string) => `of ${id}` };
   const prepared = new SessionPrefetch(deps, ({ record: { holder } }) => holder === DEAD);
   const clientIds = all.map(({ clientId }) => clientId);
   prepared.expect(clientIds);

@@ -16,7 +16,7 @@ export interface PrefetchedSession {
 
 export interface SessionPrefetchDeps {
   readonly store: Pick<SessionStore, 'readMany'>;
-  readonly cursors: Pick<CursorCommitter, 'lookAt'>;
+  readonly cursors: Pick<CursorCommitter, 'peekAll'>;
   readonly consumerOf: (clientId: string) => string;
 }
 
@@ -34,16 +34,16 @@ interface Page {
 /** The prefetched sessions of one stopped broker. */
 export class SessionPrefetch {
   readonly #deps: SessionPrefetchDeps;
-  readonly #isLeft: (stored: StoredSession) => boolean;
+  readonly #isOrphaned: (stored: StoredSession) => boolean;
   readonly #pages = new Map<string, Page>();
   readonly #sessions = new Map<string, PrefetchedSession>();
   /** Number of sessions being read. */
-  #underWay = 0;
+  #inFlight = 0;
 
   /** `isLeft` returns whether a session has not been adopted yet. */
-  constructor(deps: SessionPrefetchDeps, isLeft: (stored: StoredSession) => boolean) {
+  constructor(deps: SessionPrefetchDeps, isOrphaned: (stored: StoredSession) => boolean) {
     this.#deps = deps;
-    this.#isLeft = isLeft;
+    this.#isOrphaned = isOrphaned;
   }
 
   /** Registers sessions for prefetching. `clientIds` must be in metadata key order. */
@@ -77,12 +77,12 @@ export class SessionPrefetch {
 
   #read(page: Page): Promise<void> {
     if (page.reading !== undefined) return page.reading;
-    if (this.#sessions.size + this.#underWay >= SESSIONS_MAX) return Promise.resolve();
-    this.#underWay += page.clientIds.length;
+    if (this.#sessions.size + this.#inFlight >= SESSIONS_MAX) return Promise.resolve();
+    this.#inFlight += page.clientIds.length;
     page.reading = this.#readPage(page.clientIds)
       .catch(() => {}) // the individual read reports the error
       .finally(() => {
-        this.#underWay -= page.clientIds.length;
+        this.#inFlight -= page.clientIds.length;
         for (const clientId of page.clientIds) this.#pages.delete(clientId);
       });
     return page.reading;
@@ -90,12 +90,12 @@ export class SessionPrefetch {
 
   async #readPage(clientIds: readonly string[]): Promise<void> {
     const { store, cursors, consumerOf } = this.#deps;
-    const sessions = (await store.readMany(clientIds)).filter(this.#isLeft);
+    const sessions = (await store.readMany(clientIds)).filter(this.#isOrphaned);
     const durable = sessions.filter(({ record }) => record.beginnings.length > 0);
     const consumers = durable.map(({ clientId, record: { beginnings, holder } }) => {
       return { consumer: consumerOf(clientId), beginnings, generation: holder?.since };
     });
-    const found = await cursors.lookAt(consumers);
+    const found = await cursors.peekAll(consumers);
     assert(found.length === durable.length, 'each session that reads the log has its places');
     for (const stored of sessions)
       if (stored.record.beginnings.length === 0) this.#sessions.set(stored.clientId, { stored, places: [] });
