@@ -6,7 +6,7 @@
 //   - Every eviction step is idempotent, because all peers run the eviction concurrently.
 //   - The lease is measured on the local clock from the time at which the renewal was sent. Until that deadline, no
 //     peer can have seen the lease expire. After a system suspend, only the wall clock shows that the deadline has
-//     passed (dual-clock-time.ts).
+//     passed (moment.ts).
 
 import {
   type Compare,
