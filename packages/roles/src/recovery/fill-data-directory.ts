@@ -1,0 +1,61 @@
+// Fills an empty data directory for `restore` and `import`. recover.json blocks startup until the directory is
+// complete, even after a crash.
+
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type Config, openDataDirectory, RuntimeError } from '@robustmq/node-runtime';
+import { type Disk, nodeDisk } from '@robustmq/wal';
+import { removeOrder, writeOrder } from './recovery-request.js';
+
+export interface EmptyDirectories {
+  readonly disk: Disk;
+  readonly metaDirectory: string;
+  readonly journalDirectory: string;
+}
+
+/**
+ * Locks the data directory and runs `fill`, which must close its stores before it returns. If it fails, its output is
+ * deleted so that the command can be repeated, and startup remains blocked. Errors: DATA_PATH_MISMATCH if the directory
+ * is not empty.
+ */
+export async function fillDataDirectory<Result>(
+  config: Config,
+  fill: (directories: EmptyDirectories) => Promise<Result>,
+): Promise<Result> {
+  const { node_id: nodeId, cluster_name: clusterName, data_path: path } = config;
+  const disk = nodeDisk();
+  await using data = await openDataDirectory({ path, clusterName, nodeId, metadata: config.meta.backend }, { disk });
+  const journalDirectory = config.journal.data_dirs[0] ?? data.within('journal');
+  const metaDirectory = data.within('meta');
+  for (const directory of [journalDirectory, metaDirectory]) await assertEmpty(disk, directory);
+  await writeOrder(disk, path, 'restoring');
+  let result: Result;
+  try {
+    result = await fill({ disk, metaDirectory, journalDirectory });
+  } catch (error) {
+    // The original error matters more, and the next attempt reports a directory that is not empty.
+    for (const directory of [journalDirectory, metaDirectory]) await clear(disk, directory).catch(() => {});
+    throw error;
+  }
+  await removeOrder(disk, path);
+  return result;
+}
+
+/** Ignores locks, and the directory that a file system creates at its mount point. */
+async function contentOf(disk: Disk, directory: string): Promise<string[]> {
+  return (await disk.list(directory)).filter((name) => !name.startsWith('LOCK') && name !== 'lost+found');
+}
+
+async function assertEmpty(disk: Disk, directory: string): Promise<void> {
+  const names = await contentOf(disk, directory);
+  if (names.length === 0) return;
+  const found = names.slice(0, 3).join(', ');
+  throw new RuntimeError(
+    'DATA_PATH_MISMATCH',
+    `${directory} is not empty (${found}). Use an empty data_path; nothing was changed`,
+  );
+}
+
+async function clear(disk: Disk, directory: string): Promise<void> {
+  for (const name of await contentOf(disk, directory)) await rm(join(directory, name), { recursive: true });
+}
