@@ -93,10 +93,10 @@ describe('A subscription that was lowered to QoS 0', () => {
   beforeEach(() => subscribe(0));
 
   it('is stored for until its client has left', async () => {
-    expect(wanted()).toMatchObject({ isKept: true, live: [] });
+    expect(wanted()).toMatchObject({ isStored: true, live: [] });
     await cluster.during(device.disconnect());
     await cluster.pass(50);
-    expect(wanted()).toMatchObject({ isKept: false, live: [{ node: 2 }] });
+    expect(wanted()).toMatchObject({ isStored: false, live: [{ node: 2 }] });
     publisher.publish('t', 'away');
     await cluster.pass(50);
     const back = await cluster.connect(b, durable('dev'));
@@ -117,7 +117,7 @@ describe('A subscription that was lowered to QoS 0', () => {
     publisher.publish('t', 'two');
     await cluster.pass(50);
     expect(back.payloads).toEqual(['one', 'two']);
-    expect(wanted()).toMatchObject({ isKept: true, live: [] });
+    expect(wanted()).toMatchObject({ isStored: true, live: [] });
   });
 
   it.each(['goes on', 'is taken over'])('gets QoS 0 when its session %s elsewhere', async (how) => {

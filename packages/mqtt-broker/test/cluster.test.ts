@@ -277,8 +277,8 @@ describe('A client id', () => {
 
 it.each([true, false])(
   'A device that lost its memory publishes at another broker with an old packet id (stored: %s)',
-  async (isKept) => {
-    const reader = await cluster.connect(c, isKept ? durable('reader') : { clientId: 'reader' });
+  async (isStored) => {
+    const reader = await cluster.connect(c, isStored ? durable('reader') : { clientId: 'reader' });
     reader.subscribe('t', { qos: 2 });
     await cluster.pass(50);
     (await cluster.connect(a, durable('dev', { acks: 'manual' }))).publish('t', 'old', { qos: 2, packetId: 1 });

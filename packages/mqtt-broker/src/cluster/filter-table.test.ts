@@ -24,13 +24,13 @@ it('knows who wants a topic, and forgets who has gone', async () => {
   table.add(one, 'live', 'a/+');
   table.add(one, 'kept', 'a/b');
   table.add(other, 'kept', 'a/#');
-  expect(table.match('a/b')).toEqual({ live: [one], any: [one, other], isKept: true, isShared: false });
+  expect(table.match('a/b')).toEqual({ live: [one], any: [one, other], isStored: true, isShared: false });
   expect(table.match('b')).toBeUndefined();
   table.endLive(one);
-  expect(table.match('a/c')).toEqual({ live: [], any: [other], isKept: true, isShared: false });
+  expect(table.match('a/c')).toEqual({ live: [], any: [other], isStored: true, isShared: false });
   table.remove(one, 'kept', 'a/b');
   table.add(one, 'shared', 's');
-  expect(table.match('s')).toEqual({ live: [], any: [], isKept: true, isShared: true });
+  expect(table.match('s')).toEqual({ live: [], any: [], isStored: true, isShared: true });
   table.remove(one, 'shared', 's');
   await table.dismiss(other, slowClock());
   await table.dismiss(one, slowClock());
@@ -66,8 +66,8 @@ it('forgets a broker in portions, and keeps what others tell meanwhile', async (
   table.add(other, 'shared', '9/+');
   await dismissed;
   table.admit(last); // reuses the freed slot
-  expect(table.match('a/0')).toEqual({ live: [next], any: [next], isKept: false, isShared: false });
-  expect(table.match('9/x')).toEqual({ live: [next], any: [next], isKept: true, isShared: true });
+  expect(table.match('a/0')).toEqual({ live: [next], any: [next], isStored: false, isShared: false });
+  expect(table.match('9/x')).toEqual({ live: [next], any: [next], isStored: true, isShared: true });
   for (const filter of filters) table.remove(next, 'live', filter);
   expect(table.size).toBe(1);
 });

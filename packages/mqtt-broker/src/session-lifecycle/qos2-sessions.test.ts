@@ -6,11 +6,11 @@ import { Qos2Sessions } from './qos2-sessions.js';
 let asked: string[] = [];
 
 function sessionOf(clientId: string, lifetime: 'durable' | 'transient' = 'durable') {
-  const kept = () => {
+  const qos2Snapshot = () => {
     asked.push(clientId);
     return [];
   };
-  const durable = lifetime === 'durable' ? { kept } : undefined;
+  const durable = lifetime === 'durable' ? { qos2Snapshot } : undefined;
   const incoming = new IncomingPackets();
   return {
     clientId,
