@@ -68,7 +68,7 @@ describe('the command line', () => {
     expect(await usageError('mqtt scenario pair0 --clean --persistent')).toMatch(/mutually exclusive/);
     expect(await usageError('mqtt scenario pair0 --qos 1 --qos 2')).toMatch(/--qos is given more than once/);
     expect(await usageError('mqtt scenario pair0 --broker-pid mosquitto')).toMatch(/--broker-pid/);
-    expect(await usageError('mqtt')).toMatch(/say what to do/);
+    expect(await usageError('mqtt')).toMatch(/missing (sub)?command/);
     expect(await usageError('kafka')).toMatch(/kafka/);
   });
 });

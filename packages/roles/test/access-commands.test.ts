@@ -68,15 +68,15 @@ describe('users', () => {
   it('are added with a password from the input, listed and removed', async () => {
     expect(await type(['users', 'list'])).toEqual([]);
     expect(remarks.at(-1)).toMatch(/^no users/);
-    expect(await type(['users', 'add', 'ann'], 'secret\n')).toEqual(['ann may log in, on every node']);
+    expect(await type(['users', 'add', 'ann'], 'secret\n')).toEqual(['user ann saved on all nodes']);
     expect(await type(['users', 'list'])).toEqual(['ann']);
     const ann = { username: 'ann', password: 'secret' };
     expect(await connectUntil(ReasonCode.badUserNameOrPassword, { ...ann, password: 'x' })).toBe(0x86);
     expect(await connectUntil(0, ann)).toBe(0);
     expect(await type(['users', 'remove', 'ann'])).toEqual([
-      'ann is removed; its connections are closed on every node',
+      'user ann removed; its connections are closed on all nodes',
     ]);
-    expect(await type(['users', 'remove', 'ann'])).toEqual(['there is no user "ann"']);
+    expect(await type(['users', 'remove', 'ann'])).toEqual(['user "ann" not found']);
     expect(await type(['users', 'list'])).toEqual([]);
   });
 
@@ -95,7 +95,7 @@ describe('users', () => {
     for (const input of [Buffer.from('Grüße\n', 'latin1'), Buffer.from('secret\n', 'utf16le')])
       await expect(type(['users', 'add', 'ann'], input)).rejects.toMatchObject({
         code: 'USAGE',
-        message: expect.stringMatching(/^the standard input:1: .*: save it as UTF-8$/),
+        message: expect.stringMatching(/^standard input:1: .*: save it as UTF-8$/),
       });
     await expect(type(['users', 'add', 'ann'], '\n')).rejects.toMatchObject({ code: 'INVALID_OPTION' });
   });
@@ -103,17 +103,17 @@ describe('users', () => {
 
 describe('acl', () => {
   it('rules are set, listed in their order and removed', async () => {
-    expect(await type(['acl', 'set', '20-rest', 'deny all #'])).toEqual(['20-rest: 1 rule is in force, on every node']);
+    expect(await type(['acl', 'set', '20-rest', 'deny all #'])).toEqual(['20-rest: 1 rule applied on all nodes']);
     expect(await type(['acl', 'set', '10-open', 'allow all open/#', 'allow subscribe x/#'])).toEqual([
-      '10-open: 2 rules are in force, on every node',
+      '10-open: 2 rules applied on all nodes',
     ]);
     expect(await type(['acl', 'list'])).toEqual([
       '10-open: allow all open/#',
       '10-open: allow subscribe x/#',
       '20-rest: deny all #',
     ]);
-    expect(await type(['acl', 'remove', '10-open'])).toEqual(['10-open is removed']);
-    expect(await type(['acl', 'remove', '10-open'])).toEqual(['there are no rules "10-open"']);
+    expect(await type(['acl', 'remove', '10-open'])).toEqual(['rule set 10-open removed']);
+    expect(await type(['acl', 'remove', '10-open'])).toEqual(['rule set "10-open" not found']);
     await expect(type(['acl', 'set', '30', 'allow everything'])).rejects.toMatchObject({ code: 'INVALID_OPTION' });
     expect(await type(['acl', 'remove', '20-rest'])).toEqual(['20-rest is removed']);
   });
@@ -122,14 +122,14 @@ describe('acl', () => {
 describe('bans', () => {
   it('are added, listed and removed, and the broker follows', async () => {
     expect(await type(['bans', 'add', 'client', 'bad', '--reason', 'spam'])).toEqual([
-      'client bad is banned for good, on every node; who is connected is sent away',
+      'client bad is banned permanently, on all nodes; matching clients are disconnected',
     ]);
     expect(await connectUntil(ReasonCode.banned, { clientId: 'bad' })).toBe(ReasonCode.banned);
     const [line] = await type(['bans', 'add', 'address', '10.0.0.0/8', '--for', '12h']);
-    expect(line).toMatch(/^address 10\.0\.0\.0\/8 is banned until 20\d\d-.*Z, on every node/);
+    expect(line).toMatch(/^address 10\.0\.0\.0\/8 is banned until 20\d\d-.*Z, on all nodes/);
     expect(await type(['bans', 'list'])).toEqual([
       expect.stringMatching(/^address 10\.0\.0\.0\/8 is banned until .*: banned by an operator$/),
-      'client bad is banned for good: spam',
+      'client bad is banned permanently: spam',
     ]);
     expect(await type(['bans', 'remove', 'client', 'bad'])).toEqual(['client bad may connect again']);
     expect(await type(['bans', 'remove', 'client', 'bad'])).toEqual(['client bad is not banned']);

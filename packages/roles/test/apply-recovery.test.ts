@@ -23,7 +23,7 @@ it('is refused while a node that it gives up answers, and carried out when none 
   const back = createServer().listen(cluster.addresses.get(2));
   await once(back, 'listening');
   await expect(applyRecovery(config, { disk })).rejects.toThrow(
-    `node 2 answers at ${address}, and ${requestPath(path)} tells this node to go on without 2. Nothing was changed`,
+    `node 2 is reachable at ${address}, but ${requestPath(path)} requests a recovery without node 2. Nothing was changed`,
   );
   expect(await readRequest(disk, path)).toMatchObject({ lost: [2] });
   back.close();
@@ -56,5 +56,5 @@ it('is not given on the second of two nodes that are left, once the first went o
   await recoverCluster(cluster.loaded(1), { lost: '2,3,4,5' }, terminal);
   expect(said).toContain('done; start this node');
   const second = cluster.whileRunning(1, () => recoverCluster(cluster.loaded(2), { lost: '3,4,5' }, terminal));
-  await expect(second).rejects.toThrow(`node 1 at ${cluster.addressOf(1)} went on without this one already`);
+  await expect(second).rejects.toThrow(`node 1 at ${cluster.addressOf(1)} has already recovered without this node`);
 }, 60_000);

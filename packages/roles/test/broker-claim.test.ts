@@ -150,9 +150,7 @@ describe('the claim', () => {
     expect(epoch).toBeGreaterThanOrEqual(WALL_TIME_MS); // storage may remember the epochs of metadata that was lost
     const second = await cluster.node(2);
     await cluster.clock.advanceAndSettle(LONG_MS);
-    expect(second.said).toEqual([
-      'node 1 is the broker of this cluster, of which there is one at a time; this node stands by',
-    ]);
+    expect(second.said).toEqual(['node 1 is the active broker of this single-broker cluster; this node is on standby']);
     await (await first.claiming)[Symbol.asyncDispose](); // it still answers, and has said that it has ended
     await cluster.clock.advanceAndSettle(500);
     expect((await second.claiming).epoch).toBeGreaterThan(epoch);
@@ -263,7 +261,9 @@ describe('the claim', () => {
     await cluster.meta.put('mqtt/broker', Buffer.from('{"many":true}'));
     const node = await cluster.node(1);
     await cluster.clock.advanceAndSettle(LONG_MS);
-    expect(node.said).toEqual([expect.stringMatching(/^the other nodes serve clients together .* stands by$/)]);
+    expect(node.said).toEqual([
+      expect.stringMatching(/^the other nodes run active brokers together .* is on standby$/),
+    ]);
     await cluster.meta.delete({ key: 'mqtt/broker' });
     await cluster.clock.advanceAndSettle(LONG_MS);
     await node.claiming;

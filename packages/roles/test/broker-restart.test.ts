@@ -126,7 +126,7 @@ it('has the access rules that were read last', async () => {
   const serving = await nodeThatServes();
   expect((await subscribe(serving.node)).answer).toBe(1);
   serving.set = [...SETTINGS, 'mqtt.acl.rules=["deny all #"]'];
-  const reread = serving.heard('SIGHUP: the configuration was read again');
+  const reread = serving.heard('SIGHUP: configuration reloaded');
   serving.hangUp();
   await reread;
   expect((await subscribe(serving.node)).answer).toBe(0x80);
@@ -155,7 +155,7 @@ it('takes access rules also when a file is gone that it has read at its start', 
 it('has the access rules that were read while it began', async () => {
   const serving = await nodeThatServes();
   serving.set = [...SETTINGS, 'mqtt.acl.rules=["deny all #"]'];
-  const reread = serving.heard('in force: mqtt.acl.rules');
+  const reread = serving.heard('applied: mqtt.acl.rules');
   const { createShard } = MemoryShardStorage.prototype;
   jest.spyOn(MemoryShardStorage.prototype, 'createShard').mockImplementationOnce(async function (
     this: MemoryShardStorage,
@@ -198,8 +198,8 @@ it('begins again after it stood by for long, also when it had failed before', as
   const serving = new ServingNode(await newDirectory(), SETTINGS);
   let passedMs = 0;
   Object.assign(serving.node, { clock: { ...clock, now: () => clock.now() + passedMs } });
-  const failed = serving.heard('trying again');
-  const standsBy = serving.heard('node 2 is the broker of this cluster');
+  const failed = serving.heard('retrying');
+  const standsBy = serving.heard('node 2 is the active broker');
   const served = serving.serve();
   await failed;
   await serving.replace('one that stays');
@@ -219,7 +219,7 @@ it('ends when what is wrong does not pass', async () => {
 
 async function nodeThatStandsBy(): Promise<ServingNode> {
   const serving = await nodeThatServes();
-  const standsBy = serving.heard('node 2 is the broker of this cluster');
+  const standsBy = serving.heard('node 2 is the active broker');
   await serving.replace('one that stays');
   await standsBy;
   return serving;
@@ -228,7 +228,7 @@ async function nodeThatStandsBy(): Promise<ServingNode> {
 it('refuses settings with which it could not begin while it stands by', async () => {
   const serving = await nodeThatStandsBy();
   serving.set = [...SETTINGS, 'mqtt.acl.rules=["deny everybody #"]'];
-  const refused = serving.heard('the configuration stays as it was');
+  const refused = serving.heard('the configuration was not reloaded');
   serving.hangUp();
   await refused;
   expect(serving.node.reread.config).toBeUndefined();
@@ -237,7 +237,7 @@ it('refuses settings with which it could not begin while it stands by', async ()
 it('takes settings while it stands by', async () => {
   const serving = await nodeThatStandsBy();
   serving.set = [...SETTINGS, 'mqtt.acl.rules=["deny all #"]'];
-  const reread = serving.heard('in force: mqtt.acl.rules');
+  const reread = serving.heard('applied: mqtt.acl.rules');
   serving.hangUp();
   await reread;
 });
@@ -343,5 +343,5 @@ it('ends when storage refuses it and the metadata names no other broker: another
   claim.mock.calls[0]?.[1]?.(new StorageError('CLAIM_FENCED', 'a higher epoch has claimed the storage'));
   await failed;
   expect(serving.failures).toMatchObject([{ code: 'BROKER_TAKEN' }]);
-  expect(String(serving.failures[0])).toContain('another cluster stores its messages where this one does');
+  expect(String(serving.failures[0])).toContain('another cluster uses the same message storage');
 });

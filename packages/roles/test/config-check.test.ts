@@ -107,7 +107,7 @@ it('says all that is wrong, each once', async () => {
     'mqtt.acl.rules=x,y',
   );
   expect(said.split('\n')).toEqual([
-    '4 things are wrong:',
+    '4 errors:',
     expect.stringMatching(/the TLS file \/nowhere\/cert.pem/),
     expect.stringMatching(/"x"/),
     expect.stringMatching(/"y"/),

@@ -21,6 +21,6 @@ it('a retry or resend for a bridge that no node runs is refused', async () => {
   for (const path of ['/bridge/retry', '/bridge/resend'])
     expect(await api.ask(path, { method: 'POST', body: { name: 'erp' } })).toMatchObject({
       status: 400,
-      body: { detail: 'No bridge called "erp" runs; running: none.' },
+      body: { detail: 'Bridge "erp" is not running; running: none.' },
     });
 });

@@ -26,7 +26,7 @@ it('clients of all nodes are one list, each with its state, and one is disconnec
   expect((await api.ask('/clients?limit=1')).body).toMatchObject({ total: 3, next: odd, items: [{ id: odd }] });
   const behind = await api.ask(`/clients?${new URLSearchParams({ limit: '1', after: odd })}`);
   expect(behind.body.items).toMatchObject([{ id: 'hub' }]);
-  expect((await api.ask('/clients?state=away')).body.items).toMatchObject([{ id: 'logger', say: 'away' }]);
+  expect((await api.ask('/clients?state=away')).body.items).toMatchObject([{ id: 'logger', say: 'offline' }]);
   expect((await api.ask('/clients?state=asleep&limit=0')).body.fields).toHaveLength(2);
 
   const one = await api.ask('/client?id=hub');
@@ -34,10 +34,12 @@ it('clients of all nodes are one list, each with its state, and one is disconnec
   expect(one.body.events).toMatchObject([{ kind: 'connected', say: expect.stringMatching(/^hub connected from /) }]);
 
   const remove = (query: string) => api.ask(`/client?${query}`, { method: 'DELETE' });
-  expect((await remove('id=hub')).body.say).toBe('hub is disconnected. It may come back after 3 seconds.');
+  expect((await remove('id=hub')).body.say).toBe('hub is disconnected. It can reconnect after 3 seconds.');
   await there?.idle();
   expect((await api.ask('/client?id=hub')).body.state).toBe('away');
-  expect((await remove('id=hub&session=true')).body.say).toMatch(/^hub was away\. Its session is over/);
+  expect((await remove('id=hub&session=true')).body.say).toMatch(
+    /^hub was offline\. Its session and queued messages are deleted/,
+  );
   await there?.idle();
   expect(await api.ask('/client?id=hub')).toMatchObject({ status: 404, body: { code: 'NO_CLIENT' } });
   expect((await remove('id=hub')).status).toBe(404);
@@ -84,22 +86,22 @@ it('why names the reason, and what to do', async () => {
   await here?.idle();
 
   expect((await why({ client: 'hub', does: 'get', topic: 'garden/valve' })).say).toBe(
-    'hub gets what is published to garden/valve.',
+    'hub receives the messages published to garden/valve.',
   );
   expect(await why({ client: 'hub', does: 'get', topic: 'secret/door' })).toMatchObject({
-    say: 'hub has no subscription to secret/door, and may not have one.',
+    say: 'hub has no subscription to secret/door, and is not allowed to subscribe.',
     steps: [{ what: 'Subscriptions' }, { outcome: 'no', what: 'Access rules' }],
   });
   const misspelt = await why({ client: 'hub', does: 'get', topic: 'garden/valv' });
   expect(misspelt.say).toBe('hub has no subscription to garden/valv; it has garden/valve.');
   expect((await why({ does: 'get', topic: 'garden/valv' })).say).toBe(
-    'Nobody has subscribed to garden/valv; 1 client has garden/valve.',
+    'No client is subscribed to garden/valv; 1 client has garden/valve.',
   );
   hub?.disconnect();
   await there?.idle();
   const away = await why({ client: 'hub', does: 'get', topic: 'garden/valve' });
   expect(away).toMatchObject({
-    say: 'hub gets it later: it is away.',
+    say: 'Delivery to hub is delayed: it is offline.',
     steps: [{ outcome: 'yes' }, { outcome: 'waits' }],
   });
   expect(away.happened[0]).toMatchObject({ kind: 'left' });
@@ -112,15 +114,15 @@ it('why names the reason, and what to do', async () => {
   expect(denied.todo[1].command).toBe("robust-server acl set 00-sensor 'allow publish client=sensor x/y'");
   expect((await why({ client: 'sensor', does: 'subscribe', topic: 'x/y' })).say).toBe('sensor may subscribe to x/y.');
   expect((await why({ client: 'sensor', does: 'connect' })).say).toBe('sensor is connected.');
-  expect((await why({ client: 'ghost', does: 'connect' })).say).toMatch(/^ghost was not refused/);
+  expect((await why({ client: 'ghost', does: 'connect' })).say).toMatch(/^The events show no rejection of ghost/);
   expect((await why({ client: 'ghost', does: 'get', topic: 'a' })).say).toMatch(/^ghost is not connected/);
   expect((await api.ask('/why', { body: { does: 'get' } })).body.fields).toEqual([
-    { field: 'topic', say: 'name the topic' },
+    { field: 'topic', say: 'the topic is required' },
   ]);
   expect(formatDiagnosis(denied).slice(0, 4)).toEqual([
     'sensor may not publish to x/y.',
     '',
-    'What would happen now',
+    'Current checks',
     '  - Access rules: An access rule denies x/#.',
   ]);
 });
@@ -134,11 +136,11 @@ it('why does not say that nobody publishes a topic before the nodes have counted
   const why = async (topic: string) =>
     (await api.ask('/why', { body: { client: 'hub', does: 'get', topic } })).body.say;
   const timer = api.broker.clock.setTimer(1_000, () => sensor.publish({ topicName: 'garden/valve', payload: 'open' }));
-  expect(await api.whileTimePasses(why('garden/valve'))).toBe('hub gets what is published to garden/valve.');
+  expect(await api.whileTimePasses(why('garden/valve'))).toBe('hub receives the messages published to garden/valve.');
   timer.cancel();
   // the nodes have counted for long enough: the answer comes while time stands still
   expect(await why('garden/pump')).toBe(
-    'hub would get it, but nobody has published garden/pump in the last 3 seconds.',
+    'hub would receive messages, but none were published to garden/pump in the last 3 seconds.',
   );
 });
 
@@ -152,7 +154,9 @@ it('who loses messages is a problem on the overview, and why names the reason', 
   for (let i = 0; i < 3; i++) sensor?.publish({ topicName: 'garden/valve', payload: 'larger than that' });
   await there?.idle();
   const { body } = await api.ask('/overview');
-  expect(body.problems).toMatchObject([{ client: 'narrow', grave: false, say: 'narrow loses messages' }]);
+  expect(body.problems).toMatchObject([
+    { client: 'narrow', grave: false, say: 'Messages for narrow are being dropped' },
+  ]);
   expect(body.nodes[0].diskUsed).toBeGreaterThan(0);
   const why = await api.whileTimePasses(
     api.ask('/why', { body: { client: 'narrow', does: 'get', topic: 'garden/#' } }),
@@ -161,6 +165,6 @@ it('who loses messages is a problem on the overview, and why names the reason', 
   sensor?.publish({ topicName: 'garden/valve', payload: 'larger than that' });
   await there?.idle();
   const now = (await api.ask('/why', { body: { client: 'narrow', does: 'get', topic: 'garden/valve' } })).body;
-  expect(now.say).toBe('narrow does not get garden/valve: it takes no packet so large.');
+  expect(now.say).toBe('narrow does not receive garden/valve: the message exceeds its maximum packet size.');
   expect((await api.ask('/flow')).body.receivers).toMatchObject([{ client: 'narrow', state: 'losing' }]);
 });

@@ -13,7 +13,7 @@ function clusterWith(isSlow: (question: string) => boolean, answer: object = {})
     asked.push(question);
     if (!isSlow(question)) return { answers: [{ ...answer, node: 2 }], missing: [] };
     clock.advance('2s');
-    return { answers: [], missing: [{ node: 2, reason: 'no answer within 2000 ms' }] };
+    return { answers: [], missing: [{ node: 2, reason: 'no response within 2000 ms' }] };
   };
   const cluster = new ClusterQueries(clock, () => ({ query: ask, local: 2 }) as unknown as ClusterFanOut); // a cluster needs no more of it
   return { clock, asked, cluster };

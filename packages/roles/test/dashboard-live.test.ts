@@ -53,7 +53,7 @@ it('tells each message of a topic, at whichever node it is published, and names 
   const seen: string[] = [];
   let told = 0;
   for await (const [name, data] of api.live('of=messages,weather,overview&name=garden/valve')) {
-    if (told++ === 0) expect([name, data.detail]).toEqual(['trouble', 'This server has no live part "weather".']);
+    if (told++ === 0) expect([name, data.detail]).toEqual(['trouble', 'The stream part "weather" does not exist.']);
     if (name === 'overview' && seen.length === 0) publish('open');
     if (name !== 'messages') continue;
     expect(data.more).toBe(0);
@@ -72,11 +72,11 @@ it('a silent node is named, and holds up nobody', async () => {
   for await (const [name, data] of api.live('of=overview')) {
     expect(name).toBe('overview');
     expect(data.missing).toEqual([{ node: 2, reason: 'no answer' }]);
-    expect(data.problems).toMatchObject([{ id: 'node-2-silent', grave: true, say: 'Node 2 is silent' }]);
+    expect(data.problems).toMatchObject([{ id: 'node-2-silent', grave: true, say: 'Node 2 is unreachable' }]);
     break;
   }
   api.silence(3);
-  expect((await api.ask('/overview')).body.problems).toMatchObject([{ say: 'Nodes 2 and 3 are silent' }]);
+  expect((await api.ask('/overview')).body.problems).toMatchObject([{ say: 'Nodes 2 and 3 are unreachable' }]);
 });
 
 it('ends with the login', async () => {
@@ -150,11 +150,11 @@ it('limits the streams of a user and of a node, and releases those that do not a
     Promise.all(Array.from({ length: count }, () => fetch(api.url('/live?of=events'), { headers: { cookie } })));
   const [reader, ...stopped] = await open(24, ann);
   expect(await api.ask('/live?of=events', { cookie: ann })).toMatchObject({
-    ...{ status: 429, body: { detail: 'ann has 24 live pages on this node, which is the limit for one user.' } },
+    ...{ status: 429, body: { detail: 'ann has reached the per-user limit of 24 event streams on this node.' } },
   });
   stopped.push(...(await open(8, api.cookie)));
   expect(stopped.filter(({ ok }) => ok)).toHaveLength(31);
-  expect((await api.ask('/live?of=events')).body.detail).toBe('32 pages are live on this node, which is its limit.');
+  expect((await api.ask('/live?of=events')).body.detail).toBe('This node has reached its limit of 32 event streams.');
 
   const read = reader?.body?.pipeThrough(new TextDecoderStream()).getReader();
   const pass = async (seconds: number) => {

@@ -159,7 +159,7 @@ it('advice names the program that runs', async () => {
   expect((await api.ask('/overview')).body.todo).toMatch(/: broker-only dashboard$/);
   await api.logIn();
   const { body } = await api.ask('/why', { body: { client: 'hub', does: 'get', topic: 'garden' } });
-  expect(body.todo).toEqual([{ say: 'Ask why it does not connect.', command: 'broker-only why hub connect' }]);
+  expect(body.todo).toEqual([{ say: 'Find out why it does not connect.', command: 'broker-only why hub connect' }]);
 });
 
 it('a body that is too long or breaks off ends its request, and not the server', async () => {

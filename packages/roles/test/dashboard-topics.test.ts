@@ -75,11 +75,11 @@ it('a publish says who got the message, who will, and who did not', async () => 
   const topic = 'garden/valve';
   const published = await api.ask('/publish', { body: { topic, text: 'as long as this' } });
   expect(published.body).toEqual({
-    say: '1 client got it, 1 will get it, 1 did not.',
+    say: 'Delivered to 1 client, queued for 1, dropped for 1.',
     ...{ got: 1, will: 1, not: 1, missing: [] },
     receivers: [
-      { client: 'narrow', node: 2, outcome: 'not', reason: 'it takes no packet so large' },
-      { client: 'logger', node: 2, outcome: 'will', reason: 'it is away' },
+      { client: 'narrow', node: 2, outcome: 'not', reason: 'the message exceeds its maximum packet size' },
+      { client: 'logger', node: 2, outcome: 'will', reason: 'it is offline' },
       { client: 'hub', node: 1, outcome: 'got' },
     ],
   });
@@ -87,8 +87,12 @@ it('a publish says who got the message, who will, and who did not', async () => 
   expect((await hub?.receive('publish'))?.payload.toString()).toBe('as long as this');
 
   const say = async (body: object) => (await api.ask('/publish', { body })).body.say;
-  expect(await say({ topic: 'x' })).toMatch(/^Nobody got it: no client has subscribed to x\. It was not retained/);
-  expect(await say({ topic: 'x', text: 'y', retain: true })).toMatch(/It is retained for who subscribes later\.$/);
+  expect(await say({ topic: 'x' })).toMatch(
+    /^Not delivered: no client is subscribed to x\. The message was not retained/,
+  );
+  expect(await say({ topic: 'x', text: 'y', retain: true })).toMatch(
+    /The message is retained for future subscribers\.$/,
+  );
   const wrong = await api.ask('/publish', { body: { topic: 'a/#', qos: 3, colour: 'red' } });
   expect(wrong.status).toBe(400);
   expect(wrong.body.fields.map(({ field }: { field: string }) => field).sort()).toEqual(['colour', 'qos', 'topic']);

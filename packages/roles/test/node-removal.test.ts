@@ -68,26 +68,26 @@ describe('stop --when-safe', () => {
 
   it('waits while a replica is on a node that is offline', async () => {
     await journal({ live: [1, 2], shards: [[1, 2, 3]] });
-    await expect(stop()).rejects.toThrow('messages have 2 of 3 copies');
+    await expect(stop()).rejects.toThrow('messages have 2 of 3 replicas');
   });
 
   it.each([[[1]], [[1, 2]]])(
     'is not misled by a complete shard that was created on the nodes %j only',
     async (older) => {
       await journal({ live: [1, 2], shards: [older, [1, 2, 3]] });
-      await expect(stop()).rejects.toThrow('messages have 2 of 3 copies');
+      await expect(stop()).rejects.toThrow('messages have 2 of 3 replicas');
     },
   );
 });
 
 describe('brokers remove', () => {
-  const remove = () => removeNode(loaded.config, 3, interruptAt(/are left$|does not respond/));
+  const remove = () => removeNode(loaded.config, 3, interruptAt(/replicas remaining$|does not respond/));
 
   it('refuses a node that responds', async () => {
     await journal({ live: [1, 2], shards: [] });
     const record = { nodeId: 3, incarnation: 'a', roles: ['broker'], version: '1', startedAt: '' };
     await put('nodes/3', { ...record, addresses: { grpc: address } });
-    await expect(remove()).rejects.toThrow('node 3 is there: stop it first');
+    await expect(remove()).rejects.toThrow('node 3 is running: stop it');
   });
 
   it('does not drain a node that is unregistered, but still live in the journal', async () => {
@@ -98,7 +98,7 @@ describe('brokers remove', () => {
 
   it('reports success only when the replicas of the node were rebuilt', async () => {
     await journal({ live: [1, 2], shards: [[1, 2, 3]] });
-    await expect(remove()).rejects.toThrow('1 are left');
+    await expect(remove()).rejects.toThrow('1 replicas remaining');
     await journal({ live: [1, 2], shards: [[1, 2]] });
     await remove();
     expect((await listJournalNodes(meta.client)).map(({ node }) => node)).toEqual([1, 2]);

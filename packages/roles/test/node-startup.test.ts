@@ -52,7 +52,7 @@ it('has HTTP listen elsewhere, and says where and how to choose', async () => {
   const http = await startHttp(node);
   const address = node.addresses.get('http');
   expect((await fetch(`http://${address}/health/live`)).status).toBe(200);
-  expect(warnings).toEqual([expect.stringContaining(`another program listens on 127.0.0.1:${port}`)]);
+  expect(warnings).toEqual([expect.stringContaining(`127.0.0.1:${port} is in use by another process`)]);
   expect(warnings[0]).toContain(`http://${address}`);
   expect(warnings[0]).toContain(`--set http.bind=127.0.0.1:${port + 1}`);
   await http?.[Symbol.asyncDispose]();
@@ -95,7 +95,7 @@ it('is no failed start when a busy machine does not answer in time', async () =>
   const ready = reportReady(busy, { update: async () => {} } as unknown as NodeRegistration);
   await clock.advanceAndSettle(35_000);
   await ready;
-  expect(warnings).toEqual(['started, and not ready, until that ends: storage: no response within 1000 ms']);
+  expect(warnings).toEqual(['started but not ready, until this is resolved: storage: no response within 1000 ms']);
 });
 
 it('counts the clients of the broker that serves now, and forgets those before it', async () => {

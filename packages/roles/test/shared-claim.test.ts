@@ -117,10 +117,10 @@ describe('a broker that is to serve beside others', () => {
     const cluster = new Cluster();
     const alone = await cluster.alone(1);
     const places = [2, 3].map((node) => cluster.place(node));
-    for (const node of [2, 3]) await cluster.heard(`[${node}] node 1 serves this cluster alone`);
+    for (const node of [2, 3]) await cluster.heard(`[${node}] node 1 is the only active broker`);
     await alone[Symbol.asyncDispose]();
     const first = await Promise.any(places);
-    await cluster.heard(`node ${first.join?.cluster.node} takes over for all nodes`);
+    await cluster.heard(`node ${first.join?.cluster.node} is taking over as the only active broker`);
     const refused: number[] = [];
     await first.activate(async (epoch) => void refused.push(epoch));
     expect(refused).toEqual([expect.any(Number)]);
@@ -147,8 +147,8 @@ describe('a broker that is to serve beside others', () => {
     await cluster.place(3); // what is listed is an earlier life of node 1, which has not come so far again
     Object.assign(summary, alive);
     const second = cluster.place(2);
-    await cluster.heard(`[2] this node does not reach the port for brokers of node 1 at ${address} (`);
-    await cluster.heard('[1] node 2 stands by, because it does not reach the port for brokers of this node');
+    await cluster.heard(`[2] this node cannot reach the broker port of node 1 at ${address} (`);
+    await cluster.heard('[1] node 2 is on standby, because it cannot reach the broker port of this node');
     await close();
     await cluster.meta.delete({ key: 'nodes/1' }); // its registration has run out: it has ended
     await second;
@@ -156,7 +156,7 @@ describe('a broker that is to serve beside others', () => {
 
   it.each([
     ['one that is registered and refuses both ports', '127.0.0.1:1', /connect ECONNREFUSED 127.0.0.1:1/],
-    ['one that is registered at the address of this node', 'a:1', /the address of this node as well/],
+    ['one that is registered at the address of this node', 'a:1', /also the address of this node/],
   ])('stands by for %s, until its registration runs out', async (_, address, wanted) => {
     const meta = createMemoryMeta({ clock });
     const { config } = loadConfig({ set: ['node_id=2', 'mqtt.listeners.tcp.bind=off', 'mqtt.listeners.ws.bind=off'] });
@@ -184,7 +184,7 @@ describe('a broker that is to serve beside others', () => {
     await using join = new ClusterJoin(node, { meta, address: 'a:1', port: portWith(dial) });
     const reason = await join.check(new AbortController().signal);
     expect(reason?.why).toMatch(
-      /node 1 at pc1:1229 \(getaddrinfo ENOTFOUND pc1\): if it runs, set advertise_host there/,
+      /node 1 at pc1:1229 \(getaddrinfo ENOTFOUND pc1\): if it is running, set its advertise_host/,
     );
   });
 
@@ -194,7 +194,7 @@ describe('a broker that is to serve beside others', () => {
     const first = await cluster.place(1);
     await cluster.meta.put('mqtt/brokers/1', listed({ address: addressOf(first) }));
     const second = cluster.place(2, [`mqtt.listeners.tcp.bind=${address}`]);
-    await cluster.heard(`[2] ${address} (mqtt.listeners.tcp.bind) is taken by another program`);
+    await cluster.heard(`[2] ${address} (mqtt.listeners.tcp.bind) is in use by another process`);
     const key = 'mqtt/broker-arriving/2';
     const { lease = '' } = (await cluster.meta.get(key)) ?? {};
     const changes = cluster.meta.watch({ key }, { fromRevision: cluster.meta.revision + 1 });
@@ -218,7 +218,7 @@ it.each([
   const log = { ...nullLogger, info: (...line: readonly unknown[]) => void said.push(String(line.at(-1))) };
   const node = { loaded: loadConfig({ set }), log } as unknown as Node; // all that it needs of one
   const state = (await allowsManyBrokers(node, createMemoryMeta({ clock }))) ? 'together' : 'alone';
-  expect([state, ...said].join().replace(/,.*stand by/, '')).toContain(wanted);
+  expect([state, ...said].join().replace(/,.*on standby/, '')).toContain(wanted);
 });
 
 it.each([

@@ -42,8 +42,8 @@ describe('The first screen', () => {
       'robust-server 1.2.3 is ready (0.4 s)',
       '',
       '  MQTT        mqtt://127.0.0.1:1884',
-      '  Messages    on disk in ./data, also after power loss',
-      '  Clients     from this machine without a password; from others with a user',
+      '  Messages    on disk in ./data, safe from power loss',
+      '  Clients     anonymous from this machine; remote clients need a user',
       '  Add a user  robust-server users add NAME',
       "  Try         mosquitto_sub -p 1884 -t 'hello/#' -v",
       "              mosquitto_pub -p 1884 -t hello/world -m 'it works'",
@@ -58,11 +58,12 @@ describe('The first screen', () => {
     const screen = terminalBanner(node, { state: 'is ready', columns: 40 });
     expect(screen.slice(2)).toEqual([
       '  MQTT        mqtt://127.0.0.1:1884',
-      '  Messages    in memory: NOTHING is kept',
-      '              when this process ends',
-      '  Clients     from this machine without',
-      '              a password; from others',
-      '              with a user',
+      '  Messages    in memory: ALL messages',
+      '              are lost when this process',
+      '              exits',
+      '  Clients     anonymous from this',
+      '              machine; remote clients',
+      '              need a user',
       '  Add a user  robust-server users add NAME',
       "  Try         npx mqtt sub -p 1884 -t 'hello/#' -v",
       "              npx mqtt pub -p 1884 -t hello/world -m 'it works'",
@@ -78,15 +79,15 @@ describe('The first screen', () => {
     expect(bannerLogLines(await nodeWith([], {}))).toEqual([
       'listening: MQTT at [::]:1884',
       expect.stringMatching(/^storage: on disk in /),
-      expect.stringMatching(/^who may connect: .*: robust-server users add NAME$/),
-      expect.stringMatching(/^try: mosquitto_sub .* and in another window: mosquitto_pub /),
+      expect.stringMatching(/^authentication: .*: robust-server users add NAME$/),
+      expect.stringMatching(/^try: mosquitto_sub .* and in another terminal: mosquitto_pub /),
     ]);
   });
 
   it.each([
-    ['memory', [], /in memory: NOTHING is kept/],
+    ['memory', [], /in memory: ALL messages are lost/],
     ['level', [], /on disk in/],
-    ['redis', ['storage.redis.url=redis://:hidden@h'], /in Redis: what is acknowledged may be lost/],
+    ['redis', ['storage.redis.url=redis://:hidden@h'], /in Redis: acknowledged messages may be lost/],
     ['postgres', ['storage.postgres.url=postgres://u:hidden@h/d'], /in PostgreSQL/],
     ['s3', ['storage.s3.bucket=letters'], /in the bucket letters/],
   ])('says how safe messages are in the storage %s', async (type, set, wanted) => {
@@ -145,15 +146,20 @@ describe('The copies of messages', () => {
   });
 
   it.each([
-    [3, 3, [1, 2, 3], '3 copies on disk, on nodes 1, 2 and 3: what is acknowledged survives the loss of 1 node'],
-    [1, 3, [2], '1 copy on disk, on node 2. 3 are wanted: that needs 2 more journal nodes with space'],
-    [2, 3, [1, 2], '2 copies on disk, on nodes 1 and 2. 3 are wanted: that needs 1 more journal node with space'],
-    [2, 3, [1, 2, 4], '2 copies on disk, on nodes 1, 2 and 4: 3 are wanted, and the others are being made'],
+    [3, 3, [1, 2, 3], '3 replicas on disk, on nodes 1, 2 and 3: acknowledged messages survive the loss of 1 node'],
+    [1, 3, [2], '1 replica on disk, on node 2. The target is 3, which needs 2 more journal nodes with free space'],
+    [
+      2,
+      3,
+      [1, 2],
+      '2 replicas on disk, on nodes 1 and 2. The target is 3, which needs 1 more journal node with free space',
+    ],
+    [2, 3, [1, 2, 4], '2 replicas on disk, on nodes 1, 2 and 4: the target is 3, and replication is in progress'],
     [
       1,
       1,
       [1, 2, 4],
-      '1 copy on disk, on nodes 1, 2 and 4: 3 are wanted, and some shards are on one node until that starts again',
+      '1 replica on disk, on nodes 1, 2 and 4: the target is 3, but some shards stay on one node until it restarts',
     ],
   ])('are %i of %i, and the screen says why they are fewer than wanted', async (least, planned, nodes, words) => {
     const node = await nodeWith(['journal.replication_factor=3'], {});
@@ -162,9 +168,9 @@ describe('The copies of messages', () => {
   });
 
   it.each([
-    [2, [4, 5], 2, '2 copies on disk, on nodes 4 and 5: what is acknowledged survives the loss of 1 node'],
-    [1, [5], 2, '1 copy on disk, on node 5. 2 are wanted: that needs 1 more journal node'],
-    [3, [4, 5, 6], 3, '3 copies on disk, on nodes 4, 5 and 6: what is acknowledged survives the loss of 1 node'],
+    [2, [4, 5], 2, '2 replicas on disk, on nodes 4 and 5: acknowledged messages survive the loss of 1 node'],
+    [1, [5], 2, '1 replica on disk, on node 5. The target is 2, which needs 1 more journal node'],
+    [3, [4, 5, 6], 3, '3 replicas on disk, on nodes 4, 5 and 6: acknowledged messages survive the loss of 1 node'],
   ])('are %i on the brokers %j where no other node keeps messages', async (copies, live, brokers, words) => {
     const meta = createMemoryMeta();
     await put(meta, 'journal/nodes/1', { mode: 'drains' });

@@ -32,7 +32,7 @@ it('an answer that is whole is read, and none is waited for without end', async 
   const cutShort = ask((response) => response.write('{"status":', () => response.destroy()));
   await expect(cutShort).rejects.toMatchObject({ code: 'ECONNRESET' });
   const half = ask((response) => response.write('{"status":'), 100);
-  await expect(half).rejects.toMatchObject({ code: 'NO_ANSWER', message: 'no answer within 100 ms' });
+  await expect(half).rejects.toMatchObject({ code: 'NO_ANSWER', message: 'no response within 100 ms' });
 });
 
 it('who stops a server learns from its directory how long that may take', async () => {

@@ -42,7 +42,7 @@ async function save(endpoint: string, file: string): Promise<string> {
     const restore = () => runCommand(['meta', 'restore', '--from', file, ...place], { app: 'meta-only' });
     expect(await restore()).toMatchObject({
       code: 0,
-      stdout: expect.stringContaining('Node 9 is a cluster of its own'),
+      stdout: expect.stringContaining('Node 9 is now a single-node cluster'),
     });
     expect(await restore()).toMatchObject({ code: 78, stderr: expect.stringContaining('not empty') });
     const server = new ServerProcess({ app: 'meta-only', dataPath, set: { node_id: '9' } });

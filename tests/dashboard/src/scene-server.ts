@@ -92,12 +92,12 @@ function answer(scene: Scene, { pathname, searchParams }: URL, response: ServerR
     '/why': () => send(api.Why, WHY),
     '/publish': () =>
       send(api.Published, {
-        say: '1 client got it, 1 will get it.',
+        say: 'Delivered to 1 client, queued for 1.',
         got: 1,
         will: 1,
         not: 0,
         receivers: [
-          { client: 'logger', node: 2, outcome: 'will', reason: 'it is away' },
+          { client: 'logger', node: 2, outcome: 'will', reason: 'it is offline' },
           { client: 'hub', node: 1, outcome: 'got' },
         ],
         missing: [],

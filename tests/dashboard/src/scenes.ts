@@ -65,13 +65,13 @@ const FEW = [
   client('app-9', { state: 'losing', say: 'loses 3/s', waiting: 10_000, out: 309 }),
   client('historian', { in: 0, out: 18_214 }),
   client('hub', { in: 1, out: 2102 }),
-  client('logger', { state: 'away', say: 'away, 812 wait', waiting: 812 }),
+  client('logger', { state: 'away', say: 'offline, 812 queued', waiting: 812 }),
   ...Array.from({ length: 8 }, (_, index) => client(`sensor-${index + 1}`)),
 ];
 
 const ODD = [
   client('urn:uuid:7d1c0a52-94b7-4f0e-8f5e-1f0a7c2b9e11:living-room-tablet:with:a:very:long:name'.repeat(6)),
-  client('مضخة-الحديقة', { state: 'away', say: 'away, 4 wait', waiting: 4 }),
+  client('مضخة-الحديقة', { state: 'away', say: 'offline, 4 queued', waiting: 4 }),
   client('thermostat <b>7</b><script>alert(1)</script>'),
   client('..'),
   client('line\nend %2F & "quotes"'),
@@ -242,7 +242,7 @@ export const ACCESS: { users: Users; rules: Rules; tried: TriedRules; bans: Bans
     items: [
       {
         ...{ client: 'hub', node: 1, change: 'lost', does: 'subscribe', topic: 'garden/#' },
-        say: 'hub could not read garden/# any more.',
+        say: 'hub would no longer be allowed to read garden/#.',
       },
     ],
     ...{ more: 0, missing: [] },
@@ -314,7 +314,7 @@ function overviewOf(name: SceneName, clients: readonly ClientRow[], nowMs: numbe
     answeredBy: 1,
     cluster: 'robustmq',
     mqtt: ['mqtt://127.0.0.1:1883'],
-    anonymous: 'from this machine without a password; from others with a user',
+    anonymous: 'anonymous from this machine; remote clients need a user',
     history: {
       everyMs: HISTORY.everyMs,
       endMs: nowMs,
@@ -332,11 +332,11 @@ const PROBLEMS: Problem[] = [
   {
     id: 'node-3-silent',
     grave: true,
-    say: 'Node 3 is silent since 02:14',
-    more: 'Its clients moved to nodes 1 and 2, and nothing is lost. One more silent node would stop the cluster.',
+    say: 'Node 3 is unreachable since 02:14',
+    more: 'Its clients moved to nodes 1 and 2, and no data is lost. If one more node fails, the cluster loses its quorum.',
     todo: [
-      { say: 'Look whether its machine runs.', command: 'ssh 10.1.0.13 systemctl status robustmq' },
-      { say: 'If it does not run, start it: it catches up by itself.' },
+      { say: 'Check that its machine is running.', command: 'ssh 10.1.0.13 systemctl status robustmq' },
+      { say: 'If it is not running, start it. It catches up automatically.' },
     ],
   },
   {

@@ -94,7 +94,7 @@ inBrowser('the dashboard', () => {
     const { page } = await open(browser, server.url, desk);
     await page.goto(server.url);
     const problem = page.getByRole('region', { name: 'Problems' });
-    await problem.getByText('Node 3 is silent since 02:14.').waitFor();
+    await problem.getByText('Node 3 is unreachable since 02:14.').waitFor();
     await problem.getByRole('button', { name: 'What to do' }).click();
     await problem.getByText('ssh 10.1.0.13').waitFor();
     await page.context().close();
@@ -104,7 +104,7 @@ inBrowser('the dashboard', () => {
     server.show('garden');
     const { page, faults } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/#/access?of=rules`);
-    const effect = page.getByText('hub could not read garden/# any more.');
+    const effect = page.getByText('hub would no longer be allowed to read garden/#.');
     await page.getByRole('button', { name: 'Remove…' }).first().click();
     await effect.waitFor();
     await page.getByRole('button', { name: 'Cancel' }).click();
@@ -136,7 +136,7 @@ inBrowser('the dashboard', () => {
     await page.getByRole('button', { name: 'Publish' }).press('Enter');
     await page.getByLabel('Message').fill('60');
     await page.locator('form.form').getByRole('button', { name: 'Publish' }).press('Enter');
-    await page.getByText('1 client got it, 1 will get it.').waitFor();
+    await page.getByText('Delivered to 1 client, queued for 1.').waitFor();
     await page.context().close();
   });
 
@@ -177,7 +177,7 @@ inBrowser('a page that is not live', () => {
 
   test.each([
     ['its stream ends', { contentType: 'text/event-stream', body: 'event: end\ndata: {"say":""}\n\n' }],
-    ['a request is refused', refusal(401, 'LOGIN_NEEDED', 'Nobody is logged in.')],
+    ['a request is refused', refusal(401, 'LOGIN_NEEDED', 'You are not logged in.')],
   ])('shows the login form when %s, and then the same view again', async (_when, response) => {
     const page = await opened();
     await page.route(LIVE, (route) => route.fulfill(response), { times: 1 });

@@ -41,7 +41,7 @@ const LOOK_MS = 100;
         NODES.map(async (node) => {
           // An idle connection may be closed just when it is used again.
           const answer = await fetch(`http://${cluster.http.get(node)}/health/ready`).catch(() => undefined);
-          return { status: answer?.status, isFull: (await answer?.text())?.includes('takes no appends') };
+          return { status: answer?.status, isFull: (await answer?.text())?.includes('rejects appends') };
         }),
       );
     /** Resolves when those nodes are full, and those are ready. */

@@ -124,7 +124,7 @@ it('a node that stands still, and goes on when the others have taken over', asyn
   await saidByOne(cluster, [1, 2], /a broker has ended, or is cut off: its sessions are taken over/);
   await feed.goesOn();
   cluster.serverOf(3).signal('SIGCONT');
-  await said(cluster, [3], /the other brokers have taken over from this one/);
+  await said(cluster, [3], /its peers have taken over from this broker/);
   await said(cluster, [3], /this node serves clients again/);
   await feed.goesOn();
   await feed.endsWhole();

@@ -16,7 +16,7 @@ import type { WireState } from '../src/tcp-proxy.js';
 
 const NODES = [1, 2, 3];
 const TAKEN_OVER = /a broker has ended, or is cut off: its sessions are taken over/;
-const GIVES_UP = /the other brokers have taken over from this one, or may have/;
+const GIVES_UP = /its peers have taken over from this broker, or may have/;
 const SERVES_AGAIN = /this node serves clients again/;
 /** For a client that comes again while it is connected. */
 const TRAVELLER = { ...DASHBOARD, clientId: 'traveller' };

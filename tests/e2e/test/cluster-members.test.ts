@@ -41,13 +41,13 @@ describe('a broker that stands by', () => {
     const set = { 'meta.peers.1': grpc, 'mqtt.cluster.brokers': 'one' };
     await start(2, { app: 'broker-only', set }).ready();
     const second = start(3, { app: 'broker-only', set: { ...set, 'http.bind': http } });
-    await second.waitFor(({ msg }) => msg.includes('stands by'));
+    await second.waitFor(({ msg }) => msg.includes('is on standby'));
 
     const ask = async (path: string) => {
       const response = await fetch(`http://${http}${path}`);
       return { code: response.status, body: await response.json() };
     };
-    const waitsFor = expect.stringContaining('node 2 is the broker of this cluster');
+    const waitsFor = expect.stringContaining('node 2 is the active broker');
     expect(await ask('/health/ready')).toMatchObject({ code: 503, body: { status: 'standing by', waitsFor } });
     expect(await ask('/health/node')).toMatchObject({ code: 200, body: { status: 'standing by', waitsFor } });
     expect(await ask('/status')).toMatchObject({

@@ -157,11 +157,11 @@ describe('when most nodes are lost', () => {
 
     const looked = await type(RECOVER, 1, THREE);
     expect(looked).toMatchObject({ code: 0, stdout: expect.stringContaining('nothing was changed') });
-    expect(looked.stdout).toContain('no record is known to be only on those nodes');
+    expect(looked.stdout).toContain('no record is known to be stored only on the lost nodes');
     expect(await type(`${RECOVER} --lost 2,3`, 1, THREE)).toMatchObject({ code: 0, stderr: '' });
     let isAnew = false;
     await running.get(1)?.waitFor(({ msg }) => {
-      isAnew ||= msg.startsWith('this node starts anew');
+      isAnew ||= msg.startsWith('this node is restarting to recover');
       return isAnew && msg === 'ready';
     });
     await fetchWaiting(1, numbers(0, MESSAGES));
@@ -181,7 +181,7 @@ describe('when most nodes are lost', () => {
   it('a stopped node goes on too, also after meta repair; one that was lost and comes back is turned away', async () => {
     await publish(await startThree(), numbers(0, 100));
     const alive = await type(`${RECOVER} --lost 2,3`, 1, THREE);
-    expect(alive).toMatchObject({ code: 64, stderr: expect.stringContaining('answers at') });
+    expect(alive).toMatchObject({ code: 64, stderr: expect.stringContaining('is reachable at') });
     await Promise.all(THREE.map((node) => running.get(node)?.end('SIGKILL')));
 
     const repair = 'robust-server meta repair --config robust-server.toml';
@@ -205,7 +205,7 @@ describe('when a node is alone', () => {
     await dashboard.endAsync();
     await publish(1, numbers(0, MESSAGES));
     const joined = [2, 3].map((node) => start(node, THREE, { 'meta.join': 'true' }));
-    const said = ['this node is a voting member now', 'node 1 serves this cluster alone'];
+    const said = ['this node is a voting member now', 'node 1 is the only active broker'];
     await Promise.all(joined.flatMap((node) => said.map((line) => node.waitFor(({ msg }) => msg.startsWith(line)))));
     await first.end();
     await start(1, THREE).ready();
@@ -230,7 +230,7 @@ describe('when all nodes are lost', () => {
     expect(await type(restore, 4, [4])).toMatchObject({
       code: 0,
       stderr: '',
-      stdout: expect.stringContaining('done: node 4 is a cluster of its own'),
+      stdout: expect.stringContaining('done: node 4 is now a single-node cluster'),
     });
     await start(4, [4]).ready();
     await fetchWaiting(4, numbers(0, 200));

@@ -80,7 +80,7 @@ async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
       const second = start(place);
       const { http, mqtt: again } = await second.ready();
       const health = async () => await (await fetch(`http://${http}/health/ready`)).text();
-      await until(async () => (await health()).includes(`${place.journal} takes no appends`));
+      await until(async () => (await health()).includes(`${place.journal} rejects appends`));
       const received: string[] = [];
       const reader = mqtt.connect(`mqtt://${again}`, DASHBOARD);
       cleanups.push(() => reader.endAsync(true).catch(() => {}));
@@ -91,7 +91,7 @@ async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
       await expect(sender.publishAsync('a', 'too much', { qos: 1 })).rejects.toThrow(/quota exceeded/i);
 
       rmSync(place.filler);
-      await until(async () => !(await health()).includes('takes no appends'));
+      await until(async () => !(await health()).includes('rejects appends'));
       const late = await connect(`mqtt://${again}`, { clientId: 'late', protocolVersion: 5, reconnectPeriod: 0 });
       await late.publishAsync('a', 'at last', { qos: 1 });
       await until(() => received.includes('at last'));
@@ -121,6 +121,6 @@ async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
     fill(place.filler);
     const server = start(place, { 'meta.disk_reserve_bytes': '60000000' });
     expect((await server.exited).code).not.toBe(0);
-    expect(server.text).toMatch(/\S+meta has \d+ MiB free\. Free some: a start needs more than 58 MiB/);
+    expect(server.text).toMatch(/\S+meta has \d+ MiB free\. Free disk space: startup needs more than 58 MiB/);
   }, 60_000);
 });

@@ -22,11 +22,11 @@ it('journal nodes, drain and serve say what a node has, and what becomes of it',
   const before = await type('nodes');
   expect(before).toMatchObject({ code: 0, stderr: '' });
   expect(before.stdout).toMatch(/^node 1 serves: \d+ segments, writes [1-9]\d* shards\n$/);
-  expect((await type('drain', '1')).stdout).toContain('nothing moves until one has joined');
+  expect((await type('drain', '1')).stdout).toContain('the drain starts when one joins');
   expect((await type('nodes')).stdout).toMatch(/^node 1 drains: /);
-  expect((await type('serve', '1')).stdout).toBe('node 1 takes part again\n');
+  expect((await type('serve', '1')).stdout).toBe('node 1 is back in service\n');
   expect((await type('nodes')).stdout).toBe(before.stdout);
   const unknown = await type('drain', '7');
   expect(unknown.code).toBe(64);
-  expect(unknown.stderr).toContain('no node 7 keeps records here');
+  expect(unknown.stderr).toContain('node 7 is not a journal node');
 }, 60_000);

@@ -205,7 +205,7 @@ it('Dashboard: a link, a question, and the HTTP API', async () => {
   expect(await reader.type(page, 'robust-server why')).toContain('What to do');
   await run('echo PASSWORD | robust-server users add ann --role operate').ended;
   const own = { '127.0.0.1:8080': `127.0.0.1:${ports.http}`, 'curl -u ann': 'curl -u ann:PASSWORD' };
-  const answers = { "curl -u ann 'http": '"items":', 'curl -u ann -H': 'Nobody got it' };
+  const answers = { "curl -u ann 'http": '"items":', 'curl -u ann -H': 'Not delivered' };
   for (const [command, answer] of Object.entries(answers))
     expect(await reader.type(page, command, { own })).toContain(answer);
 }, 60_000);
@@ -298,7 +298,7 @@ it('Bridges: those of a Mosquitto go on here', async () => {
   await writeFile(join(directory, 'mosquitto.conf'), 'connection cloud\naddress 127.0.0.1:1\ntopic sensors/# out 1\n');
   await reader.type(page, 'robust-server bridges import', { own: { '/etc/mosquitto/': '' } });
   await run('robust-server start --config robust-server.toml').until(READY);
-  await run('robust-server bridges list').until(/^cloud +(connecting|next try)/m);
+  await run('robust-server bridges list').until(/^cloud +(connecting|retry in)/m);
   const own = { history: 'cloud' };
   expect(await reader.type(page, 'robust-server bridges retry', { own })).toContain('cloud retries now');
   expect(await reader.type(page, 'robust-server bridges resend', { own })).toContain('no dead letters');

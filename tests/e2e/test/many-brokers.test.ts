@@ -87,8 +87,8 @@ it('three nodes are one service, and it outlives one of them', async () => {
   expect(await silentNodes(2)).toMatchObject([{ node: 3, since: expect.any(String) }]);
   const run = async (...words: readonly string[]) =>
     (await runCommand([...words, '--data-path', cluster.pathOf(1)])).stdout;
-  expect(await run('brokers', 'list')).toMatch(/\nnode 3 silent since .+ \(\d+ min\)\n$/);
-  expect(await run('status', '--no-json')).toMatch(/^ready, with 1 problem: node 3 silent since /);
+  expect(await run('brokers', 'list')).toMatch(/\nnode 3 unreachable since .+ \(\d+ min\)\n$/);
+  expect(await run('status', '--no-json')).toMatch(/^ready, with 1 problem: node 3 unreachable since /);
   expect(await run('brokers', 'forget', '3')).toBe('node 3 is no longer on the list\n');
   expect(await silentNodes(2)).toEqual([]);
 }, 90_000);
@@ -141,7 +141,7 @@ it('a node that is to stop is not ready at once, and takes clients for a while; 
   expect((await fetch(`http://${cluster.http.get(1)}/health/ready`)).status).toBe(503);
   await connect(cluster.urlOf(1), { clientId: 'late', reconnectPeriod: 0 }); // from a load balancer that has not asked
   const second = await stop();
-  expect(second.stdout).toBe(`process ${server.pid} is stopping already …\nstopped\n`);
+  expect(second.stdout).toBe(`process ${server.pid} is already stopping …\nstopped\n`);
   expect((await first).stdout).toBe(`stopping process ${server.pid} …\nstopped\n`);
   expect(await server.exited).toEqual({ code: 0, signal: null });
 }, 90_000);
@@ -166,16 +166,16 @@ it('an operator empties nodes and fills them again, from any of them, and no cli
 
   // Drained, and back.
   const said = new Promise((resolve) => dashboard.once('disconnect', resolve));
-  expect(await run(3, 'brokers', 'drain', '1')).toMatch(/^node 1 sends its clients/);
+  expect(await run(3, 'brokers', 'drain', '1')).toMatch(/^node 1 is draining/);
   expect(await said).toMatchObject({ reasonCode: 0x9c, properties: { serverReference: 'broker.example.net' } });
   const elsewhere = await resume(cluster.urlOf(2));
   await press.publishAsync('plant/press', '1', { qos: 1 });
   expect(await elsewhere.until(({ length }) => length === 1)).toEqual(['1']);
   await expect(connect(cluster.urlOf(1), { clientId: 'late', reconnectPeriod: 0 })).rejects.toThrow('ECONNREFUSED');
-  expect(await run(2, 'brokers', 'serve', '1')).toBe('node 1 takes clients\n');
+  expect(await run(2, 'brokers', 'serve', '1')).toBe('node 1 accepts clients\n');
   const oneLeaves = Promise.race([closed(press), closed(elsewhere.client)]);
   expect(await run(1, 'brokers', 'balance')).toBe(
-    'node 2 sends 1 client to the others\nclients now: node 1 0, node 2 1, node 3 0\n',
+    'node 2 moves 1 client to its peers\nclients now: node 1 0, node 2 1, node 3 0\n',
   );
   await oneLeaves;
 

@@ -79,10 +79,10 @@ describe('meta repair', () => {
     const plan = await runCommand(['meta', 'repair', ...flags], { app: 'meta-only' });
     expect(plan).toMatchObject({
       code: 0,
-      stdout: expect.stringMatching(/given up for ever: 1, 3[\s\S]*nothing was changed/),
+      stdout: expect.stringMatching(/declared lost: 1, 3[\s\S]*nothing was changed/),
     });
     const done = await runCommand(['meta', 'repair', ...flags, '--confirm'], { app: 'meta-only' });
-    expect(done).toMatchObject({ code: 0, stdout: expect.stringContaining('kept, as it was, in') });
+    expect(done).toMatchObject({ code: 0, stdout: expect.stringContaining('are backed up in') });
 
     await start(2, { ...peers, 'grpc.bind': second }).ready();
     expect(await clientOf(second).get('kept')).toMatchObject({ value: Buffer.from('x') });

@@ -25,7 +25,8 @@ it('one broker at a time, then all together, and back: no message and no session
     for (const node of nodes) {
       await cluster.end(node, 'SIGTERM');
       run(node, brokers);
-      if (node !== nodes.at(-1)) await cluster.serverOf(node).waitFor(({ msg }) => msg.endsWith('this node stands by'));
+      if (node !== nodes.at(-1))
+        await cluster.serverOf(node).waitFor(({ msg }) => msg.endsWith('this node is on standby'));
       await load.goesOn();
     }
   };

@@ -136,14 +136,14 @@ async function expectNothingLost(
   expect(await resume(next, 'late', 'later/1')).toEqual([]);
   await paused.server.waitFor(({ msg }) => msg.includes('another broker has taken over while this one was stalled'));
   await paused.server.waitFor(({ msg }) =>
-    msg.startsWith('this node stands by, and serves clients again as soon as it may'),
+    msg.startsWith('this node is on standby, and serves clients again as soon as possible'),
   );
 }
 
 describe('a broker that was stopped for longer than its lease', () => {
   it.each([
-    ['another one works on the journal', ALONE, 'node 2 is the broker of this cluster'],
-    ['brokers that serve together do', {}, 'node 2 serves this cluster alone'],
+    ['another one works on the journal', ALONE, 'node 2 is the active broker'],
+    ['brokers that serve together do', {}, 'node 2 is the only active broker'],
   ])(
     'acknowledges nothing when it goes on and %s, and serves again when that one has ended',
     async (_, others, said) => {

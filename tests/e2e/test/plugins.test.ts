@@ -125,7 +125,7 @@ it('only the configuration file can name a plug-in', async () => {
   ]) {
     const server = start(undefined, { ...options, cwd });
     expect((await server.exited).code).not.toBe(0);
-    expect(server.text).toContain('only the configuration file may name it');
+    expect(server.text).toContain('it can be set only in the configuration file');
   }
 });
 

@@ -160,7 +160,7 @@ describe('a broker without the role journal', () => {
     const first = start(broker(2, await directory(), ALONE));
     await first.ready();
     const second = start(broker(3, await directory(), ALONE));
-    await second.waitFor(({ msg }) => msg.includes('node 2 is the broker of this cluster'));
+    await second.waitFor(({ msg }) => msg.includes('node 2 is the active broker'));
     expect(await first.end('SIGTERM')).toBe(0);
     await second.ready();
   }, 60_000);

@@ -177,10 +177,10 @@ describe('stop and status', () => {
     expect(stop.stdout).toMatch(new RegExp(`stopping process ${server.pid}[^]*stopped`));
     expect((await server.exited).code).toBe(0);
 
-    expect((await runCommand(['stop', ...flags])).stdout).toContain(`nothing runs on ${dataPath}`);
+    expect((await runCommand(['stop', ...flags])).stdout).toContain(`no server is running on ${dataPath}`);
     const gone = await runCommand(['status', ...flags]);
     expect(gone.code).toBe(69);
-    expect(gone.stderr).toMatch(/^robust-server: nothing answers at http:\/\/127\.0\.0\.1/);
+    expect(gone.stderr).toMatch(/^robust-server: no response from http:\/\/127\.0\.0\.1/);
   }, 40_000);
 
   it('commands for a stopped server leave the one alone that listens at the address of the file', async () => {
@@ -195,7 +195,11 @@ describe('stop and status', () => {
       ['clients', 'list'],
     ]) {
       const { code, stderr } = await runCommand([...command, ...flags], { input: 'secret\n' });
-      expect([command, code, stderr]).toEqual([command, 69, expect.stringContaining(`nothing runs on ${stopped}`)]);
+      expect([command, code, stderr]).toEqual([
+        command,
+        69,
+        expect.stringContaining(`no server is running on ${stopped}`),
+      ]);
     }
     expect((await runCommand(['users', 'list', '--data-path', dataPath])).stdout).toBe('');
   }, 60_000);

@@ -57,7 +57,7 @@ describe('SIGHUP', () => {
     const read = nextSaid(server, 'SIGHUP: ');
     server.signal('SIGHUP');
     expect(await read).toBe(
-      'SIGHUP: the configuration was read again; in force: mqtt.acl.rules, log.level; waiting for a restart: journal.segment_bytes',
+      'SIGHUP: configuration reloaded; applied: mqtt.acl.rules, log.level; restart required: journal.segment_bytes',
     );
     await expect(client.publishAsync('secret/1', 'x', { qos: 1 })).rejects.toMatchObject({ code: 0x87 });
     await (await connect(address, 'unheard')).endAsync();
@@ -65,7 +65,7 @@ describe('SIGHUP', () => {
     await writeFile(config, '[log]\nlevel = "info"\n[mqtt.limits]\nmax_inflight = "many"\n');
     const refused = nextSaid(server, 'SIGHUP: ');
     server.signal('SIGHUP');
-    expect(await refused).toMatch(/^SIGHUP: the configuration stays as it was: .*mqtt\.limits\.max_inflight/);
+    expect(await refused).toMatch(/^SIGHUP: the configuration was not reloaded: .*mqtt\.limits\.max_inflight/);
     await expect(client.publishAsync('secret/1', 'x', { qos: 1 })).rejects.toMatchObject({ code: 0x87 });
     expect(closed).toBe(false);
     expect(server.transcript()).not.toContain('unheard'); // the level was warn

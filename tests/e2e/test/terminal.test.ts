@@ -47,8 +47,8 @@ describe('a server on a terminal', () => {
       '',
       expect.stringMatching(/^ {2}MQTT {8}mqtt:\/\/127\.0\.0\.1:\d+ {2}ws:\/\/127\.0\.0\.1:\d+\/mqtt$/),
       expect.stringMatching(/^ {2}Dashboard {3}http:\/\/127\.0\.0\.1:\d+\/#in=\w{4}-\w{4}$/),
-      `  Messages    on disk in ${dataPath}, also after power loss`,
-      '  Clients     from this machine without a password; from others with a user',
+      `  Messages    on disk in ${dataPath}, safe from power loss`,
+      '  Clients     anonymous from this machine; remote clients need a user',
       expect.stringMatching(/^ {2}Add a user {2}\S+robust-server users add NAME --data-path /),
       expect.stringMatching(/^ {2}Try {9}(mosquitto_sub|npx mqtt sub) -p \d+ -t 'hello\/#' -v$/),
       expect.stringMatching(/^ {14}(mosquitto_pub|npx mqtt pub) -p \d+ -t hello\/world -m 'it works'$/),
@@ -96,7 +96,7 @@ describe('a password', () => {
     await adding.shows('again: ');
     adding.type('sceret\r');
     expect(await adding.ended()).toBe(64);
-    expect(adding.lines.join('\n')).toContain('the two passwords differ');
+    expect(adding.lines.join('\n')).toContain('the passwords do not match');
   }, 30_000);
 });
 
@@ -143,17 +143,17 @@ describe('a cluster', () => {
     const one = await node(1);
     await one.server.waitFor(({ msg }) => msg.startsWith('waiting for node 2'));
     expect(await one.status()).toEqual({
-      ...{ code: 69, first: `starting meta; waiting for node 2 (127.0.0.1:${ports[1]}): no answer` },
+      ...{ code: 69, first: `starting meta; waiting for node 2 (127.0.0.1:${ports[1]}): no response` },
     });
 
     const two = await node(2);
     const ready = await Promise.race([one.server.ready().then(() => 1), two.server.ready().then(() => 2)]);
     const [standsBy, active] = ready === 1 ? [two, one] : [one, two];
-    await standsBy.server.waitFor(({ msg }) => msg.includes('stands by'));
+    await standsBy.server.waitFor(({ msg }) => msg.includes('is on standby'));
     const { mqtt: address } = await active.server.ready();
     let status = await standsBy.status();
     while (!status.first?.includes('(')) status = await standsBy.status(); // it looks for the address once a second
-    expect(status).toEqual({ code: 0, first: `stand-by; node ${ready} is the active broker (${address})` });
+    expect(status).toEqual({ code: 0, first: `standby; node ${ready} is the active broker (${address})` });
     expect(await standsBy.server.end()).toBe(0);
     const client = await mqtt.connectAsync(`mqtt://${address}`, { reconnectPeriod: 0 });
     await client.endAsync();

@@ -115,7 +115,7 @@ const payloadOf = (n: number) => `${n} ${FILLER}`;
     store.pause('paused');
     const server = start('outage');
     const { mqtt: address, http } = await server.ready();
-    await server.waitFor(({ msg }) => msg.startsWith('segments stay on this disk until the object store answers'));
+    await server.waitFor(({ msg }) => msg.startsWith('segments stay on this disk until the object store responds'));
     const writer = await connect(address, { clientId: 'writer' });
     const before = await publish(writer, http, { closed: 2 });
     store.pause('running');

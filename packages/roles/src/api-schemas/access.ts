@@ -8,21 +8,26 @@ const name = z.string().min(1).max(1024);
 
 export const User = z.object({
   name: z.string(),
-  role: Role.optional().describe('What the user may do in the dashboard. Without it the user logs in over MQTT only.'),
+  role: Role.optional().describe('The dashboard role. A user without a role can authenticate only over MQTT.'),
 });
 export type User = z.infer<typeof User>;
 
-export const Users = z.object({ items: z.array(User).describe('By name.') });
+export const Users = z.object({ items: z.array(User).describe('Sorted by name.') });
 export type Users = z.infer<typeof Users>;
 
 /** `POST /users`: adds or updates a user. */
 export const SetUser = z.strictObject({
   name,
-  password: z.string().min(1).max(1024).optional().describe('Needed for a new user. Without it the password stays.'),
+  password: z
+    .string()
+    .min(1)
+    .max(1024)
+    .optional()
+    .describe('Required for a new user. If omitted, the password is unchanged.'),
   role: z
     .union([Role, z.literal('none')])
     .optional()
-    .describe('Without it the role stays.'),
+    .describe('If omitted, the role is unchanged.'),
 });
 export type SetUser = z.infer<typeof SetUser>;
 
@@ -30,12 +35,12 @@ export const Named = z.strictObject({ name });
 
 export const RemoveUser = z.strictObject({
   name,
-  connections: z.enum(['close', 'keep']).optional().describe('`keep` leaves open connections of the user open.'),
+  connections: z.enum(['close', 'keep']).optional().describe('`keep` does not close the connections of the user.'),
 });
 
 export const RuleSet = z.object({
-  name: z.string().describe('Rule sets count in the order of their names.'),
-  rules: z.array(z.string()).describe('In their order: the first rule that fits decides.'),
+  name: z.string().describe('Rule sets are evaluated in name order.'),
+  rules: z.array(z.string()).describe('In evaluation order. The first matching rule applies.'),
 });
 export type RuleSet = z.infer<typeof RuleSet>;
 
@@ -43,13 +48,13 @@ const warnings = z
   .array(z.string())
   .optional()
   .describe(
-    'A sentence for each access rule that is ambiguous or never applies, or for a user or ban that may not have the intended effect. `say` ends with the first.',
+    'One warning for each access rule that is ambiguous or never applies, or for a user or ban that may not have the intended effect. `say` ends with the first warning.',
   );
 
 export const Rules = z.object({
-  configured: z.array(z.string()).describe('The rules of the configuration, which come before all others.'),
+  configured: z.array(z.string()).describe('The rules from the configuration, which are evaluated first.'),
   items: z.array(RuleSet),
-  otherwise: z.enum(['allow', 'deny']).describe('What holds where no rule fits.'),
+  otherwise: z.enum(['allow', 'deny']).describe('The decision if no rule matches.'),
 });
 export type Rules = z.infer<typeof Rules>;
 
@@ -59,23 +64,23 @@ export type SetRules = z.infer<typeof SetRules>;
 
 /** `POST /rules/try`: a dry run of `POST /rules`, or of `DELETE /rules` if no rules are given. */
 export const TriedRules = z.object({
-  say: z.string().describe('How many rights clients would lose and gain, in a sentence.'),
+  say: z.string().describe('A summary of the permissions that clients would lose and gain.'),
   items: z
     .array(
       z.object({
         client: z.string(),
         user: z.string().optional(),
-        node: z.number().describe('The id of the node that has its connection or its session.'),
+        node: z.number().describe('The id of the node that owns the connection or session.'),
         change: z.enum(['lost', 'gained']),
         does: z.enum(['publish', 'subscribe']),
-        topic: z.string().describe('A topic, or a filter.'),
-        say: z.string().describe('The change in a sentence.'),
+        topic: z.string().describe('A topic name or filter.'),
+        say: z.string().describe('A description of the change.'),
       }),
     )
     .describe(
-      'Of clients that are connected or have a session, and of what was refused in the last hour. Losses come first, 100 at most, then as many gains.',
+      'Changes for clients that are connected, have a session, or were denied in the last hour. Up to 100 lost permissions, followed by up to 100 gained permissions.',
     ),
-  more: z.number().describe('Changes beyond those.'),
+  more: z.number().describe('The number of changes that are not listed.'),
   warnings,
   missing,
 });
@@ -87,7 +92,7 @@ export type BanKind = z.infer<typeof BanKind>;
 export const Ban = z.object({
   kind: BanKind,
   value: z.string().describe('A client id, a user name, or an address or network such as 10.0.0.0/8.'),
-  untilMs: atMs.optional().describe('Without it the ban is for good.'),
+  untilMs: atMs.optional().describe('Absent if the ban is permanent.'),
   reason: z.string(),
 });
 export type Ban = z.infer<typeof Ban>;
@@ -107,7 +112,7 @@ export const AddBan = z.strictObject({
     .positive()
     .max(YEARS_MS_MAX)
     .optional()
-    .describe('How long, in milliseconds. Without it: for good.'),
+    .describe('The duration in milliseconds. If omitted, the ban is permanent.'),
   reason: z.string().max(1000).default('banned by an operator'),
 });
 export type AddBan = z.input<typeof AddBan>;
@@ -116,15 +121,15 @@ export const BanQuery = z.strictObject({ kind: BanKind, value: name });
 
 export const Change = z.object({
   atMs,
-  who: z.string().describe('A user of the dashboard, or the program that a command belongs to.'),
-  from: z.string().describe('The address of the browser, or the machine where the command was typed.'),
-  what: z.string().describe('What was changed, as a sentence without a subject: "removed the user ann".'),
+  who: z.string().describe('The dashboard user, or the program that ran the command.'),
+  from: z.string().describe('The address of the browser, or the host on which the command ran.'),
+  what: z.string().describe('A description of the change, without a subject: "removed the user ann".'),
 });
 export type Change = z.infer<typeof Change>;
 
-export const Changes = z.object({ items: z.array(Change).describe('The newest first, 200 at most.') });
+export const Changes = z.object({ items: z.array(Change).describe('Newest first, up to 200.') });
 export type Changes = z.infer<typeof Changes>;
 
 /** The response of every mutating route. */
-export const Done = z.object({ say: z.string().describe('What was done, in a sentence.'), warnings });
+export const Done = z.object({ say: z.string().describe('A description of the result.'), warnings });
 export type Done = z.infer<typeof Done>;

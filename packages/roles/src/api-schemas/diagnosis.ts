@@ -5,25 +5,25 @@ import { ApiEvent, completeSinceMs } from './events.js';
 import { missing, ToDo } from './fields.js';
 
 export const WhyRequest = z.strictObject({
-  client: z.string().optional().describe('The client id. Without it `get` looks at all who subscribed.'),
-  user: z.string().optional().describe('The user name, where the client is not connected and none is known for it.'),
-  does: z.enum(['get', 'publish', 'subscribe', 'connect']).describe('What it should do and does not.'),
-  topic: z.string().optional().describe('The topic, or the filter for `subscribe`. Needed for all but `connect`.'),
+  client: z.string().optional().describe('The client id. If omitted, `get` checks all subscribers.'),
+  user: z.string().optional().describe('The user name, if the client is not connected and its user name is unknown.'),
+  does: z.enum(['get', 'publish', 'subscribe', 'connect']).describe('The action that fails.'),
+  topic: z.string().optional().describe('The topic, or the filter for `subscribe`. Required except for `connect`.'),
 });
 export type WhyRequest = z.input<typeof WhyRequest>;
 
 export const WhyStep = z.object({
-  outcome: z.enum(['yes', 'waits', 'no']).describe('Whether the message, or the client, gets past this step.'),
-  what: z.string().describe('The step in a few words: "Access rule 2 of 10-devices".'),
-  say: z.string().describe('What was decided there, in a sentence.'),
+  outcome: z.enum(['yes', 'waits', 'no']).describe('Whether the message or client passes this check.'),
+  what: z.string().describe('The name of the check: "Access rule 2 of 10-devices".'),
+  say: z.string().describe('The result of the check.'),
 });
 export type WhyStep = z.infer<typeof WhyStep>;
 
 export const Why = z.object({
-  say: z.string().describe('The answer in one sentence.'),
-  happened: z.array(ApiEvent).describe('What happened in the last hour, the newest first.'),
+  say: z.string().describe('The conclusion.'),
+  happened: z.array(ApiEvent).describe('The events of the last hour, newest first.'),
   completeSinceMs,
-  steps: z.array(WhyStep).describe('What would happen now, step by step. The last one decides.'),
+  steps: z.array(WhyStep).describe('The checks that would apply now, in order. The last check is decisive.'),
   todo: z.array(ToDo),
   missing,
 });

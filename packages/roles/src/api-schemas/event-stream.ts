@@ -16,28 +16,33 @@ const several = z.union([z.string(), z.array(z.string())]).transform((given) => 
 export const LiveQuery = z.strictObject({
   of: z
     .string()
-    .min(1, 'name a part')
+    .min(1, 'specify at least one part')
     .transform((words) => words.split(','))
     .describe(
-      `What to send, with commas between: \`overview,topics\`. There are ${LivePart.options.join(', ')}. For a part that this server does not know, or that needs another role, \`trouble\` comes once, and the others go on.`,
+      `A comma-separated list of the parts to stream, such as \`overview,topics\`. Available parts: ${LivePart.options.join(', ')}. A part that is unknown or requires another role causes one \`trouble\` event, and the other parts continue.`,
     ),
   open: several
     .pipe(z.array(z.string()).max(200))
     .default([])
-    .describe('For `topics`: each open branch, as `open=garden&open=garden/north`. The first level is always open.'),
-  matching: z.string().max(1024).optional().describe('For `topics`: as for `GET /topics`, in place of `open`.'),
-  sort: z.enum(['name', 'rate']).default('name').describe('For `topics`: which are sent where a branch has too many.'),
+    .describe(
+      'For `topics`: the expanded branches, such as `open=garden&open=garden/north`. The first level is always expanded.',
+    ),
+  matching: z.string().max(1024).optional().describe('For `topics`: same as in `GET /topics`. Replaces `open`.'),
+  sort: z
+    .enum(['name', 'rate'])
+    .default('name')
+    .describe('For `topics`: the sort order, which selects the rows of a branch that exceeds the limit.'),
   name: topicFilter
     .optional()
-    .describe('For `topic` and `messages`: the topic. `messages` also takes a filter with + or #.'),
-  filter: topicFilter.default('#').describe('For `flow`: as for `GET /flow`.'),
-  group: z.stringbool().default(false).describe('For `flow`: as for `GET /flow`.'),
+    .describe('For `topic` and `messages`: the topic name. `messages` also accepts a filter with + or #.'),
+  filter: topicFilter.default('#').describe('For `flow`: same as in `GET /flow`.'),
+  group: z.stringbool().default(false).describe('For `flow`: same as in `GET /flow`.'),
   id: z.string().optional().describe('For `trace`: the id of the trace.'),
 });
 export type LiveQuery = z.input<typeof LiveQuery>;
 
 /** `POST /live/pong`: confirms that the reader of a stream is alive. */
-export const LivePong = z.strictObject({ id: z.string().max(64).describe('As in the event `ping`.') });
+export const LivePong = z.strictObject({ id: z.string().max(64).describe('The value from the `ping` event.') });
 
 /** The data of each event, by event name. */
 export const LiveEvents = {
@@ -50,24 +55,22 @@ export const LiveEvents = {
    * branches, up to 1,000 per branch and 2,000 in total.
    */
   topics: z.object({
-    items: z.array(TopicRow).describe('Each takes the place of the row with this `path`.'),
-    gone: z.array(z.string()).describe('Paths of rows that are there no more.'),
-    more: z
-      .record(z.string(), z.number())
-      .describe('By branch, how many rows it has beyond those sent. `""`: the first level.'),
+    items: z.array(TopicRow).describe('Each row replaces the row with the same `path`.'),
+    gone: z.array(z.string()).describe('The paths of removed rows.'),
+    more: z.record(z.string(), z.number()).describe('The number of omitted rows per branch. `""` is the first level.'),
     seen: Seen,
   }),
   /** Sent when the topic changes, at most four times a second. */
   topic: Topic,
   /** The topic's messages, up to 100 per second and node. The first event confirms that the nodes are listening. */
   messages: z.object({
-    items: z.array(TopicMessage).describe('The oldest first.'),
-    more: z.number().describe('Messages that came between these and were not sent.'),
+    items: z.array(TopicMessage).describe('Oldest first.'),
+    more: z.number().describe('The number of skipped messages.'),
   }),
   /** Sent once a second. */
   flow: Flow,
   /** New entries, at most four times a second. The first event has the existing entries. */
-  trace: z.object({ items: z.array(TraceEntry).describe('The oldest first.') }),
+  trace: z.object({ items: z.array(TraceEntry).describe('Oldest first.') }),
   /** A part failed and will be retried, or was rejected (see `of`). */
   trouble: ApiError,
   /** Sent while a stream limit is reached. Reply with `POST /live/pong`, or the stream is closed after 15 s. */
@@ -80,4 +83,4 @@ export type LiveEvents = { readonly [Name in keyof typeof LiveEvents]: z.infer<(
 export const LiveStream = z
   .object(LiveEvents)
   .partial()
-  .describe('Each event has the name of one of these fields, and JSON of that field as its data.');
+  .describe('Each event is named after one of these fields, and its data is that field as JSON.');

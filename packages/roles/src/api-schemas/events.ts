@@ -7,18 +7,23 @@ export const EventKind = z.enum(['connected', 'left', 'closed', 'taken over', 'r
 export type EventKind = z.infer<typeof EventKind>;
 
 export const ApiEvent = z.object({
-  id: z.string().describe('Differs between all events of all nodes. An event that grows keeps its id.'),
-  atMs: atMs.describe('When it happened first.'),
-  lastMs: atMs.describe('When it happened last: events of one client, topic and reason within ten seconds are one.'),
-  count: z.number().describe('How often it happened between the two.'),
+  id: z.string().describe('Unique in the cluster. It does not change when the event repeats.'),
+  atMs: atMs.describe('The time of the first occurrence.'),
+  lastMs: atMs.describe(
+    'The time of the last occurrence. Events with the same client, topic and reason within ten seconds are merged.',
+  ),
+  count: z.number().describe('The number of occurrences.'),
   kind: EventKind,
-  node: z.number().describe('The id of the node where it happened.'),
+  node: z.number().describe('The id of the node on which the event occurred.'),
   client: z.string().optional(),
   user: z.string().optional(),
   address: z.string().optional(),
   topic: z.string().optional().describe('A topic, or the filter of a subscription.'),
-  reason: z.string().optional().describe('For programs, such as `queue full`: for a drop the label in the metrics.'),
-  say: z.string().describe('All of it in one sentence.'),
+  reason: z
+    .string()
+    .optional()
+    .describe('A machine-readable reason, such as `queue full`. For a dropped message, it equals the metric label.'),
+  say: z.string().describe('A description of the event.'),
 });
 export type ApiEvent = z.infer<typeof ApiEvent>;
 
@@ -27,21 +32,21 @@ export const EventsQuery = z.strictObject({
   topic: topicFilter.optional().describe('A topic, or a filter with + or #.'),
   kind: EventKind.optional(),
   ...PAGE,
-  after: z.coerce.number().optional().describe('`next` of the answer before: only what happened earlier.'),
+  after: z.coerce.number().optional().describe('`next` from the previous response. Returns only earlier events.'),
 });
 export type EventsQuery = z.input<typeof EventsQuery>;
 
 export const completeSinceMs = atMs
   .optional()
-  .describe('Events before this time may be missing: a node started then, or discarded older events to make room.');
+  .describe('Events before this time may be missing, because a node started then or evicted older events.');
 
 export const Events = z.object({
-  items: z.array(ApiEvent).describe('The newest first.'),
+  items: z.array(ApiEvent).describe('Newest first.'),
   completeSinceMs,
   begins: z
     .array(z.object({ node: z.number(), atMs }))
     .optional()
-    .describe('Nodes that started after the oldest of the items: their earlier events are not known.'),
+    .describe('Nodes that started after the oldest item. Their earlier events are not available.'),
   next,
   missing,
 });

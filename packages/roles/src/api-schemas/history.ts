@@ -10,26 +10,33 @@ export const HistoryQuery = z.strictObject({
     .union([z.string(), z.array(z.string())])
     .transform((given) => [given].flat())
     .default([])
-    .describe('Of a JSON payload: the names that lead to the number, as `field=soil&field=moisture`.'),
-  since: z.coerce.number().int().min(0).describe('From this time on, in milliseconds since 1970.'),
+    .describe('The path of a numeric field in a JSON payload, such as `field=soil&field=moisture`.'),
+  since: z.coerce.number().int().min(0).describe('The start time, in milliseconds since the Unix epoch.'),
 });
 export type HistoryQuery = z.input<typeof HistoryQuery>;
 
 export const HistoryPoint = z.object({
-  atMs: atMs.describe('When the first of its messages was published.'),
-  value: z.number().describe('The mean of its messages.'),
+  atMs: atMs.describe('The publish time of the first message in the interval.'),
+  value: z.number().describe('The mean value in the interval.'),
   least: z.number(),
   most: z.number(),
 });
 export type HistoryPoint = z.infer<typeof HistoryPoint>;
 
 export const TopicHistory = z.object({
-  points: z.array(HistoryPoint).describe('500 at most, the oldest first. Each stands for an equal part of the time.'),
-  messages: z.number().describe('How many messages they are made of.'),
+  points: z
+    .array(HistoryPoint)
+    .describe('Up to 500 points, oldest first. Each point covers an interval of equal length.'),
+  messages: z.number().describe('The number of messages that the points aggregate.'),
   sinceMs: atMs
     .optional()
-    .describe('No stream keeps the topic: the nodes remember the number since then, because somebody asked for it.'),
-  isSampled: z.boolean().optional().describe('Messages came faster than the nodes read them: peaks may be missing.'),
-  untilMs: atMs.optional().describe('There are more messages than one answer reads: it ends at this time.'),
+    .describe(
+      'Present if no stream stores the topic. The nodes have recorded the value in memory since this time, when it was first requested.',
+    ),
+  isSampled: z
+    .boolean()
+    .optional()
+    .describe('Messages were sampled because the rate was too high. Peaks may be missing.'),
+  untilMs: atMs.optional().describe('The response reached its message limit and ends at this time.'),
 });
 export type TopicHistory = z.infer<typeof TopicHistory>;

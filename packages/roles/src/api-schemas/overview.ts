@@ -4,50 +4,52 @@ import * as z from 'zod';
 import { atMs, missing, ToDo } from './fields.js';
 
 export const Problem = z.object({
-  id: z.string().describe('Stays equal while the problem lasts, such as `node-3-silent`.'),
-  grave: z.boolean().describe('The cluster is in trouble, and not only one client.'),
-  say: z.string().describe('What is wrong, without a full stop: "Node 3 is silent". Pages add since when.'),
-  more: z.string().optional().describe('What follows from it.'),
-  sinceMs: atMs.optional().describe('Since when, where that is known.'),
-  atMs: atMs.optional().describe('When it happened, for a problem that is an event and not a state.'),
-  todo: z.array(ToDo).describe('What to do, in this order.'),
-  client: z.string().optional().describe('The client that it is about.'),
-  topic: z.string().optional().describe('The topic that it is about.'),
+  id: z.string().describe('An id that is stable while the problem lasts, such as `node-3-silent`.'),
+  grave: z.boolean().describe('The problem affects the cluster, not only one client.'),
+  say: z
+    .string()
+    .describe('A summary without a full stop: "Node 3 is unreachable". The dashboard appends the start time.'),
+  more: z.string().optional().describe('The consequences of the problem.'),
+  sinceMs: atMs.optional().describe('The start time, if known.'),
+  atMs: atMs.optional().describe('The time of occurrence, if the problem is an event rather than a state.'),
+  todo: z.array(ToDo).describe('The recommended actions, in order.'),
+  client: z.string().optional().describe('The affected client.'),
+  topic: z.string().optional().describe('The affected topic.'),
 });
 export type Problem = z.infer<typeof Problem>;
 
 /** Totals over all responding nodes. `null` means unknown. */
 export const Figures = z.object({
-  clients: z.number().nullable().describe('Clients that are connected.'),
-  in: z.number().nullable().describe('Messages that clients publish, a second.'),
-  out: z.number().nullable().describe('Messages that clients get, a second.'),
-  ackMs: z
-    .number()
-    .nullable()
-    .describe('From a message of QoS 1 or 2 to its acknowledgement, in milliseconds, as a mean.'),
+  clients: z.number().nullable().describe('The number of connected clients.'),
+  in: z.number().nullable().describe('Messages published by clients per second.'),
+  out: z.number().nullable().describe('Messages delivered to clients per second.'),
+  ackMs: z.number().nullable().describe('The mean acknowledgement latency of QoS 1 and 2 messages, in milliseconds.'),
 });
 export type Figures = z.infer<typeof Figures>;
 
 export const NodeRow = z.object({
   node: z.number().describe('The id of the node.'),
-  isReady: z.boolean().describe('It does all that its roles ask for.'),
-  state: z.string().describe('`ready`, or in words why it is not.'),
-  sinceMs: atMs.optional().describe('Silent since then, where that is known.'),
+  isReady: z.boolean().describe('The node is ready in all of its roles.'),
+  state: z.string().describe('`ready`, or the reason why the node is not ready.'),
+  sinceMs: atMs.optional().describe('The time at which the node became unreachable, if known.'),
   roles: z.array(z.string()),
   version: z.string().optional(),
-  clients: z.number().optional().describe('Connected to this node. Not there where the node does not answer.'),
-  diskUsed: z.number().optional().describe('The part of its disk that is full, from 0 to 1.'),
-  isDrained: z.boolean().optional().describe('An operator had it send its clients to the others, and it takes none.'),
+  clients: z
+    .number()
+    .optional()
+    .describe('The number of clients connected to this node. Absent if the node does not respond.'),
+  diskUsed: z.number().optional().describe('The disk usage, from 0 to 1.'),
+  isDrained: z.boolean().optional().describe('An operator has drained the node, and it refuses new connections.'),
 });
 export type NodeRow = z.infer<typeof NodeRow>;
 
 /** The current values. The live stream sends them once a second. */
 export const OverviewNow = z.object({
-  atMs: atMs.describe('When these numbers were true.'),
-  problems: z.array(Problem).describe('The gravest first. Empty when all is well.'),
+  atMs: atMs.describe('The time of the measurement.'),
+  problems: z.array(Problem).describe('Most severe first. Empty if the cluster is healthy.'),
   now: Figures,
-  away: z.number().describe('Clients that are not connected and have a session.'),
-  nodes: z.array(NodeRow).describe('All nodes, also those that do not answer, by their id.'),
+  away: z.number().describe('The number of offline sessions.'),
+  nodes: z.array(NodeRow).describe('All nodes, including unreachable ones, sorted by id.'),
   missing,
 });
 export type OverviewNow = z.infer<typeof OverviewNow>;
@@ -56,22 +58,22 @@ export const OverviewQuery = z.strictObject({
   history: z
     .enum(['15min', 'day'])
     .default('15min')
-    .describe('How far the numbers reach back: 15 minutes in steps of 5 seconds, or a day in steps of 5 minutes.'),
+    .describe('The time range: 15 minutes in steps of 5 seconds, or one day in steps of 5 minutes.'),
 });
 export type OverviewQuery = z.input<typeof OverviewQuery>;
 
 export const Overview = OverviewNow.extend({
-  answeredBy: z.number().describe('The id of the node that answered.'),
+  answeredBy: z.number().describe('The id of the responding node.'),
   cluster: z.string().describe('The name of the cluster.'),
-  mqtt: z.array(z.string()).describe('Where clients connect: `mqtt://127.0.0.1:1883`.'),
-  anonymous: z.string().describe('Who may connect, in words.'),
+  mqtt: z.array(z.string()).describe('The listener URLs, such as `mqtt://127.0.0.1:1883`.'),
+  anonymous: z.string().describe('A description of the authentication policy.'),
   history: z.object({
     everyMs: z.number().describe('The time between two points, in milliseconds.'),
     endMs: atMs.describe('The time of the last point.'),
-    points: z.array(Figures).describe('The oldest first.'),
+    points: z.array(Figures).describe('Oldest first.'),
     begins: z
       .array(z.object({ node: z.number(), atMs }))
-      .describe('Nodes that have started since, and have numbers only from this time on.'),
+      .describe('Nodes that started within the range, with the time of their first data.'),
   }),
 });
 export type Overview = z.infer<typeof Overview>;

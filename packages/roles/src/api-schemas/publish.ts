@@ -15,20 +15,17 @@ const HALF_CHARACTER = 'contains half of a surrogate pair, which UTF-8 cannot en
 export const PublishRequest = z.strictObject({
   topic: z
     .string()
-    .regex(/^[^+#\0]+$/, 'a message needs a topic without + and #, which are for subscriptions')
+    .regex(/^[^+#\0]+$/, 'a topic name must not contain the wildcards + and #')
     .refine(isWellFormed, HALF_CHARACTER)
-    .describe('Without + and #.'),
+    .describe('A topic name, without + and #.'),
   text: z.string().refine(isWellFormed, HALF_CHARACTER).default('').describe('The payload as text.'),
   base64: z
     .string()
     .refine(isBase64, 'is not Base64: send plain text as `text`')
     .optional()
-    .describe('The payload in Base64, in place of `text`.'),
+    .describe('The payload in Base64, instead of `text`.'),
   qos: qos.default(1),
-  retain: z
-    .boolean()
-    .default(false)
-    .describe('Also for who subscribes later. An empty payload removes what is retained.'),
+  retain: z.boolean().default(false).describe('The retain flag. An empty payload deletes the retained message.'),
 });
 export type PublishRequest = z.input<typeof PublishRequest>;
 
@@ -37,7 +34,7 @@ export const Outcome = z.enum(['got', 'will', 'not']);
 export type Outcome = z.infer<typeof Outcome>;
 
 export const Published = z.object({
-  say: z.string().describe('"2 clients got it, 1 will get it, 1 did not."'),
+  say: z.string().describe('A summary: "Delivered to 2 clients, queued for 1, dropped for 1."'),
   got: z.number(),
   will: z.number(),
   not: z.number(),
@@ -45,12 +42,14 @@ export const Published = z.object({
     .array(
       z.object({
         client: z.string(),
-        node: z.number().describe('The id of the node that has its connection or its session.'),
+        node: z.number().describe('The id of the node that owns the connection or session.'),
         outcome: Outcome,
-        reason: z.string().optional().describe('Why it waits, or does not get it: "its queue is full".'),
+        reason: z.string().optional().describe('The reason why the message is queued or dropped: "its queue is full".'),
       }),
     )
-    .describe('Those who do not get it first. 100 at most; `got`, `will` and `not` count all.'),
+    .describe(
+      'Up to 100 subscribers, starting with those that do not receive the message. `got`, `will` and `not` count all subscribers.',
+    ),
   missing,
 });
 export type Published = z.infer<typeof Published>;

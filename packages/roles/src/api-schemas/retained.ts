@@ -10,10 +10,10 @@ export type RetainedQuery = z.input<typeof RetainedQuery>;
 
 export const RetainedRow = z.object({
   topic: z.string(),
-  atMs: atMs.describe('When it was published.'),
+  atMs: atMs.describe('The publish time.'),
   qos,
   publisher: z.string().optional(),
-  payload: Payload.describe('1 KiB at most.'),
+  payload: Payload.describe('Truncated to 1 KiB.'),
 });
 export type RetainedRow = z.infer<typeof RetainedRow>;
 
@@ -22,7 +22,7 @@ export const RetainedList = z.object({
   total: z
     .number()
     .describe(
-      'All that match, also those behind `limit`. Messages whose lifetime ended in the last minutes may be among them.',
+      'The number of matches, including those beyond `limit`. It may include messages that expired in the last few minutes.',
     ),
   next,
   missing,
@@ -32,6 +32,10 @@ export type RetainedList = z.infer<typeof RetainedList>;
 /** `DELETE /retained`: deletes all matching messages. */
 export const RemoveRetainedQuery = z.strictObject({
   filter: filter.unwrap(),
-  confirm: z.coerce.number().int().min(0).describe('`total` of the list that was shown: only then they are removed.'),
+  confirm: z.coerce
+    .number()
+    .int()
+    .min(0)
+    .describe('`total` from the list. The messages are removed only if the count still matches.'),
 });
 export type RemoveRetainedQuery = z.input<typeof RemoveRetainedQuery>;

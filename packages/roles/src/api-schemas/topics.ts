@@ -11,12 +11,14 @@ export const TopicsQuery = z.strictObject({
   under: z
     .string()
     .optional()
-    .describe('The branch whose next level is asked for, such as `garden/north`. Without it: the first level.'),
+    .describe('The branch whose children are listed, such as `garden/north`. If omitted, the first level is listed.'),
   matching: z
     .string()
     .max(1024)
     .optional()
-    .describe('Words, or a filter with + or #: whole topics that match, in one list, and not the levels of a branch.'),
+    .describe(
+      'Search words, or a filter with + or #. Returns a flat list of matching topics instead of the children of a branch.',
+    ),
   sort: z.enum(['name', 'rate']).default('name'),
   ...PAGE,
 });
@@ -24,55 +26,59 @@ export type TopicsQuery = z.input<typeof TopicsQuery>;
 
 /** A node of the topic tree: a topic, a branch, or both. */
 export const TopicRow = z.object({
-  path: z.string().describe('The whole name, such as `garden/north/temperature`.'),
-  rate: z.number().describe('Messages a second, of all topics at and below this name.'),
+  path: z.string().describe('The full topic name, such as `garden/north/temperature`.'),
+  rate: z.number().describe('Messages per second on this topic and all its subtopics.'),
   topics: z
     .number()
     .describe(
-      'How many topics there are at and below this name. A topic that several nodes know counts once; above 64 topics the number is an estimate then.',
+      'The number of topics in this subtree, deduplicated across nodes. With several nodes, it is an estimate above 64 topics.',
     ),
-  isBranch: z.boolean().describe('There are topics below this name.'),
+  isBranch: z.boolean().describe('The topic has subtopics.'),
   value: Payload.optional().describe(
-    'The last message of this very topic, 1 KiB at most. Not there for the role view, nor for a mere branch.',
+    'The last message on this exact topic, truncated to 1 KiB. Absent for the role view, and for a branch without messages.',
   ),
-  atMs: atMs.optional().describe('When that message was published. Not there when it was retained from before.'),
-  isRetained: z.boolean().describe('The broker keeps a message of this very topic for who subscribes later.'),
+  atMs: atMs
+    .optional()
+    .describe('The publish time of that message. Absent if it was retained before sampling started.'),
+  isRetained: z.boolean().describe('This exact topic has a retained message.'),
 });
 export type TopicRow = z.infer<typeof TopicRow>;
 
 /** How much of the published traffic the nodes sample. */
 export const Seen = z.object({
-  rate: z.number().describe('Messages a second that clients publish.'),
-  oneOf: z.number().describe('1: each message is looked at. 8: one of eight.'),
+  rate: z.number().describe('Messages published by clients per second.'),
+  oneOf: z.number().describe('The sampling interval: 1 counts every message, 8 counts one in eight.'),
   uncounted: z
     .number()
-    .describe('Topics beyond the bound of the nodes: they are not listed, and their messages count for their branch.'),
+    .describe(
+      'The number of topics beyond the tracking limit. They are not listed, and their messages are counted in their branch.',
+    ),
 });
 export type Seen = z.infer<typeof Seen>;
 
 export const Topics = z.object({ items: z.array(TopicRow), next, seen: Seen, missing });
 export type Topics = z.infer<typeof Topics>;
 
-export const TopicQuery = z.strictObject({ name: z.string().describe('The whole name of a topic, without + and #.') });
+export const TopicQuery = z.strictObject({ name: z.string().describe('A full topic name, without + and #.') });
 export type TopicQuery = z.input<typeof TopicQuery>;
 
 export const TopicMessage = z.object({
-  atMs: atMs.describe('When it was published.'),
-  topic: z.string().optional().describe('In the live stream, for `name` with + or #.'),
-  publisher: z.string().optional().describe('The client id of who published it. Not there when nobody knows it.'),
+  atMs: atMs.describe('The publish time.'),
+  topic: z.string().optional().describe('The topic name. Present in the event stream if `name` contains + or #.'),
+  publisher: z.string().optional().describe('The client id of the publisher, if known.'),
   qos,
-  isRetained: z.boolean().describe('It was published with the wish to be retained.'),
-  payload: Payload.describe('1 MiB at most.'),
-  properties: z.record(z.string(), z.string()).optional().describe('Properties of MQTT 5, as text.'),
+  isRetained: z.boolean().describe('The retain flag of the message.'),
+  payload: Payload.describe('Truncated to 1 MiB.'),
+  properties: z.record(z.string(), z.string()).optional().describe('The MQTT 5 properties, as text.'),
 });
 export type TopicMessage = z.infer<typeof TopicMessage>;
 
 /** Requires the read role. A topic without messages since counting started has neither `last` nor `retained`. */
 export const Topic = z.object({
   name: z.string(),
-  rate: z.number().describe('Messages a second.'),
-  last: TopicMessage.optional().describe('The newest message since the nodes count.'),
-  retained: TopicMessage.optional().describe('What the broker keeps for who subscribes later.'),
+  rate: z.number().describe('Messages per second.'),
+  last: TopicMessage.optional().describe('The latest message since sampling started.'),
+  retained: TopicMessage.optional().describe('The retained message.'),
   missing,
 });
 export type Topic = z.infer<typeof Topic>;
@@ -92,32 +98,37 @@ export const Flow = z.object({
   publishers: z.array(
     z.object({
       client: z.string(),
-      rate: z.number().describe('Messages a second that it publishes here.'),
+      rate: z.number().describe('Messages per second that the client publishes to these topics.'),
       count: z
         .number()
         .optional()
         .describe('With `group`: the number of clients with the prefix in `client`, such as `site07…`.'),
     }),
   ),
-  morePublishers: z.object({ count: z.number(), rate: z.number() }).describe('Those beyond the eight busiest.'),
+  morePublishers: z
+    .object({ count: z.number(), rate: z.number() })
+    .describe('The number of entries beyond the eight busiest.'),
   topics: z.array(z.object({ path: z.string(), rate: z.number() })),
   receivers: z.array(
     z.object({
       client: z.string(),
-      rate: z.number().describe('Messages a second that are for it.'),
+      rate: z.number().describe('Messages per second that are routed to the client.'),
       state: ClientState,
-      say: z.string().optional().describe('The state in words where it is not `now`: "away, 812 wait", "loses 3/s".'),
+      say: z
+        .string()
+        .optional()
+        .describe('A description of the state, unless it is `now`: "offline, 812 queued", "drops 3/s".'),
       waiting: z.number().optional(),
-      isDiscarded: z.boolean().optional().describe('It is offline, and these messages are not queued for it.'),
+      isDiscarded: z.boolean().optional().describe('The client is offline, and these messages are not queued for it.'),
     }),
   ),
   moreReceivers: z.object({ count: z.number(), rate: z.number() }),
   published: z
     .array(z.object({ client: z.string().nullable(), path: z.string(), rate: z.number() }))
-    .describe('The lines on the left. `client` is null for the publishers that `morePublishers` counts.'),
+    .describe('The edges from publishers to topics. `client` is null for the publishers that `morePublishers` counts.'),
   received: z
     .array(z.object({ path: z.string(), client: z.string().nullable(), rate: z.number() }))
-    .describe('The lines on the right. `client` is null for the receivers that `moreReceivers` counts.'),
+    .describe('The edges from topics to receivers. `client` is null for the receivers that `moreReceivers` counts.'),
   missing,
 });
 export type Flow = z.infer<typeof Flow>;

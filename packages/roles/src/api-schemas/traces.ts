@@ -11,11 +11,11 @@ export const BeginTrace = z
   .strictObject({
     of: TraceOf,
     value: z.string().min(1).max(65_535).describe('A client id, a user name, an address, or a topic filter.'),
-    minutes: z.number().min(1).max(60).default(60).describe('The trace ends after so many minutes.'),
-    payloads: z.boolean().default(false).describe('Also keeps the first 1 KiB of each payload.'),
+    minutes: z.number().min(1).max(60).default(60).describe('The duration of the trace in minutes.'),
+    payloads: z.boolean().default(false).describe('Also records the first 1 KiB of each payload.'),
   })
   .refine(({ of, value }) => of !== 'topic' || topicFilter.safeParse(value).success, {
-    ...{ path: ['value'], error: 'this is no topic filter: + is a whole level, and # is the last one' },
+    ...{ path: ['value'], error: 'invalid topic filter: + must occupy an entire level, and # must be the last level' },
   });
 export type BeginTrace = z.input<typeof BeginTrace>;
 
@@ -24,7 +24,7 @@ export const Trace = z.object({
   of: TraceOf,
   value: z.string(),
   payloads: z.boolean(),
-  untilMs: atMs.describe('When it ends by itself.'),
+  untilMs: atMs.describe('The time at which the trace expires.'),
 });
 export type Trace = z.infer<typeof Trace>;
 
@@ -38,18 +38,20 @@ export const TraceQuery = z.strictObject({
   id: z.string(),
   after: z
     .string()
-    .regex(/^(\d+:\d+(,\d+:\d+)*)?$/, 'this is no `next` of an answer')
+    .regex(/^(\d+:\d+(,\d+:\d+)*)?$/, 'must be the `next` value of a previous response')
     .default('')
-    .describe('`next` of the answer before: only what came since.'),
+    .describe('`next` from the previous response. Returns only newer entries.'),
 });
 export type TraceQuery = z.input<typeof TraceQuery>;
 
 export const TraceEntry = z.object({
-  id: z.string().describe('Differs between all entries of all nodes.'),
+  id: z.string().describe('Unique in the cluster.'),
   atMs,
-  node: z.number().describe('The id of the node where it happened.'),
-  way: z.enum(['in', 'out', 'broker']).describe('From the client, to the client, or what the broker did.'),
-  client: z.string().describe('The client id; empty before the client has said it.'),
+  node: z.number().describe('The id of the node that recorded the entry.'),
+  way: z
+    .enum(['in', 'out', 'broker'])
+    .describe('Whether the entry is an inbound packet, an outbound packet or a broker decision.'),
+  client: z.string().describe('The client id; empty before CONNECT is received.'),
   say: z.string().describe('The packet or the decision: "PUBLISH garden/valve, QoS 1, 4 bytes".'),
   topic: z.string().optional(),
   payload: Payload.optional(),
@@ -57,5 +59,5 @@ export const TraceEntry = z.object({
 export type TraceEntry = z.infer<typeof TraceEntry>;
 
 /** `GET /trace`. Each node retains 10,000 entries across all traces, including recently ended traces. */
-export const TraceEntries = z.object({ items: z.array(TraceEntry).describe('The oldest first.'), next, missing });
+export const TraceEntries = z.object({ items: z.array(TraceEntry).describe('Oldest first.'), next, missing });
 export type TraceEntries = z.infer<typeof TraceEntries>;

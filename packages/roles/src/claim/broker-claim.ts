@@ -144,7 +144,7 @@ export class BrokerClaim implements AsyncDisposable {
     const what =
       this.#grant.kind === 'exclusive'
         ? 'another broker has taken over while this one was stalled or could not reach the cluster'
-        : 'the other brokers have taken over from this one, or may have, because it was stalled or could not reach them';
+        : 'its peers have taken over from this broker, or may have, because it was stalled or could not reach them';
     const text =
       describeRollback(cause) ??
       `${what} (${errorMessage(cause)}). Nothing was acknowledged since then; its clients are disconnected`;
@@ -240,7 +240,7 @@ async function standBy<Result extends Grant | undefined>(
       return { why: `cannot check which nodes run a broker: ${errorMessage(error)}`, needs: 'help' };
     });
     if (!isReason(result)) return result;
-    if (result.why !== logged) log[result.needs === 'help' ? 'warn' : 'info'](`${result.why}; this node stands by`);
+    if (result.why !== logged) log[result.needs === 'help' ? 'warn' : 'info'](`${result.why}; this node is on standby`);
     logged = result.why;
     onStandby?.(result);
     await pause(clock, retryMs, signal);

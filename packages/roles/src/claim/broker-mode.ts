@@ -16,7 +16,7 @@ export async function allowsManyBrokers(
   if (!(await isMultiNode(config, meta))) return false;
   const why = loaded.oneBrokerBecause;
   if (why === undefined) return true;
-  log.info({ part: 'broker' }, `one broker at a time serves this cluster, and the other nodes stand by: ${why}`);
+  log.info({ part: 'broker' }, `only one broker is active in this cluster, and the other nodes are on standby: ${why}`);
   return false;
 }
 

@@ -146,13 +146,13 @@ async function wasShared(
 function heldBy(node: number | undefined, current: ClaimRecord, { forAll }: Holder): StandbyReason {
   if (current.many) {
     const why =
-      'the other nodes serve clients together (mqtt.cluster.brokers is "many" there), and this one is to serve alone';
+      'the other nodes run active brokers together (mqtt.cluster.brokers is "many" there), but this node is configured as the only active broker';
     return { why, needs: 'help' };
   }
-  if (current.forAll) return { why: `${nameOf(node)} takes over for all nodes` };
+  if (current.forAll) return { why: `${nameOf(node)} is taking over as the only active broker` };
   const state = forAll
-    ? 'serves this cluster alone, until it is stopped or started again'
-    : 'is the broker of this cluster, of which there is one at a time';
+    ? 'is the only active broker until it stops or restarts'
+    : 'is the active broker of this single-broker cluster';
   return { why: `${nameOf(node)} ${state}`, activeBroker: node };
 }
 

@@ -144,7 +144,7 @@ export class ClusterJoin implements AsyncDisposable {
         for (const { node, misses } of kvs.map(decodeJoinRecord)) {
           if (warned.has(node) || !misses.includes(config.node_id)) continue;
           warned.add(node);
-          const text = `node ${node} stands by, because it does not reach the port for brokers of this node, ${address}: let it through (mqtt.cluster.bind)`;
+          const text = `node ${node} is on standby, because it cannot reach the broker port of this node, ${address}: allow that port in the firewall (mqtt.cluster.bind)`;
           log.warn({ part: 'broker' }, text);
         }
       } catch (error) {
@@ -187,7 +187,7 @@ export class ClusterJoin implements AsyncDisposable {
       const node = Number(key.slice(BROKER_KEYS.brokers.length));
       const other = decodeBroker(node, value);
       if (other === undefined)
-        return { why: `the version of the broker on node ${node} is not known here`, misses: [] };
+        return { why: `the broker version of node ${node} is not supported by this node`, misses: [] };
       peers.set(node, { node, address: other.address, state: 'listed' });
     }
     peers.delete(config.node_id); // the previous instance on this node
@@ -198,7 +198,7 @@ export class ClusterJoin implements AsyncDisposable {
       const taken = other.machine === hostname() && other.listeners.find((listener) => own.includes(listener));
       if (taken)
         return {
-          why: `node ${node}, whose machine has the same name (${hostname()}), is about to listen on ${taken} as well`,
+          why: `node ${node}, which has the same host name (${hostname()}), is also about to listen on ${taken}`,
           misses: [],
         };
     }
@@ -229,16 +229,16 @@ export class ClusterJoin implements AsyncDisposable {
     if (alive.length === 0) return undefined;
     const each = alive.map(({ node, address, error }) => `node ${node} at ${address} (${errorMessage(error)})`);
     const needs = alive.some(({ error }) => isUnknownName(error))
-      ? 'if it runs, set advertise_host there to a name or an address that all nodes know'
-      : "nodes need each other's mqtt.cluster.bind, by default port 1229";
-    const why = `this node does not reach the port for brokers of ${each.join(', ')}: ${needs}`;
+      ? 'if it is running, set its advertise_host to a name or address that all nodes can reach'
+      : 'nodes must be able to reach each other at mqtt.cluster.bind, by default port 1229';
+    const why = `this node cannot reach the broker port of ${each.join(', ')}: ${needs}`;
     return { why, misses: alive.map(({ node }) => node) };
   }
 
   /** Connects to the peer port of a broker. Returns the error, or undefined on success. */
   async #dial({ address }: Pick<Peer, 'address'>): Promise<unknown> {
     try {
-      if (address === this.#deps.address) return new Error('which is the address of this node as well');
+      if (address === this.#deps.address) return new Error('which is also the address of this node');
       const transport = await this.#deps.port.dial(address);
       if (transport === 'refused') return new Error('connection refused');
       transport.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
@@ -266,12 +266,12 @@ async function openPort({ config, tls, log, clock }: JoiningNode): Promise<Broke
   } catch (error) {
     const isTaken = error instanceof Error && 'code' in error && error.code === 'EADDRINUSE';
     if (!isTaken || config.mqtt.cluster.bind !== undefined)
-      throw listenError(error, { what: 'the port for other brokers', address: bind, setting: 'mqtt.cluster.bind' });
+      throw listenError(error, { what: 'the broker port', address: bind, setting: 'mqtt.cluster.bind' });
   }
   const fallback = await open(0);
   log.info(
     { part: 'broker' },
-    `another program listens on ${formatAddress(bind)}, so other brokers reach this one at port ${fallback.port} until it stops. For one that stays, set mqtt.cluster.bind`,
+    `${formatAddress(bind)} is in use by another process, so peers reach this broker at port ${fallback.port} until it stops. For a fixed port, set mqtt.cluster.bind`,
   );
   return fallback;
 }
@@ -294,8 +294,12 @@ async function findUnavailablePort(config: Config): Promise<Blocker | undefined>
       server.listen({ ...bind, exclusive: true }, () => server.close(() => resolve(undefined)));
     });
     if (code !== 'EADDRINUSE' && code !== 'EADDRNOTAVAIL') continue;
-    const state = code === 'EADDRINUSE' ? 'is taken by another program' : 'is no address of this machine now';
-    return { why: `${formatAddress(bind)} (mqtt.listeners.${kind}.bind) ${state}, and other nodes serve`, misses: [] };
+    const state =
+      code === 'EADDRINUSE' ? 'is in use by another process' : 'is currently not an address of this machine';
+    return {
+      why: `${formatAddress(bind)} (mqtt.listeners.${kind}.bind) ${state}, and other nodes are serving clients`,
+      misses: [],
+    };
   }
   return undefined;
 }

@@ -5,6 +5,6 @@ import { RollbackError } from '@robustmq/storage-adapter/external';
 export function describeRollback(error: unknown): string | undefined {
   for (let cause = error; cause instanceof Error; cause = cause.cause)
     if (cause instanceof RollbackError || (cause instanceof MetaError && cause.code === 'FUTURE_REVISION'))
-      return `${cause.message}. The broker restarts, and its clients connect again`;
+      return `${cause.message}. The broker restarts, and its clients must reconnect`;
   return undefined;
 }

@@ -104,7 +104,7 @@ export class UnreachableNodes {
     }
     const byTime = silent.sort((one, other) => other.sinceMs - one.sinceMs);
     for (const { node } of byTime.splice(UNREACHABLE_NODES_MAX)) {
-      log.warn({ node }, `more than ${UNREACHABLE_NODES_MAX} nodes are silent: this one is left out from now on`);
+      log.warn({ node }, `more than ${UNREACHABLE_NODES_MAX} nodes are unreachable: this node is no longer tracked`);
       await meta.delete({ key: EXPECTED_NODES + node }, { signal });
     }
     return byTime

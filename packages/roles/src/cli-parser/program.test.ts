@@ -83,20 +83,23 @@ describe('a command line', () => {
   it('runs list for a group alone, and asks what to do where the group has no list', async () => {
     for (const line of ['users', 'users --set users', '--set users users']) expect(await read(line)).toBe('listed');
     const program = { ...PROGRAM, commands: PROGRAM.commands.slice(0, 2) };
-    await expect(parseCommand(program, ['users'])).rejects.toThrow('say what to do with users: add.');
+    await expect(parseCommand(program, ['users'])).rejects.toThrow('missing subcommand for users: add.');
   });
 
   it.each([
-    ['', 'say what to do: start or users. See tool --help'],
-    ['strat', 'there is no command "strat"; did you mean "start"? See tool --help'],
-    ['quux', 'there is no command "quux", only start, users. See tool --help'],
-    ['users ad ann', 'there is no command "users ad"; did you mean "users add"? See tool users --help'],
+    ['', 'missing command: start or users. See tool --help'],
+    ['strat', 'unknown command "strat"; did you mean "start"? See tool --help'],
+    ['quux', 'unknown command "quux"; available: start, users. See tool --help'],
+    ['users ad ann', 'unknown command "users ad"; did you mean "users add"? See tool users --help'],
     ['start --dta-path x', '"start" has no flag --dta-path; did you mean --data-path? See tool start --help'],
     ['start --data-dir x', '"start" has no flag --data-dir; did you mean --data-path? See tool start --help'],
-    ['--colour red start', '"start" has no flag --colour: a setting is written --set KEY=VALUE. See tool start --help'],
-    ['start --a.b=1', '"start" has no flag --a.b: a setting is written --set a.b=VALUE. See tool start --help'],
-    ['start here', '"here" is too much: start. See tool start --help'],
-    ['start --set a 1', 'there is no = behind --set a: write --set a=1. See tool start --help'],
+    [
+      '--colour red start',
+      '"start" has no flag --colour: to change a setting, use --set KEY=VALUE. See tool start --help',
+    ],
+    ['start --a.b=1', '"start" has no flag --a.b: to change a setting, use --set a.b=VALUE. See tool start --help'],
+    ['start here', 'unexpected argument "here": start. See tool start --help'],
+    ['start --set a 1', 'missing = after --set a: use --set a=1. See tool start --help'],
     ['start --set', '--set needs a value: a setting. See tool start --help'],
     ['start --data-path', '--data-path needs a value: a directory. See tool start --help'],
     ['start --data-path a --data-path b', '--data-path is given more than once'],
@@ -104,7 +107,7 @@ describe('a command line', () => {
     ['users add ann', '<role> is missing: users add <name> <role>. See tool users add --help'],
     ['users add ann boss', '<role> must be reader or writer, not "boss". See tool users add --help'],
     ['users list boss', '<role> must be reader or writer, not "boss". See tool users list --help'],
-    ['users list reader two', '"two" is too much: users list [role]. See tool users list --help'],
+    ['users list reader two', 'unexpected argument "two": users list [role]. See tool users list --help'],
     ['users add ann reader --level high', '--level must be a number'],
   ])('that is "%s" is refused in words that help', async (line, message) => {
     await expect(read(line)).rejects.toMatchObject({ code: 'USAGE', message });

@@ -98,7 +98,7 @@ export async function parseCommand<Result>(
       });
   }
   await withExamples(parser, program, { name, whole })
-    .completion('completion', 'print a script for bash or zsh that completes commands and flags')
+    .completion('completion', 'print a shell completion script for bash or zsh')
     .wrap(columns())
     .demandCommand(1)
     .strict()

@@ -22,12 +22,12 @@ export function explainUsageError(program: KnownCommands, argv: readonly string[
   const typed = splitArguments(argv, Object.assign({}, ...program.commands.map(({ flags }) => flags)));
   const [first, second] = typed.words;
   const firstWords = [...new Set(program.commands.map((command) => wordOf(command, 0)))];
-  if (first === undefined) return withHelpHint(program, `say what to do: ${listOf(firstWords)}`);
+  if (first === undefined) return withHelpHint(program, `missing command: ${listOf(firstWords)}`);
   if (!firstWords.includes(first)) return unknownCommand(program, first, { among: firstWords });
   const isGroup = program.groups[first] !== undefined;
   if (isGroup) {
     const among = program.commands.filter((one) => wordOf(one, 0) === first).map((one) => wordOf(one, 1));
-    if (second === undefined) return withHelpHint(program, `say what to do with ${first}: ${listOf(among)}`, first);
+    if (second === undefined) return withHelpHint(program, `missing subcommand for ${first}: ${listOf(among)}`, first);
     if (!among.includes(second)) return unknownCommand(program, second, { among, group: first });
   }
   const name = isGroup ? `${first} ${second}` : first;
@@ -66,8 +66,8 @@ function unknownCommand(
 ): string {
   const within = group === undefined ? '' : `${group} `;
   const nearest = nearestWord(word, among);
-  const hint = nearest === undefined ? `, only ${among.join(', ')}` : `; did you mean "${within}${nearest}"?`;
-  return withHelpHint(program, `there is no command "${within}${word}"${hint}`, group);
+  const hint = nearest === undefined ? `; available: ${among.join(', ')}` : `; did you mean "${within}${nearest}"?`;
+  return withHelpHint(program, `unknown command "${within}${word}"${hint}`, group);
 }
 
 function unknownFlag({ typed: whole, flags }: KnownCommand, { flags: given }: SplitArguments): string | undefined {
@@ -77,7 +77,7 @@ function unknownFlag({ typed: whole, flags }: KnownCommand, { flags: given }: Sp
   const [firstPart] = unknown.split('-');
   const nearest = nearestWord(unknown, ['help', ...known]) ?? known.find((flag) => flag.startsWith(`${firstPart}-`));
   const asSetting =
-    'set' in flags ? `: a setting is written --set ${unknown.includes('.') ? unknown : 'KEY'}=VALUE` : '';
+    'set' in flags ? `: to change a setting, use --set ${unknown.includes('.') ? unknown : 'KEY'}=VALUE` : '';
   const hint = nearest === undefined ? asSetting : `; did you mean --${nearest}?`;
   return `"${whole.replace(/ <.*/, '')}" has no flag ${unknown.length === 1 ? '-' : '--'}${unknown}${hint}`;
 }
@@ -87,7 +87,7 @@ function missingEquals(argv: readonly string[]): string | undefined {
   const at = argv.findIndex((word, i) => word === '--set' && argv[i + 1]?.includes('=') === false);
   const [key, value] = argv.slice(at + 1, at + 3);
   const isSeparate = at !== -1 && value !== undefined && !value.startsWith('-');
-  return isSeparate ? `there is no = behind --set ${key}: write --set ${key}=${value}` : undefined;
+  return isSeparate ? `missing = after --set ${key}: use --set ${key}=${value}` : undefined;
 }
 
 /** Detects too few or too many arguments. */
@@ -97,7 +97,7 @@ function wrongArgumentCount({ typed: whole }: KnownCommand, given: readonly stri
   const missing = needed.slice(given.length);
   if (missing.length > 0) return `${missing.join(' and ')} ${missing.length === 1 ? 'is' : 'are'} missing: ${whole}`;
   const extra = given[needed.length + optional.length];
-  return extra === undefined || whole.includes('..>') ? undefined : `"${extra}" is too much: ${whole}`;
+  return extra === undefined || whole.includes('..>') ? undefined : `unexpected argument "${extra}": ${whole}`;
 }
 
 /** Rewords the remaining parser messages, which concern values. */

@@ -7,10 +7,10 @@ import type { AccessFlags, AccessHandler } from './access-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 
 export const ACCESS_GROUPS = {
-  users: 'who may log in, on every node of a running cluster',
-  acl: 'what clients may do, on every node of a running cluster',
-  bans: 'who may not connect, on every node of a running cluster',
-  losses: 'what the broker found damaged for good, until you confirm that you have seen it',
+  users: 'manage the users of a running cluster',
+  acl: 'manage the access rules of a running cluster',
+  bans: 'manage the bans of a running cluster',
+  losses: 'list and confirm data losses that the broker has detected',
 };
 
 type Run = (work: AccessHandler) => (flags: ConfigFlags & AccessFlags) => Promise<ExitCode>;
@@ -28,33 +28,36 @@ function userCommands(run: Run): Command<Promise<ExitCode>>[] {
   return [
     command({
       typed: 'users add <name>',
-      about: 'add a user, or change its password; the password is asked for, or read from the standard input',
+      about: 'add a user or change its password; prompts for the password, or reads it from standard input',
       args,
       flags: {
         ...flags,
         'without-scram': {
           type: 'boolean',
-          describe: 'keep the scrypt hash only: no SCRAM-SHA-256 for this user',
+          describe: 'store only the scrypt hash, which disables SCRAM-SHA-256 for this user',
         },
         role: {
           type: 'string',
           choices: ROLES,
-          describe: 'what the user may do in the dashboard; without this flag it stays as it is',
+          describe: "the user's dashboard role; unchanged if omitted",
         },
       },
       examples: [
-        { typed: 'users add ann', does: 'asks for the password, twice' },
-        { typed: 'users add ann < password.txt', does: 'reads it from the first line of a file' },
-        { typed: 'users add ann --role operate', does: 'ann may also log in to the dashboard, and operate the broker' },
+        { typed: 'users add ann', does: 'prompt for the password twice' },
+        { typed: 'users add ann < password.txt', does: 'read the password from the first line of a file' },
+        { typed: 'users add ann --role operate', does: 'also allow ann to operate the broker from the dashboard' },
       ],
       run: run(async (...given) => (await import('./access-commands.js')).addUser(...given)),
     }),
     command({
       typed: 'users remove <name>',
-      about: 'remove a user, and close its connections on every node',
+      about: 'remove a user and close its connections on all nodes',
       args,
-      flags: { ...flags, 'keep-connections': { type: 'boolean', describe: 'leave open connections of the user open' } },
-      examples: [{ typed: 'users remove ann', does: 'disconnects ann, who cannot log in any more' }],
+      flags: {
+        ...flags,
+        'keep-connections': { type: 'boolean', describe: 'do not close the connections of the user' },
+      },
+      examples: [{ typed: 'users remove ann', does: 'remove and disconnect ann' }],
       run: run(async (...given) => (await import('./access-commands.js')).removeUser(...given)),
     }),
     command({
@@ -62,7 +65,7 @@ function userCommands(run: Run): Command<Promise<ExitCode>>[] {
       about: 'list users',
       args: {},
       flags: listFlags,
-      examples: [{ typed: 'users list', does: 'one name a line' }],
+      examples: [{ typed: 'users list', does: 'print one name per line' }],
       run: run(async (...given) => (await import('./access-commands.js')).listUsers(...given)),
     }),
   ];
@@ -72,12 +75,12 @@ function ruleCommands(run: Run): Command<Promise<ExitCode>>[] {
   const name = {
     type: 'string',
     demandOption: true,
-    describe: 'a name for the rules; names count in their order',
+    describe: 'the name of the rule set; sets are evaluated in name order',
   } as const;
   return [
     command({
       typed: 'acl set <name> <rules..>',
-      about: 'replace the rules of that name',
+      about: 'create or replace a rule set',
       args: {
         name,
         rules: {
@@ -89,25 +92,28 @@ function ruleCommands(run: Run): Command<Promise<ExitCode>>[] {
       },
       flags,
       examples: [
-        { typed: "acl set 10-ann 'allow all user=ann #'", does: 'one user may do everything' },
-        { typed: "acl set 20-rest 'allow subscribe news/#' 'deny all #'", does: 'all others may only read news' },
+        { typed: "acl set 10-ann 'allow all user=ann #'", does: 'give one user full access' },
+        {
+          typed: "acl set 20-rest 'allow subscribe news/#' 'deny all #'",
+          does: 'allow all other clients to read only news/#',
+        },
       ],
       run: run(async (...given) => (await import('./access-commands.js')).setRules(...given)),
     }),
     command({
       typed: 'acl remove <name>',
-      about: 'remove the rules of that name',
+      about: 'remove a rule set',
       args: { name },
       flags,
-      examples: [{ typed: 'acl remove 10-ann', does: 'the rules of other names stay' }],
+      examples: [{ typed: 'acl remove 10-ann', does: 'remove only this set' }],
       run: run(async (...given) => (await import('./access-commands.js')).removeRules(...given)),
     }),
     command({
       typed: 'acl list',
-      about: 'list rules in their order',
+      about: 'list rules in evaluation order',
       args: {},
       flags: listFlags,
-      examples: [{ typed: 'acl list', does: 'the first rule that fits decides' }],
+      examples: [{ typed: 'acl list', does: 'list all rules; the first match applies' }],
       run: run(async (...given) => (await import('./access-commands.js')).listRules(...given)),
     }),
   ];
@@ -115,7 +121,7 @@ function ruleCommands(run: Run): Command<Promise<ExitCode>>[] {
 
 function banCommands(run: Run): Command<Promise<ExitCode>>[] {
   const args = {
-    kind: { choices: BAN_KINDS, demandOption: true, describe: 'what is banned' },
+    kind: { choices: BAN_KINDS, demandOption: true, describe: 'the kind of value to ban' },
     value: {
       type: 'string',
       demandOption: true,
@@ -125,25 +131,25 @@ function banCommands(run: Run): Command<Promise<ExitCode>>[] {
   return [
     command({
       typed: 'bans add <kind> <value>',
-      about: 'ban, and send away who is connected',
+      about: 'add a ban and disconnect matching clients',
       args,
       flags: {
         ...flags,
-        for: { type: 'string', describe: 'how long, as in 90s, 10m, 12h or 30d; for good without it' },
-        reason: { type: 'string', describe: 'why, for the log and the list' },
+        for: { type: 'string', describe: 'the duration, such as 90s, 10m, 12h or 30d; permanent if omitted' },
+        reason: { type: 'string', describe: 'the reason, shown in the log and in the list' },
       },
       examples: [
-        { typed: 'bans add client press-4 --for 12h', does: 'by client id, for a time' },
-        { typed: 'bans add address 10.0.0.0/8 --reason scanner', does: 'a whole network, for good' },
+        { typed: 'bans add client press-4 --for 12h', does: 'ban a client id for 12 hours' },
+        { typed: 'bans add address 10.0.0.0/8 --reason scanner', does: 'ban a network permanently' },
       ],
       run: run(async (...given) => (await import('./ban-commands.js')).addBan(...given)),
     }),
     command({
       typed: 'bans remove <kind> <value>',
-      about: 'lift a ban',
+      about: 'remove a ban',
       args,
       flags,
-      examples: [{ typed: 'bans remove client press-4', does: 'it may connect again' }],
+      examples: [{ typed: 'bans remove client press-4', does: 'allow the client to connect again' }],
       run: run(async (...given) => (await import('./ban-commands.js')).removeBan(...given)),
     }),
     command({
@@ -151,7 +157,7 @@ function banCommands(run: Run): Command<Promise<ExitCode>>[] {
       about: 'list bans',
       args: {},
       flags: listFlags,
-      examples: [{ typed: 'bans list', does: 'with their end and reason' }],
+      examples: [{ typed: 'bans list', does: 'show each ban with its expiry and reason' }],
       run: run(async (...given) => (await import('./ban-commands.js')).listBans(...given)),
     }),
   ];
@@ -161,18 +167,18 @@ function lossCommands(run: Run): Command<Promise<ExitCode>>[] {
   return [
     command({
       typed: 'losses list',
-      about: 'list what nobody has confirmed',
+      about: 'list unconfirmed losses',
       args: {},
       flags: listFlags,
-      examples: [{ typed: 'losses list', does: 'messages and sessions that were damaged' }],
+      examples: [{ typed: 'losses list', does: 'show lost messages and sessions' }],
       run: run(async (...given) => (await import('./losses-commands.js')).listLosses(...given)),
     }),
     command({
       typed: 'losses confirm',
-      about: 'confirm all of it: health and metrics are silent again',
+      about: 'confirm all losses, which clears the health warning and the metric',
       args: {},
       flags,
-      examples: [{ typed: 'losses confirm', does: 'after you have read the list' }],
+      examples: [{ typed: 'losses confirm', does: 'confirm after reviewing the list' }],
       run: run(async (...given) => (await import('./losses-commands.js')).confirmLosses(...given)),
     }),
   ];

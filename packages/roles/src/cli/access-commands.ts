@@ -50,7 +50,7 @@ export async function addUser(
     () => passwordSet(name, role),
     (store) => store.setUser(name, password, options),
   );
-  terminal.print(`${name} may log in, on every node`);
+  terminal.print(`user ${name} saved on all nodes`);
   const warning = (await configuredUserWarning(config.mqtt.auth, name)) ?? nameWarning(name);
   if (warning !== undefined) terminal.remark(`warning: ${warning}`);
   return EXIT_CODES.ok;
@@ -68,8 +68,8 @@ export async function removeUser(
   );
   const warning = await configuredUserWarning(config.mqtt.auth, name);
   const isKept = keepConnections === true || warning !== undefined;
-  const connections = isKept ? 'its connections stay open' : 'its connections are closed on every node';
-  print(outcome === 'removed' ? `${name} is removed; ${connections}` : `there is no user "${name}"`);
+  const connections = isKept ? 'its connections stay open' : 'its connections are closed on all nodes';
+  print(outcome === 'removed' ? `user ${name} removed; ${connections}` : `user "${name}" not found`);
   if (warning !== undefined) remark(`warning: ${warning}`);
   return EXIT_CODES.ok;
 }
@@ -84,14 +84,14 @@ export async function listUsers(
     ...{ json, print },
     format: ({ name, scram, role }) => `${name}${role ? ` (role ${role})` : ''}${SCRAM_NOTES[scram]}`,
   });
-  if (users.length === 0) remark('no users: `users add NAME` adds one');
+  if (users.length === 0) remark('no users; add one with `users add NAME`');
   return EXIT_CODES.ok;
 }
 
 const SCRAM_NOTES: Readonly<Record<User['scram'], string>> = {
   kept: '',
   none: ' (without SCRAM-SHA-256)',
-  'not yet': ' (SCRAM-SHA-256 after the next login with the password, or after "users add")',
+  'not yet': ' (SCRAM-SHA-256 is enabled by the next password authentication, or by "users add")',
 };
 
 export async function setRules(
@@ -107,7 +107,7 @@ export async function setRules(
       return await store.ruleWarnings(config.mqtt.acl.rules, { name, rules });
     },
   );
-  print(`${name}: ${rules.length} ${rules.length === 1 ? 'rule is' : 'rules are'} in force, on every node`);
+  print(`${name}: ${rules.length} ${rules.length === 1 ? 'rule' : 'rules'} applied on all nodes`);
   for (const warning of warnings) remark(`warning: ${warning}`);
   return EXIT_CODES.ok;
 }
@@ -122,7 +122,7 @@ export async function removeRules(
     (found) => (found === 'removed' ? rulesRemoved(name) : undefined),
     (store) => store.removeRules(name),
   );
-  print(outcome === 'removed' ? `${name} is removed` : `there are no rules "${name}"`);
+  print(outcome === 'removed' ? `rule set ${name} removed` : `rule set "${name}" not found`);
   return EXIT_CODES.ok;
 }
 
@@ -135,7 +135,7 @@ export async function listRules(
     rules.map((rule) => ({ name, rule })),
   );
   printList(all, { json, print, format: ({ name, rule }) => `${name}: ${rule}` });
-  if (all.length === 0) remark('no rules in the metadata; those of the configuration are in mqtt.acl.rules');
+  if (all.length === 0) remark('no rules in the metadata; see mqtt.acl.rules for rules in the configuration');
   return EXIT_CODES.ok;
 }
 
@@ -161,7 +161,7 @@ async function readPassword(input: AccessTerminal['input']): Promise<string> {
   }
   if (chunks.length === 0) throw noPassword();
   try {
-    return decodeText(Buffer.concat(chunks), 'the standard input').split(/\r?\n/)[0] ?? '';
+    return decodeText(Buffer.concat(chunks), 'standard input').split(/\r?\n/)[0] ?? '';
   } catch (error) {
     throw new RuntimeError('USAGE', errorMessage(error), { cause: error });
   }
@@ -181,12 +181,12 @@ async function promptPasswordTwice(input: AccessTerminal['input']): Promise<stri
   };
   try {
     const password = await ask('password: ');
-    if (password !== (await ask('again: ')))
-      throw new RuntimeError('USAGE', 'the two passwords differ: nothing was changed');
+    if (password !== (await ask('repeat password: ')))
+      throw new RuntimeError('USAGE', 'the passwords do not match; nothing was changed');
     return password;
   } finally {
     lines.close();
   }
 }
 
-const noPassword = () => new RuntimeError('USAGE', 'no password on the standard input: one line of it');
+const noPassword = () => new RuntimeError('USAGE', 'no password on standard input: expected one line');

@@ -15,13 +15,13 @@ type TryFlags = ConfigFlags & {
 export function tryRulesCommand(run: (flags: TryFlags) => Promise<ExitCode>): Command<Promise<ExitCode>> {
   return command({
     typed: 'acl try <name> [rules..]',
-    about: 'say which clients `acl set` would stop or let in; without rules, which ones `acl remove` would',
+    about: 'dry run: show which clients `acl set` would deny or allow; without rules, show the effect of `acl remove`',
     args: {
-      name: { type: 'string', demandOption: true, describe: 'as for acl set' },
-      rules: { type: 'string', array: true, describe: 'as for acl set' },
+      name: { type: 'string', demandOption: true, describe: 'same as for acl set' },
+      rules: { type: 'string', array: true, describe: 'same as for acl set' },
     },
     flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
-    examples: [{ typed: "acl try 05-secret 'deny all secret/#'", does: 'changes nothing' }],
+    examples: [{ typed: "acl try 05-secret 'deny all secret/#'", does: 'preview the rule without applying it' }],
     run,
   });
 }

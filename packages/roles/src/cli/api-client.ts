@@ -34,7 +34,7 @@ export interface Api {
 /** Logs in for a command that sends several requests. Errors: as for callApi(). */
 export async function logInToApi(loaded: LoadedConfig): Promise<Api> {
   if (loaded.config.http.login === 'off')
-    throw new RuntimeError('USAGE', 'http.login is "off": this server has no dashboard, and nobody who could answer');
+    throw new RuntimeError('USAGE', 'http.login is "off", so this server has no dashboard or HTTP API');
   const address = await httpAddress(loaded);
   const { newCode } = await import('../http-api/logins.js');
   const code = await withMetadata(await withRunningAddresses(loaded), newCode);
@@ -73,7 +73,9 @@ async function* listen(
   } catch (error) {
     if (signal.aborted) return;
     if (error instanceof RuntimeError) throw error;
-    throw new RuntimeError('NO_ANSWER', `the server has gone: ${errorMessage(error)}`, { cause: error });
+    throw new RuntimeError('NO_ANSWER', `the connection to the server was lost: ${errorMessage(error)}`, {
+      cause: error,
+    });
   }
 }
 
@@ -100,7 +102,7 @@ async function send(address: Address, { method, path, body }: ApiRequest, cookie
   } catch (error) {
     if (error instanceof RuntimeError) throw error;
     const why = limit.signal.aborted ? `no response within ${CLUSTER_RESPONSE_MS_MAX} ms` : errorMessage(error);
-    throw new RuntimeError('NO_ANSWER', `the server does not answer: ${why}`, { cause: error });
+    throw new RuntimeError('NO_ANSWER', `the server does not respond: ${why}`, { cause: error });
   } finally {
     limit.end();
   }

@@ -24,18 +24,18 @@ export function auditReloadCommands(run: Run): Command<Promise<ExitCode>>[] {
   return [
     command({
       typed: 'audit',
-      about: `say who has changed what, in the dashboard or with a command: the last ${LISTED_MAX} changes`,
+      about: `show the audit log: the last ${LISTED_MAX} changes made in the dashboard or on the command line`,
       args: {},
-      flags: { ...CONFIG_FLAGS, json: { type: 'boolean', describe: 'as JSON, for programs' } },
-      examples: [{ typed: 'audit', does: 'users, rules, bans and nodes; the newest last' }],
+      flags: { ...CONFIG_FLAGS, json: { type: 'boolean', describe: 'print JSON' } },
+      examples: [{ typed: 'audit', does: 'show changes to users, rules, bans and nodes, oldest first' }],
       run: run(listChanges),
     }),
     command({
       typed: 'reload',
-      about: 'have the server read its configuration again, and say what has changed and what waits for a restart',
+      about: 'reload the configuration, and report which changes were applied and which require a restart',
       args: {},
       flags: CONFIG_FLAGS,
-      examples: [{ typed: 'reload', does: 'ends with 78, and changes nothing, where the configuration is wrong' }],
+      examples: [{ typed: 'reload', does: 'exits with 78 and changes nothing if the configuration is invalid' }],
       run: run(reload),
     }),
   ];
@@ -47,7 +47,7 @@ const listChanges: Handler = async (loaded, { json }, { print, remark }) => {
   );
   if (json) print(JSON.stringify(changes, undefined, 2));
   else for (const change of changes.toReversed()) print(formatChange(change));
-  if (changes.length === 0) remark('nobody has changed anything yet');
+  if (changes.length === 0) remark('the audit log is empty');
   return EXIT_CODES.ok;
 };
 

@@ -8,8 +8,8 @@ it('a ban whose end has passed by the clock of this machine is listed all the sa
   const ban = { kind: 'client', value: 'press-4', untilMs, reason: 'spam' } as const;
   const until = 'client press-4 is banned until 2026-01-01T00:00:00.000Z';
   expect(formatBan(ban, untilMs - 1)).toBe(`${until}: spam`);
-  expect(formatBan(ban, untilMs)).toBe(`${until}, which is over by the clock of this machine: spam`);
-  expect(formatBan({ ...ban, untilMs: undefined }, untilMs)).toBe('client press-4 is banned for good: spam');
+  expect(formatBan(ban, untilMs)).toBe(`${until}, expired according to the clock of this machine: spam`);
+  expect(formatBan({ ...ban, untilMs: undefined }, untilMs)).toBe('client press-4 is banned permanently: spam');
 });
 
 it('bans are listed as JSON for programs, also when there are none, and in a line each for people', () => {
@@ -19,7 +19,7 @@ it('bans are listed as JSON for programs, also when there are none, and in a lin
     printList(bans, { json, print: (line) => lines.push(line), format: (one) => formatBan(one, 0) });
     return lines;
   };
-  expect(printed([ban, ban], false)).toEqual(Array(2).fill('client press-4 is banned for good: spam'));
+  expect(printed([ban, ban], false)).toEqual(Array(2).fill('client press-4 is banned permanently: spam'));
   expect(printed([], false)).toEqual([]);
   expect(printed([ban], true).map((text) => JSON.parse(text))).toEqual([[JSON.parse(JSON.stringify(ban))]]);
   expect(printed([], true)).toEqual(['[]']);

@@ -17,7 +17,7 @@ export async function addBan(config: Config, flags: AccessFlags, { print, remark
     () => banAdded(ban),
     (meta) => new BanStore(meta, systemClock).add(ban),
   );
-  print(`${describe(ban)}, on every node; who is connected is sent away`);
+  print(`${describe(ban)}, on all nodes; matching clients are disconnected`);
   const warning = nameWarning(ban.value);
   if (warning !== undefined) remark(`warning: ${warning}`);
   return EXIT_CODES.ok;
@@ -43,24 +43,24 @@ export async function listBans(
 ): Promise<ExitCode> {
   const bans = await withMetadata(config, (meta) => new BanStore(meta, systemClock).listKept());
   printList(bans, { json, print, format: (ban) => formatBan(ban, systemClock.wallTime()) });
-  if (bans.length === 0) remark('nobody is banned');
+  if (bans.length === 0) remark('no bans');
   return EXIT_CODES.ok;
 }
 
 /** `nowMs` is local time, which may differ from the nodes' clocks. */
 export function formatBan(ban: Ban, nowMs: number): string {
   const isOver = ban.untilMs !== undefined && ban.untilMs <= nowMs;
-  return `${describe(ban)}${isOver ? ', which is over by the clock of this machine' : ''}: ${ban.reason}`;
+  return `${describe(ban)}${isOver ? ', expired according to the clock of this machine' : ''}: ${ban.reason}`;
 }
 
 function banTarget({ kind, value }: AccessFlags): { readonly kind: BanKind; readonly value: string } {
   if (kind === undefined || value === undefined)
-    throw new RuntimeError('USAGE', 'say who: client, user or address, and which');
+    throw new RuntimeError('USAGE', 'specify the kind (client, user or address) and the value');
   return { kind, value };
 }
 
 function describe({ kind, value, untilMs }: Omit<Ban, 'reason'>): string {
-  const end = untilMs === undefined ? 'for good' : `until ${new Date(untilMs).toISOString()}`;
+  const end = untilMs === undefined ? 'permanently' : `until ${new Date(untilMs).toISOString()}`;
   return `${kind} ${value} is banned ${end}`;
 }
 
@@ -71,6 +71,6 @@ function expiryOf(duration: string | undefined): number | undefined {
   if (duration === undefined) return undefined;
   const ms = parseDuration(duration) ?? 0;
   if (ms === 0 || ms > BAN_MS_MAX)
-    throw new RuntimeError('USAGE', `"${duration}" is no duration: write 90s, 10m, 12h or 30d`);
+    throw new RuntimeError('USAGE', `"${duration}" is not a valid duration: use 90s, 10m, 12h or 30d`);
   return systemClock.wallTime() + Math.ceil(ms);
 }

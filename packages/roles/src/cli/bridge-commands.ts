@@ -5,9 +5,9 @@ import { type Command, command } from '../cli-parser/program.js';
 import type { AccessTerminal } from './access-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 
-export const BRIDGE_GROUP = { bridges: 'connections that pass messages on to other systems' };
+export const BRIDGE_GROUP = { bridges: 'manage bridges, which forward messages to other systems' };
 
-const FORMER_NAME = { type: 'string', demandOption: true, describe: 'the name that the bridge had' } as const;
+const FORMER_NAME = { type: 'string', demandOption: true, describe: 'the former name of the bridge' } as const;
 
 interface BridgeCommandDeps {
   readonly load: (flags: ConfigFlags) => LoadedConfig;
@@ -21,50 +21,64 @@ export function bridgeCommands({ load, running, terminal }: BridgeCommandDeps): 
   return [
     command({
       typed: 'bridges list',
-      about: 'say how each is, which node has it, and how far it is behind',
+      about: 'show the state, node and lag of each bridge',
       args: {},
       flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
-      examples: [{ typed: 'bridges list', does: 'of all nodes, from any of them' }],
+      examples: [{ typed: 'bridges list', does: 'list the bridges of the whole cluster' }],
       run: async (flags) => (await import('./bridge-status-commands.js')).listBridges(load(flags), flags, terminal),
     }),
     command({
       typed: 'bridges check <name>',
-      about: 'connect as the bridge does, without sending, and say what the other side allows',
-      args: { name: { type: 'string', demandOption: true, describe: 'the name of its table in the configuration' } },
+      about: 'test the connection and the permissions on the target, without sending messages',
+      args: { name: { type: 'string', demandOption: true, describe: 'the name of the bridge in the configuration' } },
       flags: CONFIG_FLAGS,
-      examples: [{ typed: 'bridges check cloud --config robust-server.toml', does: 'before you start the server' }],
+      examples: [
+        { typed: 'bridges check cloud --config robust-server.toml', does: 'test a bridge before starting the server' },
+      ],
       run: async ({ name, ...flags }) =>
         (await import('./bridge-status-commands.js')).testBridge(load(flags).config, name, terminal),
     }),
     command({
       typed: 'bridges deliver <name>',
-      about: 'have a bridge send the queue and dead letters of one that was renamed or removed',
+      about: 'assign the queue and dead letters of a renamed or removed bridge to another bridge',
       args: { name: FORMER_NAME },
-      flags: { ...CONFIG_FLAGS, to: { type: 'string', demandOption: true, describe: 'the bridge that sends it' } },
-      examples: [{ typed: 'bridges deliver cloud --to head_office', does: 'after cloud was renamed to head_office' }],
+      flags: {
+        ...CONFIG_FLAGS,
+        to: { type: 'string', demandOption: true, describe: 'the bridge that delivers the queue' },
+      },
+      examples: [
+        {
+          typed: 'bridges deliver cloud --to head_office',
+          does: 'deliver the old queue after renaming cloud to head_office',
+        },
+      ],
       run: async ({ name, to, ...flags }) =>
         (await import('./orphaned-queue-commands.js')).deliverQueue(await server(flags), { name, to }, terminal),
     }),
     command({
       typed: 'bridges discard <name>',
-      about: 'delete the queue of a bridge that was renamed or removed',
+      about: 'delete the queue of a renamed or removed bridge',
       args: { name: FORMER_NAME },
       flags: CONFIG_FLAGS,
-      examples: [{ typed: 'bridges discard cloud', does: 'its messages are not sent' }],
+      examples: [{ typed: 'bridges discard cloud', does: 'delete the queued messages without sending them' }],
       run: async ({ name, ...flags }) =>
         (await import('./orphaned-queue-commands.js')).discardQueue(await server(flags), name, terminal),
     }),
     command({
       typed: 'bridges import <file>',
-      about: 'print the bridges of a mosquitto.conf as settings of this server',
+      about: 'convert the bridges of a mosquitto.conf to settings, and print them',
       args: {
-        file: { type: 'string', demandOption: true, describe: 'mosquitto.conf; files that it includes are read too' },
+        file: {
+          type: 'string',
+          demandOption: true,
+          describe: 'the path of mosquitto.conf; included files are also read',
+        },
       },
       flags: {},
       examples: [
         {
           typed: 'bridges import /etc/mosquitto/mosquitto.conf >> robust-server.toml',
-          does: 'comments name what has no counterpart',
+          does: 'append the settings; unsupported options become comments',
         },
       ],
       run: async ({ file }) => (await import('./import-bridges.js')).importBridges(file, terminal),

@@ -12,7 +12,7 @@ export function retryCommands(
   { print }: Pick<AccessTerminal, 'print'>,
 ): Command<Promise<ExitCode>>[] {
   const args = {
-    name: { type: 'string', demandOption: true, describe: 'the name of its table in the configuration' },
+    name: { type: 'string', demandOption: true, describe: 'the name of the bridge in the configuration' },
   } as const;
   const post =
     (path: string) =>
@@ -23,16 +23,16 @@ export function retryCommands(
   return [
     command({
       typed: 'bridges retry <name>',
-      about: 'have a waiting or held bridge retry at once',
+      about: 'retry a waiting or held bridge immediately',
       ...{ args, flags: CONFIG_FLAGS },
-      examples: [{ typed: 'bridges retry history', does: 'after you have fixed the target' }],
+      examples: [{ typed: 'bridges retry history', does: 'retry after fixing the target' }],
       run: post('/bridge/retry'),
     }),
     command({
       typed: 'bridges resend <name>',
-      about: 'send the dead letters of a bridge to its target again',
+      about: 'resend the dead letters of a bridge to its target',
       ...{ args, flags: CONFIG_FLAGS },
-      examples: [{ typed: 'bridges resend history', does: 'those that were not resent before' }],
+      examples: [{ typed: 'bridges resend history', does: 'resend the dead letters that have not been resent yet' }],
       run: post('/bridge/resend'),
     }),
   ];

@@ -20,8 +20,8 @@ it('names the dead letters of a removed bridge whose queue is empty', () => {
 it('names bridges that no node has, as on a node that is cut off', () => {
   const erp = { name: 'erp', state: 'connected', behindMs: 0, refused: 0 } as const;
   expect(allBridges({ answers: [], bridges: [{ node: 1, bridges: [erp] }] }, ['cloud', 'erp'])).toEqual([
-    { name: 'cloud', say: 'cloud  no node that answers has it: `brokers list` says which nodes serve' },
-    { ...erp, node: 1, say: 'erp  connected  0 s behind' },
+    { name: 'cloud', say: 'cloud  not running on any reachable node; see `brokers list`' },
+    { ...erp, node: 1, say: 'erp  connected  lag 0 s' },
   ]);
   expect(allBridges({ answers: [] }, ['cloud'])).toHaveLength(1);
   expect(allBridges({ answers: [] }, [])).toEqual([]);

@@ -15,7 +15,7 @@ export async function listBridges(
   { print, remark }: Pick<AccessTerminal, 'print' | 'remark'>,
 ): Promise<ExitCode> {
   const bridges = allBridges(await queryAllBrokers(loaded), Object.keys(loaded.config.bridges));
-  if (bridges.length === 0) remark('no bridge is configured: docs/bridges.md says how');
+  if (bridges.length === 0) remark('no bridges are configured; see docs/bridges.md');
   printList(bridges, { json, print, format: ({ say }) => say });
   return EXIT_CODES.ok;
 }
@@ -43,7 +43,7 @@ export function allBridges(
     })),
     ...idle.map((name) => ({
       name,
-      say: `${name}  no node that answers has it: \`brokers list\` says which nodes serve`,
+      say: `${name}  not running on any reachable node; see \`brokers list\``,
     })),
   ];
   return described.sort((one, other) => (one.name < other.name ? -1 : 1));
@@ -58,7 +58,7 @@ export async function testBridge(
   const settings = bridges[name];
   if (settings === undefined) {
     const known = Object.keys(bridges).join(', ') || 'none';
-    throw new RuntimeError('USAGE', `the configuration has no bridge called ${name}; it has ${known}`);
+    throw new RuntimeError('USAGE', `bridge ${name} not found in the configuration; configured bridges: ${known}`);
   }
   const { connectOnce } = await import('@robustmq/bridges');
   try {

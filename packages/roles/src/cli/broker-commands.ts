@@ -30,7 +30,7 @@ import { warnOfMissingNodes } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 import { changeMetadata, withMetadata } from './metadata-access.js';
 
-export const BROKER_GROUP = { brokers: 'the nodes that serve clients' };
+export const BROKER_GROUP = { brokers: 'manage the nodes that serve MQTT clients' };
 
 interface BrokerFlags extends ConfigFlags {
   readonly node?: number | undefined;
@@ -41,47 +41,49 @@ type BrokerHandler = (loaded: LoadedConfig, flags: BrokerFlags, terminal: Access
 type Run = (work: BrokerHandler) => (flags: BrokerFlags) => Promise<ExitCode>;
 
 export function brokerCommands(run: Run): Command<Promise<ExitCode>>[] {
-  const args = { node: { type: 'number', demandOption: true, describe: 'its node_id' } } as const;
+  const args = { node: { type: 'number', demandOption: true, describe: 'the node_id of the node' } } as const;
   const flags = CONFIG_FLAGS;
   return [
     command({
       typed: 'brokers list',
-      about: 'list them, with their clients and sessions, and say who does not hear whom',
+      about: 'list brokers with their client and session counts and unreachable peers',
       args: {},
       flags: { ...flags, ...JSON_FLAG },
-      examples: [{ typed: 'brokers list', does: 'of all nodes, from any of them' }],
+      examples: [{ typed: 'brokers list', does: 'list the brokers of the whole cluster' }],
       run: run(list),
     }),
     command({
       typed: 'brokers drain <node>',
-      about: 'send the clients of a node to the others; it takes no more',
+      about: 'move the clients of a node to its peers, and refuse new connections',
       args,
       flags,
-      examples: [{ typed: 'brokers drain 2', does: 'before you work on node 2' }],
+      examples: [{ typed: 'brokers drain 2', does: 'prepare node 2 for maintenance' }],
       run: run(drain),
     }),
     command({
       typed: 'brokers serve <node>',
-      about: 'have it take clients again',
+      about: 'let a drained node accept clients again',
       args,
       flags,
-      examples: [{ typed: 'brokers serve 2', does: 'clients come as they connect; `brokers balance` sends some' }],
+      examples: [
+        { typed: 'brokers serve 2', does: 'accept new connections; `brokers balance` moves existing clients' },
+      ],
       run: run(serve),
     }),
     command({
       typed: 'brokers balance',
-      about: 'send away what nodes have above the average, until each has its part, and say how it came out',
+      about: 'disconnect clients from nodes above the average until the distribution is even',
       args: {},
       flags,
-      examples: [{ typed: 'brokers balance', does: 'after a node has joined or come back' }],
+      examples: [{ typed: 'brokers balance', does: 'rebalance after a node has joined or restarted' }],
       run: run(balance),
     }),
     command({
       typed: 'brokers remove <node>',
-      about: 'take a node that is lost for good out of the cluster; repeat it after an error',
+      about: 'remove a permanently lost node from the cluster; safe to repeat after an error',
       args,
       flags,
-      examples: [{ typed: 'brokers remove 3', does: 'then start another node, under an id that was never used' }],
+      examples: [{ typed: 'brokers remove 3', does: 'remove node 3; its replacement needs an unused node id' }],
       run: run(async (loaded, { node = 0 }, { print }) => {
         const { removeNode } = await import('./recovery/remove-node.js');
         return removeNode(await withRunningAddresses(loaded), node, print);
@@ -89,10 +91,10 @@ export function brokerCommands(run: Run): Command<Promise<ExitCode>>[] {
     }),
     command({
       typed: 'brokers forget <node>',
-      about: 'take a silent node that is not to come back off the list',
+      about: 'stop reporting an unreachable node that will not return',
       args,
       flags,
-      examples: [{ typed: 'brokers forget 3', does: 'it is listed again once it serves again' }],
+      examples: [{ typed: 'brokers forget 3', does: 'forget node 3; it is listed again if it restarts' }],
       run: run(forget),
     }),
   ];
@@ -116,13 +118,13 @@ const list: BrokerHandler = async (loaded, { json }, { print, remark }) => {
 
 const drain: BrokerHandler = async (loaded, { node = 0 }, { print }) => {
   await sendBrokerCommand(await withRunningAddresses(loaded), { node, does: 'drain' });
-  print(`node ${node} sends its clients to the others. \`brokers list\` says how many are left`);
+  print(`node ${node} is draining. \`brokers list\` shows the remaining clients`);
   return EXIT_CODES.ok;
 };
 
 const serve: BrokerHandler = async (loaded, { node = 0 }, { print }) => {
   await sendBrokerCommand(await withRunningAddresses(loaded), { node, does: 'serve' });
-  print(`node ${node} takes clients`);
+  print(`node ${node} accepts clients`);
   return EXIT_CODES.ok;
 };
 
@@ -140,15 +142,15 @@ const balance: BrokerHandler = async (loaded, _flags, { print, remark }) => {
 };
 
 const forget: BrokerHandler = async (loaded, { node = 0 }, { print }) => {
-  const forgotten = () => `took the silent node ${node} off the list`;
+  const forgotten = () => `forgot the unreachable node ${node}`;
   const config = await withRunningAddresses(loaded);
   const { awaitOffline, respondsWith } = await import('./recovery/await-offline.js');
   await changeMetadata(config, forgotten, async (meta) => {
     const state = await awaitOffline(node, { meta, clock: systemClock, print, responds: respondsWith(config) });
     if (state === 'online')
-      throw new RuntimeError('USAGE', `node ${node} is there: it leaves the list when it is stopped`);
+      throw new RuntimeError('USAGE', `node ${node} is running: it is removed from the list when it shuts down`);
     if (!(await forgetNode(meta, node)))
-      throw new RuntimeError('USAGE', `no node ${node} is silent; \`brokers list\` names those that are`);
+      throw new RuntimeError('USAGE', `node ${node} is not listed as unreachable; see \`brokers list\``);
   });
   print(`node ${node} is no longer on the list`);
   return EXIT_CODES.ok;
@@ -157,7 +159,7 @@ const forget: BrokerHandler = async (loaded, { node = 0 }, { print }) => {
 type NodeSummary = BrokerSummary & { readonly node: number };
 
 function describe({ node, state, clients, sessions, unheard }: NodeSummary): string {
-  const silent = unheard.length === 0 ? '' : `; it does not hear node ${unheard.join(' and node ')}`;
+  const silent = unheard.length === 0 ? '' : `; it cannot reach node ${unheard.join(' and node ')}`;
   return `node ${node} ${state}: ${pluralize(clients, 'client')}, ${pluralize(sessions, 'session')}${silent}`;
 }
 
@@ -180,7 +182,7 @@ export async function queryAllBrokers(loaded: LoadedConfig): Promise<AllBrokers>
   if (found?.answers !== undefined) return found;
   throw new RuntimeError(
     'NO_ANSWER',
-    `the server at ${formatAddress(address)} is of an earlier version: ask another node`,
+    `the server at ${formatAddress(address)} runs an older version: run this command against another node`,
   );
 }
 
@@ -204,7 +206,7 @@ async function order(config: Config, orders: ReadonlyMap<number, BrokerOrder>): 
   const calls = new NodeCalls({ secret: config.grpc.secret, credentials: (await loadRpcTls(config.grpc.tls))?.client });
   for (const [node, what] of orders) {
     const address = nodes.find(({ nodeId }) => nodeId === node)?.addresses['grpc'];
-    if (address === undefined) throw new RuntimeError('USAGE', `no node ${node} is there; \`brokers list\` names them`);
+    if (address === undefined) throw new RuntimeError('USAGE', `node ${node} not found; see \`brokers list\``);
     await calls.change(address, what, node).catch((error: unknown) => {
       throw error instanceof RuntimeError ? new RuntimeError(error.code, `node ${node}: ${error.message}`) : error;
     });

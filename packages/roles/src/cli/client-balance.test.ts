@@ -38,33 +38,33 @@ async function balanced(clients: readonly number[], next: (from: number) => numb
 
 it('comes out even where all clients take the next address of one list', async () => {
   expect(await balanced([0, 19, 18], (from) => (from % 3) + 1)).toEqual([
-    'node 2 sends 6 clients to the others',
-    'node 3 sends 5 clients to the others',
-    'node 3 sends 6 clients to the others',
+    'node 2 moves 6 clients to its peers',
+    'node 3 moves 5 clients to its peers',
+    'node 3 moves 6 clients to its peers',
     'clients now: node 1 11, node 2 13, node 3 13',
   ]);
 });
 
 it('goes on where the clients of one node have all gone to another one that now has too many', async () => {
   expect(await balanced([6, 0, 10], (from) => (from % 3) + 1)).toEqual([
-    'node 3 sends 4 clients to the others',
-    'node 1 sends 4 clients to the others',
+    'node 3 moves 4 clients to its peers',
+    'node 1 moves 4 clients to its peers',
     'clients now: node 1 6, node 2 4, node 3 6',
   ]);
 });
 
 it('says so where clients come back to the node that sent them away, and leaves them there', async () => {
   expect(await balanced([12, 0, 0], (from) => from)).toEqual([
-    'node 1 sends 8 clients to the others',
+    'node 1 moves 8 clients to its peers',
     'clients now: node 1 12, node 2 0, node 3 0',
-    'clients choose the node themselves. Do they all know the addresses of all nodes?',
+    'clients choose their node when they reconnect. Check that they have the addresses of all nodes',
   ]);
 });
 
 it('waits no longer for clients that do not come back', async () => {
   expect(await balanced([2, 0], () => undefined)).toEqual([
-    'node 1 sends 1 client to the others',
+    'node 1 moves 1 client to its peers',
     'clients now: node 1 1, node 2 0',
   ]);
-  expect(await balanced([1, 1], () => undefined)).toEqual(['no node has more clients than the others']);
+  expect(await balanced([1, 1], () => undefined)).toEqual(['clients are already balanced']);
 });

@@ -40,14 +40,14 @@ export async function balanceClients(deps: ClientBalanceDeps): Promise<void> {
   let brokers = await ask();
   let above = aboveAverage(brokers);
   if (above.size === 0) {
-    print('no node has more clients than the others');
+    print('clients are already balanced');
     return;
   }
   let outcome: 'even' | 'uneven' = 'uneven';
   for (let round = 0; round < brokers.length && outcome === 'uneven'; round++) {
     await send(above);
     for (const [node, count] of above)
-      print(`node ${node} sends ${count} client${count === 1 ? '' : 's'} to the others`);
+      print(`node ${node} moves ${count} client${count === 1 ? '' : 's'} to its peers`);
     const sent = above;
     brokers = await awaitReconnects(deps, { clients: sumOf(brokers), sent: countOf(sent) });
     above = aboveAverage(brokers);
@@ -55,7 +55,8 @@ export async function balanceClients(deps: ClientBalanceDeps): Promise<void> {
     else if ([...sent].every(([node, count]) => (above.get(node) ?? 0) >= count)) break; // all clients returned
   }
   print(`clients now: ${brokers.map(({ node, clients }) => `node ${node} ${clients}`).join(', ')}`);
-  if (outcome === 'uneven') print('clients choose the node themselves. Do they all know the addresses of all nodes?');
+  if (outcome === 'uneven')
+    print('clients choose their node when they reconnect. Check that they have the addresses of all nodes');
 }
 
 /** Resolves when as many clients are connected as before, or the count stops rising. */
@@ -63,7 +64,7 @@ async function awaitReconnects(
   { clock, overMs, ask }: ClientBalanceDeps,
   { clients, sent }: { readonly clients: number; readonly sent: number },
 ): Promise<readonly BrokerClients[]> {
-  assert(sent > 0, 'who comes back was sent away');
+  assert(sent > 0, 'reconnects are awaited only after clients were disconnected');
   await pause(clock, Math.min(overMs, sent * SENT_MS) + POLL_INTERVAL_MS);
   let most = 0;
   for (let untilMs = clock.now() + RECONNECT_MS_MAX; ; ) {

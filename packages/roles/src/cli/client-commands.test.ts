@@ -56,7 +56,7 @@ it('a client that the ban does not reach is not said to be gone', async () => {
   const meta = createMemoryMeta({ clock });
   await new BanStore(meta, clock).add({ kind: 'client', value: 'press-4', untilMs: undefined, reason: 'spam' });
   await expect(kicked([found(press)], meta)).rejects.toMatchObject(stillThere);
-  expect(await kicked([found()], meta)).toBe('press-4 is banned already');
+  expect(await kicked([found()], meta)).toBe('press-4 is already banned');
   const gone = 'press-4 from 10.0.0.4:5123 is disconnected';
   expect(await kicked([found(press), found(press), found()])).toBe(gone);
   expect(await kicked([found(press), found({ ...press, address: '10.0.0.4:5124' })])).toBe(gone); // it came back
@@ -64,7 +64,7 @@ it('a client that the ban does not reach is not said to be gone', async () => {
 
 it('a client is not said to be gone by nodes that do not answer', async () => {
   const press = { clientId: 'press-4', address: '10.0.0.4:5123', mqtt: '5.0', username: undefined, node: 2 };
-  const missing = [{ node: 2, reason: 'no answer within 2000 ms' }];
+  const missing = [{ node: 2, reason: 'no response within 2000 ms' }];
   const [there, silent] = [
     { total: 1, clients: [press], missing: [] },
     { total: 0, clients: [], missing },
@@ -79,7 +79,7 @@ it('a client is not said to be gone by nodes that do not answer', async () => {
     return said.value;
   };
   const unknown = (why: RegExp) => ({ code: 'STILL_CONNECTED', message: expect.stringMatching(why) });
-  const ofNode2 = /^press-4 may still be connected: node 2 did not say \(no answer within 2000 ms\)\. /;
+  const ofNode2 = /^press-4 may still be connected: node 2 did not respond \(no response within 2000 ms\)\. /;
   await expect(kicked(there, () => silent)).rejects.toMatchObject(unknown(ofNode2));
   await expect(kicked(silent, () => silent)).rejects.toMatchObject(unknown(ofNode2));
   const fail = () => {

@@ -22,7 +22,7 @@ import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 import { withMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
 
-export const CLIENT_GROUP = { clients: 'who is connected' };
+export const CLIENT_GROUP = { clients: 'list, inspect and disconnect clients' };
 
 export interface ClientFlags {
   readonly matching?: string | undefined;
@@ -42,22 +42,24 @@ export function clientCommands({ list, kick }: ClientHandlers): Command<Promise<
   return [
     command({
       typed: 'clients list',
-      about: 'list the clients that are connected, on whichever node',
+      about: 'list the connected clients of all nodes',
       args: {},
       flags: {
         ...CONFIG_FLAGS,
         ...JSON_FLAG,
-        matching: { type: 'string', describe: 'only those with this text in their client id, user name or address' },
+        matching: { type: 'string', describe: 'only clients whose client id, user name or address contains this text' },
       },
-      examples: [{ typed: 'clients list --matching press', does: 'of all presses' }],
+      examples: [{ typed: 'clients list --matching press', does: 'list the clients that match "press"' }],
       run: list,
     }),
     command({
       typed: 'clients kick <client>',
-      about: `disconnect a client; it may come back after ${KICK_MS / 1000} seconds`,
-      args: { client: { type: 'string', demandOption: true, describe: 'its client id' } },
+      about: `disconnect a client; it can reconnect after ${KICK_MS / 1000} seconds`,
+      args: { client: { type: 'string', demandOption: true, describe: 'the client id' } },
       flags: CONFIG_FLAGS,
-      examples: [{ typed: 'clients kick press-4', does: '`bans add client press-4` keeps it away' }],
+      examples: [
+        { typed: 'clients kick press-4', does: 'disconnect once; `bans add client press-4` blocks it permanently' },
+      ],
       run: kick,
     }),
   ];
@@ -76,7 +78,7 @@ export async function listClients(
       return `${clientId}${username === undefined ? '' : ` (${username})`} from ${from}, MQTT ${mqtt}${where}`;
     },
   });
-  if (total === 0) remark(`no client is connected${missing.length > 0 ? ' to the nodes that answered' : ''}`);
+  if (total === 0) remark(`no client is connected${missing.length > 0 ? ' to the nodes that responded' : ''}`);
   else if (total > clients.length) remark(`and ${total - clients.length} more: see --matching`);
   warnOfMissingNodes(missing, remark);
   return EXIT_CODES.ok;
@@ -97,7 +99,7 @@ async function findClients(loaded: LoadedConfig, matching: string): Promise<Clus
 }
 
 export function warnOfMissingNodes(missing: readonly MissingNode[], remark: AccessTerminal['remark']): void {
-  for (const { node, reason } of missing) remark(`node ${node} did not say: ${reason}`);
+  for (const { node, reason } of missing) remark(`node ${node} did not respond: ${reason}`);
 }
 
 /** `config` has the address of the running cluster's metadata. */
@@ -137,12 +139,12 @@ export async function kick(client: string, { meta, clock, find }: KickDeps): Pro
   const connection = connectionOf(client, found);
   if (connection !== undefined) await awaitDisconnect(connection, { clock, find });
   else if (found !== undefined && found.missing.length > 0) throw maybeConnected(client, found.missing.map(silence));
-  return isBanned ? `${client} is banned already` : formatKickResult(client, found);
+  return isBanned ? `${client} is already banned` : formatKickResult(client, found);
 }
 
 function stillConnected(connection: Connection): RuntimeError {
-  const why = 'its node does not hear the metadata, or is of an earlier version and its clock is ahead';
-  const advice = `Look at that node with \`status\`, or use \`bans add client ${connection.clientId}\``;
+  const why = 'its node cannot reach the metadata, or runs an older version with a clock that is ahead';
+  const advice = `Check that node with \`status\`, or use \`bans add client ${connection.clientId}\``;
   return new RuntimeError(
     'STILL_CONNECTED',
     `${formatConnection(connection)} is still connected after ${KICK_MS / 1000} s: ${why}. ${advice}`,
@@ -150,11 +152,11 @@ function stillConnected(connection: Connection): RuntimeError {
 }
 
 function maybeConnected(client: string, why: readonly string[]): RuntimeError {
-  const advice = `Repeat this when all nodes answer, or use \`bans add client ${client}\``;
+  const advice = `Retry when all nodes respond, or use \`bans add client ${client}\``;
   return new RuntimeError('STILL_CONNECTED', `${client} may still be connected: ${why.join('; ')}. ${advice}`);
 }
 
-const silence = ({ node, reason }: MissingNode): string => `node ${node} did not say (${reason})`;
+const silence = ({ node, reason }: MissingNode): string => `node ${node} did not respond (${reason})`;
 
 type Connection = ClusterClients['clients'][number];
 

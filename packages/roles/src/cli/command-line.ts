@@ -43,7 +43,7 @@ export async function runApp(app: App, argv: readonly string[]): Promise<void> {
 }
 
 const GROUPS = {
-  config: 'look at the configuration',
+  config: 'check or print the configuration',
   ...CLIENT_GROUP,
   ...RETAINED_GROUP,
   ...BROKER_GROUP,
@@ -104,13 +104,13 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
       }),
     ],
     examples: [
-      { typed: 'start', does: 'data in ./data' },
-      { typed: 'start --config robust-server.toml', does: 'settings of your own' },
-      { typed: 'status', does: 'how it is' },
-      { typed: 'dashboard', does: 'a link that logs in' },
-      { typed: 'users add ann', does: 'a user, for any machine' },
+      { typed: 'start', does: 'start with data in ./data' },
+      { typed: 'start --config robust-server.toml', does: 'start with a configuration file' },
+      { typed: 'status', does: 'show the server status' },
+      { typed: 'dashboard', does: 'print a dashboard login URL' },
+      { typed: 'users add ann', does: 'add a user who can connect from any machine' },
     ],
-    epilogue: `Settings: defaults < file < environment (ROBUSTMQ_…) < --set. All of them: ${app.name} config print`,
+    epilogue: `Precedence of settings: defaults < file < environment (ROBUSTMQ_…) < --set. List all settings: ${app.name} config print`,
   };
 }
 
@@ -122,12 +122,12 @@ function serverCommands(
   return [
     command({
       typed: 'start',
-      about: 'start in the foreground',
+      about: 'start the server in the foreground',
       args: {},
       flags: START_FLAGS,
       examples: [
-        { typed: 'start --data-path /var/lib/robustmq', does: 'keep everything there' },
-        { typed: 'start --local 1/3', does: 'the first of three nodes on this machine' },
+        { typed: 'start --data-path /var/lib/robustmq', does: 'store all data in this directory' },
+        { typed: 'start --local 1/3', does: 'start the first of three nodes on this machine' },
         { typed: "start --set 'mqtt.listeners.tcp.bind=[::]:1884'", does: 'listen on another port' },
       ],
       run: async (flags) => {
@@ -138,15 +138,18 @@ function serverCommands(
     }),
     command({
       typed: 'stop',
-      about: 'stop the server of this configuration, orderly',
+      about: 'shut down the server gracefully',
       args: {},
       flags: {
         ...CONFIG_FLAGS,
-        'when-safe': { type: 'boolean', describe: 'wait until no copy of a message is missing, 10 minutes at most' },
+        'when-safe': {
+          type: 'boolean',
+          describe: 'wait until all messages are fully replicated, for up to 10 minutes',
+        },
       },
       examples: [
-        { typed: 'stop --data-path /var/lib/robustmq', does: 'the server that keeps its data there' },
-        { typed: 'stop --when-safe', does: 'to restart one node of a cluster after the other' },
+        { typed: 'stop --data-path /var/lib/robustmq', does: 'stop the server that uses this data directory' },
+        { typed: 'stop --when-safe', does: 'stop a node during a rolling restart' },
       ],
       run: async (flags) => {
         const loaded = loadToFind(app, context, flags);
@@ -156,12 +159,12 @@ function serverCommands(
     }),
     command({
       typed: 'status',
-      about: 'say how that server is; exit code 0 when it is ready or stands by',
+      about: 'show the server status; exit code 0 if it is ready or on standby',
       args: {},
       flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
       examples: [
-        { typed: 'status --data-path /var/lib/robustmq', does: 'of the server that keeps its data there' },
-        { typed: 'status --no-json', does: 'in words also where no terminal is' },
+        { typed: 'status --data-path /var/lib/robustmq', does: 'query the server that uses this data directory' },
+        { typed: 'status --no-json', does: 'print text even if the output is not a terminal' },
       ],
       run: async (flags) => {
         const asJson = flags.json ?? process.stdout.isTTY !== true;
@@ -183,10 +186,10 @@ function configCommands(app: App, load: (flags: ConfigFlags) => LoadedConfig): C
   return [
     command({
       typed: 'config check',
-      about: 'say whether a server would start with it, without starting',
+      about: 'validate the configuration without starting the server',
       args: {},
       flags: CONFIG_FLAGS,
-      examples: [{ typed: 'config check --config robust-server.toml', does: 'names all that is wrong' }],
+      examples: [{ typed: 'config check --config robust-server.toml', does: 'report all errors in the file' }],
       run: async (flags) => {
         const loaded = load(flags);
         const { checkConfig } = await import('./config-check.js');
@@ -196,11 +199,14 @@ function configCommands(app: App, load: (flags: ConfigFlags) => LoadedConfig): C
     }),
     command({
       typed: 'config print',
-      about: 'print every setting and where it came from',
+      about: 'print every setting and its source',
       args: {},
       flags: CONFIG_FLAGS,
       examples: [
-        { typed: 'config print > robust-server.toml', does: 'a file to begin with, where defaults are comments' },
+        {
+          typed: 'config print > robust-server.toml',
+          does: 'create a configuration file with the defaults as comments',
+        },
       ],
       run: async (flags) => {
         const isNewFile = fstatSync(process.stdout.fd).isFile();

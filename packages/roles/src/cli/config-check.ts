@@ -47,7 +47,9 @@ export async function checkConfig(
   if (roles.includes('journal')) {
     for (const directory of journal.data_dirs) {
       if (await disk.exists(directory)) continue;
-      problems.push(`journal.data_dirs: ${directory} does not exist: mount its disk, or create it for a new one`);
+      problems.push(
+        `journal.data_dirs: ${directory} does not exist: mount its disk, or create the directory for a new disk`,
+      );
     }
   }
   for (const warning of loaded.warnings ?? []) print(`warning: ${warning}`);
@@ -82,7 +84,7 @@ export async function checkConfig(
   }
   const [only] = problems;
   if (only === undefined) return;
-  const all = `${problems.length} things are wrong:\n${problems.map((problem) => `  ${problem}`).join('\n')}`;
+  const all = `${problems.length} errors:\n${problems.map((problem) => `  ${problem}`).join('\n')}`;
   throw new RuntimeError('CONFIG_INVALID', problems.length === 1 ? only : all);
 }
 

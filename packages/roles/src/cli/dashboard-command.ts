@@ -8,10 +8,10 @@ import { withMetadata } from './metadata-access.js';
 export function dashboardCommand(run: (flags: ConfigFlags) => Promise<ExitCode>): Command<Promise<ExitCode>> {
   return command({
     typed: 'dashboard',
-    about: 'print a link that logs in to the dashboard; it is good for one login within an hour',
+    about: 'print a dashboard login URL, valid for one login within an hour',
     args: {},
     flags: CONFIG_FLAGS,
-    examples: [{ typed: 'dashboard --data-path /var/lib/robustmq', does: 'of the server that keeps its data there' }],
+    examples: [{ typed: 'dashboard --data-path /var/lib/robustmq', does: 'use the server with this data directory' }],
     run,
   });
 }

@@ -16,48 +16,48 @@ export function diagnosticCommands(run: Run): Command<Promise<ExitCode>>[] {
   return [
     command({
       typed: 'why <client> <does> [topic]',
-      about: 'say why a client does not get a message, may not publish or subscribe, or cannot connect',
+      about: 'explain why a client cannot connect, publish, subscribe or receive a message',
       args: {
-        client: { type: 'string', demandOption: true, describe: 'its client id' },
+        client: { type: 'string', demandOption: true, describe: 'the client id' },
         does: {
           choices: ['get', 'publish', 'subscribe', 'connect'] as const,
           demandOption: true,
-          describe: 'what it should do, and does not',
+          describe: 'the action that fails',
         },
-        topic: { type: 'string', describe: 'the topic, or the filter; not for connect' },
+        topic: { type: 'string', describe: 'the topic or filter; omit for connect' },
       },
       flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
       examples: [
-        { typed: 'why app-9 get garden/valve', does: 'what became of the messages for app-9' },
-        { typed: 'why sensor-8 publish plant/recipe', does: 'which rule denies it' },
+        { typed: 'why app-9 get garden/valve', does: 'show why app-9 does not receive these messages' },
+        { typed: 'why sensor-8 publish plant/recipe', does: 'show the rule that denies the publish' },
       ],
       run: run(diagnose),
     }),
     command({
       typed: 'publish <topic> [text]',
-      about: 'publish a message, and say who got it, who will, and who did not and why',
+      about: 'publish a message, and report for each subscriber whether it was delivered, queued or dropped',
       args: {
-        topic: { type: 'string', demandOption: true, describe: 'where to' },
-        text: { type: 'string', describe: 'the message; empty when left out' },
+        topic: { type: 'string', demandOption: true, describe: 'the topic name' },
+        text: { type: 'string', describe: 'the payload; empty if omitted' },
       },
       flags: {
         ...CONFIG_FLAGS,
         ...JSON_FLAG,
-        qos: { choices: [0, 1, 2] as const, default: 1 as const, describe: 'how certainly it arrives' },
+        qos: { choices: [0, 1, 2] as const, default: 1 as const, describe: 'the QoS level' },
         retain: {
           type: 'boolean',
-          describe: 'also for who subscribes later; without a text it removes what is retained',
+          describe: 'set the retain flag; an empty payload deletes the retained message',
         },
       },
-      examples: [{ typed: "publish hello/world 'it works'", does: 'to all who have subscribed' }],
+      examples: [{ typed: "publish hello/world 'it works'", does: 'publish to all subscribers' }],
       run: run(publish),
     }),
     command({
       typed: 'events [client]',
-      about: 'say what happened: who came and left, what was refused or dropped, and why',
-      args: { client: { type: 'string', describe: 'only of this client id' } },
+      about: 'show recent events: connects, disconnects, rejections and dropped messages, with reasons',
+      args: { client: { type: 'string', describe: 'only events of this client id' } },
       flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
-      examples: [{ typed: 'events press-4', does: 'of one client, the newest last' }],
+      examples: [{ typed: 'events press-4', does: 'show the events of one client, oldest first' }],
       run: run(listEvents),
     }),
   ];
@@ -87,11 +87,11 @@ export function formatDiagnosis({ say, happened, steps, todo }: Omit<Why, 'missi
   return [
     say,
     ...part(
-      'What happened',
+      'Recent events',
       [...happened].reverse().map((event) => `  ${timeOf(event.atMs)}  ${event.say}`),
     ),
     ...part(
-      'What would happen now',
+      'Current checks',
       steps.map((step) => `  ${MARKS[step.outcome]} ${step.what}: ${step.say}`),
     ),
     ...part(
@@ -116,7 +116,7 @@ async function publish(
     print(response.say);
     for (const { client, outcome, reason } of response.receivers)
       print(
-        `  ${client} ${{ got: 'got it', will: 'gets it later', not: 'did not' }[outcome]}${reason ? `: ${reason}` : ''}`,
+        `  ${client} ${{ got: 'delivered', will: 'queued', not: 'not delivered' }[outcome]}${reason ? `: ${reason}` : ''}`,
       );
   }
   warnOfMissingNodes(response.missing, remark);
@@ -134,9 +134,9 @@ async function listEvents(
   if (json) print(JSON.stringify(items, undefined, 2));
   else for (const event of [...items].reverse()) print(`${timeOf(event.atMs)}  ${event.say}`);
   const since = completeSinceMs === undefined ? '' : ` since ${new Date(completeSinceMs).toLocaleString('en-GB')}`;
-  if (items.length === 0) remark(`no events${since}; earlier ones are not in the memory of the nodes`);
+  if (items.length === 0) remark(`no events${since}; the nodes do not retain earlier events`);
   for (const { node, atMs } of begins)
-    remark(`node ${node} started at ${timeOf(atMs)}: its earlier events are not known`);
+    remark(`node ${node} started at ${timeOf(atMs)}: its earlier events are not available`);
   warnOfMissingNodes(missing, remark);
   return EXIT_CODES.ok;
 }

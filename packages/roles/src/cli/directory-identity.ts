@@ -24,7 +24,7 @@ export function loadWithIdentity(load: (flags: ConfigFlags) => LoadedConfig, fla
   if (config.roles.includes('meta') && !existsSync(join(config.data_path, 'meta')))
     throw new RuntimeError(
       'USAGE',
-      `${config.data_path} belongs to node ${identity.node_id}, whose metadata is elsewhere. Name the file that it is started with (--config)`,
+      `${config.data_path} belongs to node ${identity.node_id}, which uses remote metadata. Specify its configuration file (--config)`,
     );
   return load({ ...flags, set: [...keys.map((key) => `${key}=${identity[key]}`), ...(flags.set ?? [])] });
 }

@@ -41,7 +41,7 @@ topic commands/# in 1 "" plant7/
       },
     });
     expect(printed.join('\n')).not.toContain('secret');
-    expect(remarks).toEqual(['2 lines need a look: see the comments']);
+    expect(remarks).toEqual(['2 lines need review: see the comments']);
   } finally {
     await rm(directory, { recursive: true, force: true });
   }

@@ -19,11 +19,11 @@ export async function importBridges(
   const { importMosquitto } = await import('@robustmq/bridges');
   const { toml, bridges, remarks } = importMosquitto(files);
   if (bridges === 0) {
-    remark(`${path} has no bridge: none of its lines begins with "connection"`);
+    remark(`${path} defines no bridges: no line starts with "connection"`);
     return EXIT_CODES.ok;
   }
   print(toml.trimEnd());
-  if (remarks > 0) remark(`${remarks} ${remarks === 1 ? 'line needs' : 'lines need'} a look: see the comments`);
+  if (remarks > 0) remark(`${remarks} ${remarks === 1 ? 'line needs' : 'lines need'} review: see the comments`);
   return EXIT_CODES.ok;
 }
 

@@ -13,9 +13,9 @@ it('does not have anybody wait for files on a disk that does not work', () => {
     deadDisks: [],
   } as const;
   expect(describeNode({ ...drained, filesToRemove: 0 })).toBe('node 2 is drained: nothing is left');
-  expect(describeNode({ ...drained, filesToRemove: 3 })).toContain('still removes 3 files');
+  expect(describeNode({ ...drained, filesToRemove: 3 })).toContain('3 files remain to be deleted');
   expect(describeNode({ ...drained, filesToRemove: 3, deadDisks: ['/b'] })).toBe(
-    'node 2 is drained: the others have all of it. Files stay in /b, where the disk does not work',
+    'node 2 is drained: all its data is replicated elsewhere. Files remain in /b, where the disk has failed',
   );
 });
 
@@ -33,15 +33,15 @@ it('says what comes of draining a node, also of one that is gone', () => {
   const drained = { ...node, node: 6, mode: 'drains' } as const;
   const others = [{ ...node, node: 1 }];
   expect(formatDrainResult(6, [...others, drained])).toBe(
-    'node 6 gives away what it has. Stop it when `journal nodes` says that nothing is left, or that the others have all of it',
+    'node 6 is draining. Stop it when `journal nodes` reports that nothing is left, or that all its data is replicated elsewhere',
   );
   expect(formatDrainResult(6, [...others, { ...drained, standing: 'gone' }])).toBe(
-    'node 6 is gone: the others make their own copies of what it had. Type `journal forget 6` when `journal nodes` says that nothing is left, or that the others have all of it',
+    'node 6 is offline: its data is being replicated to other nodes. Run `journal forget 6` when `journal nodes` reports that nothing is left, or that all its data is replicated elsewhere',
   );
   expect(formatDrainResult(6, [...others, { ...drained, alone: 2 }])).toMatch(
-    /^nothing moves: 2 shards have their only copies on node 6\. Set journal\.replication_factor = 2 /,
+    /^the drain cannot proceed: 2 shards have their only replica on node 6\. Set journal\.replication_factor = 2 /,
   );
-  expect(formatDrainResult(6, [drained])).toContain('nothing moves until one has joined');
+  expect(formatDrainResult(6, [drained])).toContain('the drain starts when one joins');
 });
 
 it('says of a node that the others can do without what to do next', () => {
@@ -55,10 +55,10 @@ it('says of a node that the others can do without what to do next', () => {
     deadDisks: [],
   } as const;
   expect(describeNode({ ...spare, standing: 'live', shards: 0 })).toMatch(
-    /^node 2 is drained: the others have all of it.* Stop it$/,
+    /^node 2 is drained: all its data is replicated elsewhere.* Stop it$/,
   );
   expect(describeNode({ ...spare, standing: 'live', shards: 1 })).toBe('node 2 drains: 4 segments, writes 1 shards');
   expect(describeNode({ ...spare, standing: 'gone', shards: 1 })).toBe(
-    'node 2 is gone, and the others have all of it. It takes part again when it is back; if it is not to come back: `journal forget 2`',
+    'node 2 is offline, and all its data is replicated elsewhere. It rejoins when it restarts; to remove it, run `journal forget 2`',
   );
 });

@@ -28,44 +28,44 @@ export type JournalHandler = (
   print: (line: string) => unknown,
 ) => Promise<ExitCode>;
 
-export const JOURNAL_GROUP = { journal: 'the nodes that keep records, in a running cluster' };
+export const JOURNAL_GROUP = { journal: 'manage the journal nodes of a running cluster' };
 
 type Run = (work: JournalHandler) => (flags: ConfigFlags & JournalFlags) => Promise<ExitCode>;
 
 export function journalCommands(run: Run): Command<Promise<ExitCode>>[] {
-  const args = { node: { type: 'number', demandOption: true, describe: 'its node_id' } } as const;
+  const args = { node: { type: 'number', demandOption: true, describe: 'the node_id of the node' } } as const;
   const flags = CONFIG_FLAGS;
   return [
     command({
       typed: 'journal nodes',
-      about: 'list them, and what each has',
+      about: 'list journal nodes with their segment and shard counts',
       args: {},
       flags: { ...flags, ...JSON_FLAG },
-      examples: [{ typed: 'journal nodes', does: 'also says when a drained node has nothing left' }],
+      examples: [{ typed: 'journal nodes', does: 'show the progress of a drain' }],
       run: run(listNodes),
     }),
     command({
       typed: 'journal drain <node>',
-      about: 'have a node give away what it has, to take it out of service',
+      about: 'move all data off a node, to decommission it',
       args,
       flags,
-      examples: [{ typed: 'journal drain 2', does: 'the others make copies of what node 2 has' }],
+      examples: [{ typed: 'journal drain 2', does: 'replicate the data of node 2 to the other nodes' }],
       run: run(drain),
     }),
     command({
       typed: 'journal serve <node>',
-      about: 'have it take part again',
+      about: 'return a drained node to service',
       args,
       flags,
-      examples: [{ typed: 'journal serve 2', does: 'after a drain that was not meant' }],
+      examples: [{ typed: 'journal serve 2', does: 'cancel the drain of node 2' }],
       run: run(serve),
     }),
     command({
       typed: 'journal forget <node>',
-      about: 'take a node off the list that is gone and has nothing left',
+      about: 'remove a stopped, fully drained node from the list',
       args,
       flags,
-      examples: [{ typed: 'journal forget 2', does: 'after it was drained and stopped' }],
+      examples: [{ typed: 'journal forget 2', does: 'forget node 2 after draining and stopping it' }],
       run: run(forget),
     }),
   ];
@@ -86,24 +86,24 @@ const drain: JournalHandler = async (config, { node = 0 }, print) => {
 export function formatDrainResult(node: number, nodes: readonly JournalNodeHoldings[]): string {
   const isGone = nodes.some((one) => one.node === node && one.standing === 'gone');
   if (!nodes.some(({ mode, standing }) => mode === 'serves' && standing === 'live'))
-    return `node ${node} is to give away what it has, and no other node takes it: nothing moves until one has joined`;
+    return `node ${node} is marked for draining, but no other node can take its data: the drain starts when one joins`;
   const alone = nodes.find((one) => one.node === node)?.alone ?? 0;
-  if (alone > 0) return `nothing moves: ${describeSoleReplicas(node, alone)}`;
-  const until = 'when `journal nodes` says that nothing is left, or that the others have all of it';
+  if (alone > 0) return `the drain cannot proceed: ${describeSoleReplicas(node, alone)}`;
+  const until = 'when `journal nodes` reports that nothing is left, or that all its data is replicated elsewhere';
   return isGone
-    ? `node ${node} is gone: the others make their own copies of what it had. Type \`journal forget ${node}\` ${until}`
-    : `node ${node} gives away what it has. Stop it ${until}`;
+    ? `node ${node} is offline: its data is being replicated to other nodes. Run \`journal forget ${node}\` ${until}`
+    : `node ${node} is draining. Stop it ${until}`;
 }
 
 /** Explains that a node has the only replica of some shards, and how to fix that. */
 function describeSoleReplicas(node: number, shards: number): string {
-  const what = shards === 1 ? '1 shard has its only copy' : `${shards} shards have their only copies`;
-  return `${what} on node ${node}. Set journal.replication_factor = 2 on all nodes and restart them, one after the other: then the others get copies`;
+  const what = shards === 1 ? '1 shard has its only replica' : `${shards} shards have their only replica`;
+  return `${what} on node ${node}. Set journal.replication_factor = 2 on all nodes and restart them one at a time to create more replicas`;
 }
 
 const serve: JournalHandler = async (config, { node = 0 }, print) => {
   await setMode(config, node, 'serves');
-  print(`node ${node} takes part again`);
+  print(`node ${node} is back in service`);
   return EXIT_CODES.ok;
 };
 
@@ -121,25 +121,28 @@ const forget: JournalHandler = async (config, { node = 0 }, print) => {
   });
   if (outcome === 'unknown') throw unknownNode(node);
   if (outcome === 'is live')
-    throw new RuntimeError('USAGE', `node ${node} takes part; drain it, wait until nothing is left, and stop it first`);
+    throw new RuntimeError(
+      'USAGE',
+      `node ${node} is in service; drain it, wait until nothing is left, and stop it first`,
+    );
   if (outcome === 'has something' && alone > 0) throw new RuntimeError('USAGE', describeSoleReplicas(node, alone));
   if (outcome === 'has something')
     throw new RuntimeError(
       'USAGE',
-      `node ${node} still counts as a copy; \`journal drain ${node}\` has the others make their own, \`journal nodes\` says when nothing is left`,
+      `node ${node} still holds replicas; run \`journal drain ${node}\`, and wait until \`journal nodes\` reports that nothing is left`,
     );
   print(`node ${node} is no longer on the list`);
   if (outcome === 'given up')
-    print(`if it is to come back, empty its journal directory first: the cluster goes on without what is there`);
+    print('empty its journal directory before you restart it: the cluster no longer uses that data');
   if (config.meta.backend === 'embedded')
     print(
-      `if node ${node} had the role meta and was not removed from the metadata yet, its vote still counts: \`etcdctl member remove\` takes it out`,
+      `if node ${node} is still a metadata member, it still counts toward the quorum: remove it with \`etcdctl member remove\``,
     );
   return EXIT_CODES.ok;
 };
 
 const unknownNode = (node: number) =>
-  new RuntimeError('USAGE', `no node ${node} keeps records here; \`journal nodes\` lists those that do`);
+  new RuntimeError('USAGE', `node ${node} is not a journal node; see \`journal nodes\``);
 
 async function setMode(config: Config, node: number, mode: JournalNodeHoldings['mode']): Promise<void> {
   const outcome = await withMetadata(config, (meta) => setJournalNodeMode(meta, node, mode));
@@ -154,13 +157,13 @@ export function describeNode(holdings: JournalNodeHoldings): string {
     if (standing === 'gone' || filesToRemove === 0) return `node ${node} is drained: nothing is left`;
     // Files count as pending until they are deleted from all of the node's disks.
     if (deadDisks.length > 0)
-      return `node ${node} is drained: the others have all of it. Files stay in ${deadDisks.join(', ')}, where the disk does not work`;
-    return `node ${node} drains: the others have all of it, and it still removes ${filesToRemove} files`;
+      return `node ${node} is drained: all its data is replicated elsewhere. Files remain in ${deadDisks.join(', ')}, where the disk has failed`;
+    return `node ${node} is draining: all its data is replicated elsewhere, and ${filesToRemove} files remain to be deleted`;
   }
   if (isSpare && standing === 'gone')
-    return `node ${node} is gone, and the others have all of it. It takes part again when it is back; if it is not to come back: \`journal forget ${node}\``;
+    return `node ${node} is offline, and all its data is replicated elsewhere. It rejoins when it restarts; to remove it, run \`journal forget ${node}\``;
   if (isSpare && mode === 'drains' && shards === 0)
-    return `node ${node} is drained: the others have all of it, and there is no further node for its copies. Stop it`;
+    return `node ${node} is drained: all its data is replicated elsewhere, and no further node is available for its replicas. Stop it`;
   const does = mode === 'drains' ? 'drains' : 'serves';
-  return standing === 'live' ? `node ${node} ${does}: ${has}` : `node ${node} is gone, and counts for ${has}`;
+  return standing === 'live' ? `node ${node} ${does}: ${has}` : `node ${node} is offline, and still holds ${has}`;
 }

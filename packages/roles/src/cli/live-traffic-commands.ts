@@ -27,40 +27,46 @@ export function watchCommands(run: Run): Command<Promise<ExitCode>>[] {
   return [
     command({
       typed: 'subscribe <filter>',
-      about: 'print what is published to the topics of a filter, on all nodes, until Ctrl-C',
+      about: 'print the messages published to a topic filter on any node, until Ctrl-C',
       args: { filter: { type: 'string', demandOption: true, describe: "a topic, or a filter such as 'garden/#'" } },
       flags: {
         ...CONFIG_FLAGS,
         ...JSON_FLAG,
-        count: { type: 'number', describe: 'end after so many messages' },
+        count: { type: 'number', describe: 'exit after this many messages' },
       },
-      examples: [{ typed: "subscribe 'hello/#'", does: 'in one window, and `publish hello/world hi` in another' }],
+      examples: [
+        { typed: "subscribe 'hello/#'", does: 'subscribe, then run `publish hello/world hi` in another terminal' },
+      ],
       run: run(subscribe),
     }),
     command({
       typed: 'topics [filter]',
-      about: `print the busiest topics, counted for ${COUNT_MS / 1000} seconds`,
-      args: { filter: { type: 'string', describe: 'only these, as a filter or as words' } },
-      flags: { ...CONFIG_FLAGS, ...JSON_FLAG, limit: { type: 'number', default: 20, describe: 'how many' } },
-      examples: [{ typed: "topics 'garden/#'", does: 'messages a second and the last value of each' }],
+      about: `print the busiest topics, sampled for ${COUNT_MS / 1000} seconds`,
+      args: { filter: { type: 'string', describe: 'a topic filter or search words' } },
+      flags: {
+        ...CONFIG_FLAGS,
+        ...JSON_FLAG,
+        limit: { type: 'number', default: 20, describe: 'the maximum number of topics' },
+      },
+      examples: [{ typed: "topics 'garden/#'", does: 'show the message rate and last value of each topic' }],
       run: run(listTopics),
     }),
     command({
       typed: 'trace <value>',
-      about: 'print each packet of a client, and where its messages go, until Ctrl-C',
+      about: 'print the packets and deliveries of a client or topic, until Ctrl-C',
       args: { value: { type: 'string', demandOption: true, describe: 'a client id, or a filter with a wildcard' } },
       flags: {
         ...CONFIG_FLAGS,
         ...JSON_FLAG,
         of: {
           choices: ['client', 'user', 'address', 'topic'] as const,
-          describe: 'what <value> is, where it is neither',
+          describe: 'the kind of <value>, if it is neither a client id nor a filter',
         },
-        payloads: { type: 'boolean', default: false, describe: 'print the beginning of each payload, too' },
+        payloads: { type: 'boolean', default: false, describe: 'also print the start of each payload' },
       },
       examples: [
-        { typed: 'trace press-4', does: 'also before it connects' },
-        { typed: "trace 'garden/#'", does: 'whatever is published there, and to whom it goes' },
+        { typed: 'trace press-4', does: 'trace a client, even before it connects' },
+        { typed: "trace 'garden/#'", does: 'trace the publishes and deliveries on these topics' },
       ],
       run: run(trace),
     }),
@@ -83,12 +89,12 @@ async function subscribe(
   let isListening = false;
   for await (const [name, data] of api.live(query, AbortSignal.any([stop, done.signal]))) {
     if (name !== 'messages') continue;
-    if (!isListening) remark(`waiting for messages to ${filter}; Ctrl-C ends it`);
+    if (!isListening) remark(`waiting for messages on ${filter}; press Ctrl-C to stop`);
     isListening = true;
     const { items, more } = data as LiveEvents['messages']; // the event name implies the type
     for (const { topic = filter, ...message } of items.slice(0, left))
       print(json ? JSON.stringify({ topic, ...message }) : `${topic} ${textOf(message.payload)}`);
-    if (more > 0) remark(`and ${more} more, which came too fast`);
+    if (more > 0) remark(`and ${more} more, skipped because the rate is too high`);
     left -= items.length;
     if (left <= 0) done.abort();
   }
@@ -112,7 +118,7 @@ async function listTopics(
   else
     for (const { path, rate, value } of items)
       print(`${rate.toFixed(1).padStart(9)}/s  ${path}${value === undefined ? '' : `  ${oneLine(textOf(value))}`}`);
-  if (items.length === 0) remark('nobody has published meanwhile, and nothing is retained');
+  if (items.length === 0) remark('no messages were published during sampling, and none are retained');
   warnOfMissingNodes(missing, remark);
   return EXIT_CODES.ok;
 }
@@ -134,7 +140,7 @@ async function trace(
 ): Promise<ExitCode> {
   const api = await logInToApi(loaded);
   const { id, untilMs } = await api.ask<Trace>({ method: 'POST', path: '/traces', body: { of, value, payloads } });
-  remark(`waiting for packets of the ${of} ${value}; Ctrl-C ends it`);
+  remark(`waiting for packets of the ${of} ${value}; press Ctrl-C to stop`);
   const limit = limitedSignal({ afterMs: untilMs - systemClock.wallTime(), clock: systemClock });
   const query = new URLSearchParams({ of: 'trace', id });
   for await (const [name, data] of api.live(query, AbortSignal.any([stop, limit.signal]))) {

@@ -16,5 +16,5 @@ it('gives each node of a machine its own ports and directory', () => {
 });
 
 it.each(['3', '4/3', '0/3', 'a/b'])('refuses %s', (typed) => {
-  expect(() => localNode(typed)).toThrow('node 1 of 3 is --local 1/3');
+  expect(() => localNode(typed)).toThrow('use --local 1/3 for node 1 of 3');
 });

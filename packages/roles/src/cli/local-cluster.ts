@@ -23,7 +23,10 @@ export interface LocalNode {
 export function localNode(typed: string): LocalNode {
   const [, node, nodes] = (/^(\d)\/(\d)$/.exec(typed) ?? []).map(Number);
   if (node === undefined || nodes === undefined || node < 1 || node > nodes)
-    throw new RuntimeError('USAGE', `--local is ${typed}: node 1 of 3 is --local 1/3, and ${NODES_MAX} are the most`);
+    throw new RuntimeError(
+      'USAGE',
+      `--local ${typed} is invalid: use --local 1/3 for node 1 of 3, with at most ${NODES_MAX} nodes`,
+    );
   const addressOf = (port: number, of: number) => `127.0.0.1:${port + (of - 1) * PORT_STRIDE}`;
   const peers = Array.from({ length: nodes }, (_, i) => `${i + 1}="${addressOf(PORTS['grpc.bind'], i + 1)}"`);
   return {

@@ -13,7 +13,7 @@ import { printList } from './print-list.js';
 export async function listLosses(config: Config, { json }: AccessFlags, { print }: AccessTerminal): Promise<ExitCode> {
   const losses = await withMetadata(config, allLosses);
   printList(losses, { json, print, format: ({ say }) => say });
-  if (losses.length === 0 && !json) print('nothing was lost that nobody has confirmed');
+  if (losses.length === 0 && !json) print('no unconfirmed losses');
   return EXIT_CODES.ok;
 }
 
@@ -27,7 +27,7 @@ export async function confirmLosses(config: Config, _flags: AccessFlags, { print
     return all;
   });
   for (const { say } of losses) print(`confirmed: ${say}`);
-  if (losses.length === 0) print('there was nothing to confirm');
+  if (losses.length === 0) print('no losses to confirm');
   return EXIT_CODES.ok;
 }
 
@@ -44,7 +44,7 @@ async function allLosses(meta: MetaClient): Promise<DescribedLoss[]> {
     ...givenUp.map((range) => {
       const { shard, from, to, end, atMs } = range;
       const until = end === 'known' ? `to ${to - 1}` : 'on';
-      const why = 'only nodes that were given up had them';
+      const why = 'they were stored only on nodes that were declared lost';
       return { ...range, say: `records of ${shard} from offset ${from} ${until}, ${foundAt(atMs)}: ${why}` };
     }),
   ];
@@ -55,7 +55,7 @@ const foundAt = (atMs: number) => `found ${new Date(atMs).toISOString()}`;
 function describe(loss: Loss): string {
   const found = foundAt(loss.atMs);
   if (loss.kind === 'session') return `the session of client ${JSON.stringify(loss.clientId)}, ${found}: ${loss.why}`;
-  if (loss.kind === 'metadata') return `the latest changes of the metadata, ${found}: ${loss.why}`;
+  if (loss.kind === 'metadata') return `the latest metadata changes, ${found}: ${loss.why}`;
   const range = `${loss.to - loss.from} messages of ${loss.shard}, offsets ${loss.from} to ${loss.to - 1}, ${found}`;
   return loss.why === undefined ? range : `${range}: ${loss.why}`;
 }

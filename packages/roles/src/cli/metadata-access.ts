@@ -24,7 +24,7 @@ export async function withMetadata<Result>(
   } catch (error) {
     if (!(error instanceof CodedError) || !error.message.includes('cannot be reached')) throw error;
     const advice =
-      'Is the server started? Name it by its data directory (--data-path), or with the settings it was started with';
+      'Is the server running? Specify its data directory (--data-path), or the settings it was started with';
     throw new RuntimeError('NO_ANSWER', `${error.message} ${advice}`, { cause: error });
   } finally {
     await client.close();

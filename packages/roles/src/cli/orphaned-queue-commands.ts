@@ -22,7 +22,7 @@ export async function deliverQueue(
 ): Promise<ExitCode> {
   const running = (await withOrphan(loaded, name)).flatMap(({ bridges }) => bridges.map((bridge) => bridge.name));
   if (!running.includes(to))
-    throw new RuntimeError('USAGE', `no bridge called ${to} runs; running: ${running.join(', ') || 'none'}`);
+    throw new RuntimeError('USAGE', `bridge ${to} is not running; running: ${running.join(', ') || 'none'}`);
   await changeMetadata(
     config,
     () => `assigned the queue of the bridge ${name} to ${to}`,

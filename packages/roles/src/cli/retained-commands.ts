@@ -8,7 +8,7 @@ import type { AccessTerminal } from './access-commands.js';
 import { callApi } from './api-client.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 
-export const RETAINED_GROUP = { retained: 'messages that the broker keeps for who subscribes later' };
+export const RETAINED_GROUP = { retained: 'list or remove retained messages' };
 
 interface RetainedFlags extends ConfigFlags {
   readonly filter?: string | undefined;
@@ -22,18 +22,20 @@ export function retainedCommands(run: (work: Handler) => (flags: RetainedFlags) 
   const commands: Command<Promise<ExitCode>>[] = [
     command({
       typed: 'retained list [filter]',
-      about: 'list them by topic, 1,000 at most',
-      args: { filter: { type: 'string', describe: "only of these topics, such as 'garden/#'" } },
+      about: 'list up to 1,000 retained messages, sorted by topic',
+      args: { filter: { type: 'string', describe: "a topic filter, such as 'garden/#'" } },
       flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
-      examples: [{ typed: "retained list 'garden/#'", does: 'topic and payload of each' }],
+      examples: [{ typed: "retained list 'garden/#'", does: 'print the topic and payload of each message' }],
       run: run(list),
     }),
     command({
       typed: 'retained remove <filter>',
-      about: 'say how many there are, and remove them when that number is confirmed',
-      args: { filter: { type: 'string', demandOption: true, describe: "of which topics, such as 'garden/#'" } },
-      flags: { ...CONFIG_FLAGS, confirm: { type: 'number', describe: 'the number that was said' } },
-      examples: [{ typed: "retained remove 'old/#' --confirm 412", does: 'only when there are 412' }],
+      about: 'count the matching retained messages, and remove them if --confirm gives that count',
+      args: { filter: { type: 'string', demandOption: true, describe: "a topic filter, such as 'garden/#'" } },
+      flags: { ...CONFIG_FLAGS, confirm: { type: 'number', describe: 'the expected number of messages' } },
+      examples: [
+        { typed: "retained remove 'old/#' --confirm 412", does: 'remove the messages only if exactly 412 match' },
+      ],
       run: run(remove),
     }),
   ];
@@ -48,7 +50,7 @@ const list: Handler = async (loaded, { filter = '#', json }, { print, remark }) 
     for (const { topic, payload } of items)
       print(`${topic} ${payload.text ?? `0x${payload.hex}`}${payload.isCut ? '…' : ''}`);
   if (total > items.length) remark(`and ${total - items.length} more`);
-  if (total === 0) remark(`nothing is retained on ${filter}`);
+  if (total === 0) remark(`no retained messages match ${filter}`);
   return EXIT_CODES.ok;
 };
 
@@ -56,7 +58,7 @@ const remove: Handler = async (loaded, { filter = '', confirm }, { print }) => {
   if (confirm === undefined) {
     const query = new URLSearchParams({ filter, limit: '1' });
     const { total } = await callApi<RetainedList>(loaded, { method: 'GET', path: `/retained?${query}` });
-    if (total === 0) print(`nothing is retained on ${filter}`);
+    if (total === 0) print(`no retained messages match ${filter}`);
     else
       print(
         `${plural(total, 'retained message matches', 'retained messages match')} ${filter}. To remove them, add --confirm ${total}`,

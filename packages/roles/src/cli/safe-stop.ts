@@ -23,11 +23,11 @@ export async function awaitSafeStop(loaded: LoadedConfig, print: (line: string) 
       const limit = limitedSignal({ afterMs: RESPONSE_MS_MAX, clock: systemClock });
       const replicas = await countReplicas(meta, limit.signal, mostMissingFirst).finally(() => limit.end());
       if (replicas === undefined || isSafe(replicas)) return;
-      const found = `messages have ${replicas.least} of ${replicas.planned} copies, on the nodes ${replicas.nodes.join(', ')}`;
+      const found = `messages have ${replicas.least} of ${replicas.planned} replicas, on nodes ${replicas.nodes.join(', ')}`;
       if (systemClock.now() >= deadlineMs)
         throw new RuntimeError(
           'NOT_SAFE',
-          `${found}, after ${WAIT_MS_MAX / 60_000} minutes. Start or replace the node that is missing: \`brokers list\``,
+          `${found}, after ${WAIT_MS_MAX / 60_000} minutes. Start or replace the missing node; see \`brokers list\``,
         );
       if (found !== logged) print(`waiting: ${found}`);
       logged = found;

@@ -17,22 +17,22 @@ interface SessionFlags extends ConfigFlags {
 type Handler = (loaded: LoadedConfig, flags: SessionFlags, terminal: AccessTerminal) => Promise<ExitCode>;
 
 export function sessionCommands(run: (work: Handler) => (flags: SessionFlags) => Promise<ExitCode>) {
-  const args = { client: { type: 'string', demandOption: true, describe: 'its client id' } } as const;
+  const args = { client: { type: 'string', demandOption: true, describe: 'the client id' } } as const;
   const commands: Command<Promise<ExitCode>>[] = [
     command({
       typed: 'clients show <client>',
-      about: 'say everything about one: subscriptions, what waits for it, what happened',
+      about: 'show the subscriptions, queued messages and events of a client',
       args,
       flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
-      examples: [{ typed: 'clients show press-4', does: 'also while it is away' }],
+      examples: [{ typed: 'clients show press-4', does: 'show a client, connected or offline' }],
       run: run(show),
     }),
     command({
       typed: 'clients forget <client>',
-      about: 'end its session: its subscriptions, and what waits for it, are gone',
+      about: 'delete the session of a client, with its subscriptions and queued messages',
       args,
       flags: CONFIG_FLAGS,
-      examples: [{ typed: 'clients forget press-4', does: 'of a device that was taken away' }],
+      examples: [{ typed: 'clients forget press-4', does: 'delete the session of a decommissioned device' }],
       run: run(forget),
     }),
   ];
@@ -50,15 +50,14 @@ const show: Handler = async (loaded, { client: id, json }, { print, remark }) =>
 export function formatClient({ subscriptions, events, ...client }: Omit<Client, 'missing'>): string[] {
   const { id, node, user, address, mqtt, say, waiting = 0, oldestMs, keepAliveS, sessionEndsS, will } = client;
   const oldest = oldestMs === undefined ? '' : `, the oldest since ${new Date(oldestMs).toLocaleString('en-GB')}`;
-  const session =
-    { 0: 'ends with the connection' }[sessionEndsS ?? -1] ?? `kept for ${sessionEndsS} s after it has left`;
+  const session = { 0: 'ends with the connection' }[sessionEndsS ?? -1] ?? `expires ${sessionEndsS} s after disconnect`;
   const facts: readonly (readonly [string, string | undefined])[] = [
     ['State', say ?? `connected to node ${node}`],
     ['User', user],
     ['Address', address],
     ['MQTT', mqtt && `${mqtt}${keepAliveS ? `, keep alive ${keepAliveS} s` : ''}`],
-    ['Waiting', waiting === 0 ? 'nothing' : `${waiting} messages${oldest}`],
-    ['Session', sessionEndsS === null ? 'kept for ever' : session],
+    ['Queued', waiting === 0 ? 'none' : `${waiting} messages${oldest}`],
+    ['Session', sessionEndsS === null ? 'never expires' : session],
     ['Will', will && `${will.topic}, QoS ${will.qos}${will.retain ? ', retained' : ''}`],
   ];
   return [

@@ -17,14 +17,14 @@ describe('the health of a journal', () => {
     });
     expect(check(disk('/a', writable, 5), disk('/b', failed, 0))).toEqual({
       ok: true,
-      detail: `${named}; its shards went on elsewhere`,
+      detail: `${named}; its shards have moved to other disks`,
     });
   });
 
   it('is not ready without a disk that takes anything, whatever is written there', () => {
     expect(check(disk('/a', { kind: 'read-only', reason: 'it is full. Free 3 MiB' }, 0))).toEqual({
       ok: false,
-      reason: 'the journal in /a takes no appends: it is full. Free 3 MiB',
+      reason: 'the journal in /a rejects appends: it is full. Free 3 MiB',
       serves: 'reads',
     });
   });
@@ -33,6 +33,6 @@ describe('the health of a journal', () => {
     const damaged = { disks: [disk('/a', writable, 1)], lostRanges: 2, waitingShards: 0 };
     expect(checkJournal(damaged)).toMatchObject({ ok: true, detail: expect.stringContaining('DATA_LOSS: 2') });
     const waits = checkJournal({ ...damaged, lostRanges: 0, waitingShards: 6 });
-    expect(waits).toMatchObject({ ok: true, detail: expect.stringContaining('6 shards wait') });
+    expect(waits).toMatchObject({ ok: true, detail: expect.stringContaining('6 shards are waiting') });
   });
 });

@@ -24,17 +24,17 @@ export function checkJournal({
       : 'Check or replace the disk, then restart this node';
     return { ok: false, reason: withAdvice(text, advice), ...(passes ? { serves: 'reads' } : {}) };
   }
-  if (text !== '') return { ok: true, detail: `${text}; its shards went on elsewhere` };
+  if (text !== '') return { ok: true, detail: `${text}; its shards have moved to other disks` };
   // Lost messages do not make the node unready, because it still serves everything else.
   if (lostRanges > 0)
     return {
       ok: true,
-      detail: `DATA_LOSS: ${lostRanges} ranges of records are damaged, and no disk that answers has them intact`,
+      detail: `DATA_LOSS: ${lostRanges} ranges of records are damaged, and no reachable disk has an intact replica`,
     };
   if (waitingShards > 0)
     return {
       ok: true,
-      detail: `${waitingShards} shards wait for this node to take them over, which needs responses from their replicas. If this lasts, run \`journal nodes\` and start the nodes that are offline`,
+      detail: `${waitingShards} shards are waiting for takeover by this node, which needs responses from their replicas. If this persists, run \`journal nodes\` and start the nodes that are offline`,
     };
   return { ok: true };
 }
@@ -44,7 +44,7 @@ function describeProblem(status: EngineStatus): string | undefined {
     case 'writable':
       return undefined;
     case 'read-only':
-      return `takes no appends: ${status.reason}`;
+      return `rejects appends: ${status.reason}`;
     case 'failed':
       return `has failed: ${errorMessage(status.cause)}`;
     default:

@@ -8,7 +8,7 @@ import { reachableNodes } from '../rpc-clients/node-probe.js';
 const FIRST_CHECK_MS = 2_000;
 const POLL_INTERVAL_MS = 1_000;
 /** The setting may still name removed nodes. They do not block startup, because a quorum is enough. */
-const ADVICE = 'Start the nodes that are to be there, and take removed ones out of meta.peers';
+const ADVICE = 'Start the missing nodes, and delete removed nodes from meta.peers';
 
 /** Probes the peers until the result is disposed of. */
 export function watchMissingPeers({
@@ -25,7 +25,7 @@ export function watchMissingPeers({
     const there = await reachableNodes(addresses);
     if (state === 'over') return;
     const missing = [...addresses].filter(([id]) => !there.has(id)).map(([id, address]) => `node ${id} (${address})`);
-    const text = missing.length === 0 ? '' : `waiting for ${missing.join(' and ')}: no answer`;
+    const text = missing.length === 0 ? '' : `waiting for ${missing.join(' and ')}: no response`;
     if (text !== logged && text !== '') log.warn(`${text}. ${ADVICE}`);
     logged = text;
     steps.note(text === '' ? undefined : text);

@@ -72,7 +72,8 @@ export class StorageHealth {
     const advice = ADVICE[this.#type];
     // Another node may reach the journal, so clients are better off there.
     const stall = this.#storage instanceof RemoteShardStorage ? this.#storage.trouble : undefined;
-    if (stall !== undefined) return { ok: false, reason: withAdvice(`publishers wait: ${stall}`, advice.failing) };
+    if (stall !== undefined)
+      return { ok: false, reason: withAdvice(`publishers are blocked: ${stall}`, advice.failing) };
     const { failure } = this.#monitor;
     if (failure === undefined) return { ok: true };
     const isFull = failure.kind === 'refused' && failure.error.code === 'DISK_FULL';

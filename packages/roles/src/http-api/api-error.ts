@@ -6,23 +6,23 @@ import type { z } from 'zod';
 import type { ApiError } from '../api-schemas/index.js';
 
 const KINDS = {
-  WRONG_INPUT: { status: 400, title: 'The request is not as the route wants it' },
+  WRONG_INPUT: { status: 400, title: 'The request is invalid' },
   WRONG_CONFIG: { status: 400, title: 'The configuration cannot be read' },
-  LOGIN_NEEDED: { status: 401, title: 'Nobody is logged in' },
-  WRONG_LOGIN: { status: 401, title: 'This login is not right' },
-  NO_ROLE: { status: 403, title: 'This user has no role in the dashboard' },
-  NOT_ALLOWED: { status: 403, title: 'Your role may not do this' },
-  UNSAFE_LOGIN: { status: 403, title: 'A login from here could be read on its way' },
-  FOREIGN_PAGE: { status: 403, title: 'The request comes from a page of another site' },
-  UNKNOWN_HOST: { status: 403, title: 'The server does not know itself by this name' },
-  NO_ROUTE: { status: 404, title: 'There is no such route' },
-  NO_CLIENT: { status: 404, title: 'There is no such client' },
-  NO_METHOD: { status: 405, title: 'The route does not know this method' },
+  LOGIN_NEEDED: { status: 401, title: 'Login required' },
+  WRONG_LOGIN: { status: 401, title: 'Invalid credentials' },
+  NO_ROLE: { status: 403, title: 'The user has no dashboard role' },
+  NOT_ALLOWED: { status: 403, title: 'Permission denied' },
+  UNSAFE_LOGIN: { status: 403, title: 'Login requires an encrypted connection' },
+  FOREIGN_PAGE: { status: 403, title: 'Cross-origin request rejected' },
+  UNKNOWN_HOST: { status: 403, title: 'The host name is not allowed' },
+  NO_ROUTE: { status: 404, title: 'Route not found' },
+  NO_CLIENT: { status: 404, title: 'Client not found' },
+  NO_METHOD: { status: 405, title: 'Method not allowed' },
   TOO_LARGE: { status: 413, title: 'The request is too large' },
-  NO_JSON: { status: 415, title: 'The body is not sent as JSON' },
+  NO_JSON: { status: 415, title: 'The content type must be JSON' },
   TOO_MANY: { status: 429, title: 'Too many requests' },
-  FAILED: { status: 500, title: 'The server failed' },
-  NOT_READY: { status: 503, title: 'The server cannot answer this now' },
+  FAILED: { status: 500, title: 'Internal server error' },
+  NOT_READY: { status: 503, title: 'The server is not ready' },
 } as const satisfies Readonly<Record<string, { readonly status: number; readonly title: string }>>;
 
 export type ApiFailureCode = keyof typeof KINDS;
@@ -77,7 +77,7 @@ const FIELDS_NAMED_MAX = 20;
 export function invalidInput(error: z.ZodError): ApiFailure {
   const all = error.issues.flatMap((issue) =>
     issue.code === 'unrecognized_keys'
-      ? issue.keys.map((key) => ({ path: [...issue.path, key], say: 'the route does not know this field' }))
+      ? issue.keys.map((key) => ({ path: [...issue.path, key], say: 'unknown field' }))
       : [{ path: issue.path, say: issue.message }],
   );
   const fields = all.slice(0, FIELDS_NAMED_MAX).map(({ path, say }) => ({ field: shortText(path.join('.')), say }));

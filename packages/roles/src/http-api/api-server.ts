@@ -93,7 +93,9 @@ export function serveApi(routes: readonly ApiRoute[], deps: ApiDeps): HttpHandle
     const user = identity === undefined ? address : `user ${identity.name}`;
     const retryAfterS = requests.secondsLeft(user);
     if (retryAfterS !== undefined)
-      throw new ApiFailure('TOO_MANY', `More than ${REQUESTS.times} requests came in a second.`, { retryAfterS });
+      throw new ApiFailure('TOO_MANY', `The limit of ${REQUESTS.times} requests per second was exceeded.`, {
+        retryAfterS,
+      });
     requests.use(user);
     if (found.role !== undefined) checkRole(found.role, identity);
     const given = found.method === 'POST' ? await jsonBody(request) : queryOf(request);
@@ -126,26 +128,26 @@ function findRoute(byPath: ReadonlyMap<string, readonly ApiRoute[]>, { url = '',
   const path = url.split('?')[0] ?? '';
   const found = byPath.get(path);
   if (found === undefined)
-    throw new ApiFailure('NO_ROUTE', `There is no ${path}.`, {
-      todo: `The API has: ${[...byPath.keys()].join(', ')}.`,
+    throw new ApiFailure('NO_ROUTE', `The route ${path} does not exist.`, {
+      todo: `Available routes: ${[...byPath.keys()].join(', ')}.`,
     });
   const route = found.find((one) => one.method === (method === 'HEAD' ? 'GET' : method)); // Node.js omits the body
   if (route !== undefined) return route;
   const allow = found.map((one) => (one.method === 'GET' ? 'GET, HEAD' : one.method)).join(', ');
-  throw new ApiFailure('NO_METHOD', `${path} knows ${allow}, and not ${method}.`, { headers: { allow } });
+  throw new ApiFailure('NO_METHOD', `${path} supports ${allow}, not ${method}.`, { headers: { allow } });
 }
 
 /** Errors: LOGIN_NEEDED, NOT_ALLOWED. */
 export function checkRole(role: Role, identity: Identity | undefined): void {
   if (identity === undefined)
-    throw new ApiFailure('LOGIN_NEEDED', 'Nobody is logged in.', {
-      todo: 'Print a link that logs in, on the machine of any node: robust-server dashboard',
+    throw new ApiFailure('LOGIN_NEEDED', 'You are not logged in.', {
+      todo: 'Print a login URL on any node: robust-server dashboard',
     });
   const rank = (one: Role) => Role.options.indexOf(one);
   if (rank(identity.role) < rank(role))
     throw new ApiFailure(
       'NOT_ALLOWED',
-      `This needs the role ${role}, and ${identity.name} has the role ${identity.role}.`,
+      `This requires the role ${role}, but ${identity.name} has the role ${identity.role}.`,
     );
 }
 

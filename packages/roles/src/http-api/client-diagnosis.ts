@@ -40,7 +40,12 @@ export interface DiagnosisDeps {
 
 export function diagnosisRoute(deps: DiagnosisDeps): ApiRoute {
   return route({
-    ...{ method: 'POST', path: '/why', role: 'view', about: 'Says why a client gets nothing, or may not do something' },
+    ...{
+      method: 'POST',
+      path: '/why',
+      role: 'view',
+      about: 'Explains why a client receives no messages or is denied an action',
+    },
     ...{ input: WhyRequest, output: Why },
     answer: (request) => diagnose(request, deps),
   });
@@ -50,8 +55,8 @@ export async function diagnose(
   { does, topic, client, user }: WhyRequest,
   { program, cluster, clock }: DiagnosisDeps,
 ): Promise<Why> {
-  if (does !== 'connect' && !topic) throw failedStep('topic', 'name the topic');
-  if (does !== 'get' && !client) throw failedStep('client', 'name the client');
+  if (does !== 'connect' && !topic) throw failedStep('topic', 'the topic is required');
+  if (does !== 'get' && !client) throw failedStep('client', 'the client is required');
   const request = { client, user, topic: topic ?? '' };
   const offline = cluster.offlineBrokers();
   const found = client === undefined ? { missing: [] } : await findClient(cluster, client);
@@ -102,7 +107,7 @@ async function diagnoseClient(
     ...(action ? { action } : {}),
   });
   const [judged] = answers;
-  if (judged === undefined) throw new ApiFailure('NOT_READY', 'No node serves clients now.', { retryAfterS: 2 });
+  if (judged === undefined) throw new ApiFailure('NOT_READY', 'No node is serving clients.', { retryAfterS: 2 });
   return judged;
 }
 
@@ -116,33 +121,33 @@ async function explainNoConnection(
   if (ban !== undefined)
     return {
       say: `${client} is banned.`,
-      steps: [{ outcome: 'no', what: 'Bans', say: `A ban keeps it out (${ban}).` }],
-      todo: [{ say: 'Lift the ban.', command: `robust-server bans remove ${ban.split(':')[0]}` }],
+      steps: [{ outcome: 'no', what: 'Bans', say: `A ban applies (${ban}).` }],
+      todo: [{ say: 'Remove the ban.', command: `robust-server bans remove ${ban.split(':')[0]}` }],
     };
-  const steps: WhyStep[] = [{ outcome: 'yes', what: 'Bans', say: 'No ban concerns it.' }];
+  const steps: WhyStep[] = [{ outcome: 'yes', what: 'Bans', say: 'No ban applies.' }];
   if (found !== undefined && found.state !== 'away') return { say: `${client} is connected.`, steps, todo: [] };
   const { items } = await findEvents(cluster, { client, limit: EVENTS_MAX });
   const refused = items.find(({ kind }) => kind === 'refused' || kind === 'left' || kind === 'closed');
   if (refused !== undefined && refused.kind !== 'refused') {
-    const how = refused.kind === 'left' ? 'left' : 'was closed';
+    const how = refused.kind === 'left' ? 'disconnected' : 'was disconnected by the broker';
     return {
       say: `${client} was connected, and ${how}: ${refused.reason}.`,
-      steps: [...steps, { outcome: 'yes', what: 'Login', say: 'It was let in when it came last.' }],
-      todo: [{ say: 'Look whether its program runs: it has not tried again since.' }],
+      steps: [...steps, { outcome: 'yes', what: 'Login', say: 'Its last connection was accepted.' }],
+      todo: [{ say: 'Check that the client application is running: it has not tried to reconnect.' }],
     };
   }
   if (refused === undefined)
     return {
-      say: `${client} was not refused as far back as the events go: it has not tried since, or did not reach a node.`,
+      say: `The events show no rejection of ${client}: it has not tried to connect, or did not reach a node.`,
       steps,
-      todo: [{ say: 'See that it uses an address and port on which a node listens.', command: 'robust-server status' }],
+      todo: [{ say: 'Check that it uses the address and port of a listener.', command: 'robust-server status' }],
     };
   return {
-    say: `${client} was refused when it tried last: ${refused.reason}.`,
+    say: `The last connection attempt of ${client} was refused: ${refused.reason}.`,
     steps: [...steps, { outcome: 'no', what: 'Login', say: refused.say }],
     todo: [
       {
-        say: 'If its name or password is wrong, set the password anew.',
+        say: 'If its user name or password is wrong, reset the password.',
         command: `robust-server users add ${request.user ?? 'NAME'}`,
       },
     ],
@@ -162,20 +167,20 @@ async function explainRejection(
     return { say: `${client} may not ${verb}.`, steps, todo: permissionAdvice(judged, request, action) };
   if (judged.decision === 'undecided')
     return {
-      say: `Nobody could say whether ${client} may ${verb}.`,
+      say: `It could not be determined whether ${client} may ${verb}.`,
       steps,
-      todo: [{ say: 'See that the service of mqtt.acl.http.url runs and answers.' }],
+      todo: [{ say: 'Check that the service at mqtt.acl.http.url is running and responds.' }],
     };
   return { say: `${client} may ${verb}.`, steps, todo: [] };
 }
 
 function permissionSteps(judged: QueryResult<'judge'>, { topic }: DiagnosisRequest, action: string): WhyStep[] {
   const steps: WhyStep[] = [];
-  if (judged.ban !== undefined) steps.push({ outcome: 'no', what: 'Bans', say: `A ban keeps it out (${judged.ban}).` });
+  if (judged.ban !== undefined) steps.push({ outcome: 'no', what: 'Bans', say: `A ban applies (${judged.ban}).` });
   if (judged.topic !== topic)
-    steps.push({ outcome: 'yes', what: 'Rewrite rules', say: `They make ${judged.topic} of ${topic}.` });
+    steps.push({ outcome: 'yes', what: 'Rewrite rules', say: `${topic} is rewritten to ${judged.topic}.` });
   const outcome = judged.decision === 'allow' ? 'yes' : judged.decision === 'undecided' ? 'waits' : 'no';
-  const say = judged.decision === 'allow' ? `They let it ${action}.` : `${judged.why ?? 'No answer came'}.`;
+  const say = judged.decision === 'allow' ? `The client is allowed to ${action}.` : `${judged.why ?? 'No response'}.`;
   return [...steps, { outcome, what: 'Access rules', say: say.charAt(0).toUpperCase() + say.slice(1) }];
 }
 
@@ -187,12 +192,12 @@ function permissionAdvice(
   { client = '', topic }: DiagnosisRequest,
   action: 'publish' | 'subscribe',
 ): ToDo[] {
-  if (ban !== undefined) return [{ say: 'Lift the ban.', command: `robust-server bans remove ${ban.split(':')[0]}` }];
-  if (decision === 'invalid') return [{ say: 'Use a topic that MQTT and the rewrite rules know.' }];
+  if (ban !== undefined) return [{ say: 'Remove the ban.', command: `robust-server bans remove ${ban.split(':')[0]}` }];
+  if (decision === 'invalid') return [{ say: 'Use a topic that is valid in MQTT, also after rewriting.' }];
   return [
-    { say: 'See which rules there are; the first that fits decides.', command: 'robust-server acl list' },
+    { say: 'Review the rules. The first matching rule applies.', command: 'robust-server acl list' },
     {
-      say: 'Allow it, before the rule that denies it.',
+      say: 'Add an allow rule before the rule that denies it.',
       command: `robust-server acl set ${quoted(`00-${client}`)} ${quoted(allowRuleFor(client, action, topic))}`,
     },
   ];
@@ -211,9 +216,9 @@ async function explainNoMessages(
   if (client === undefined) return receiverSteps(topic, receivers, cluster);
   if (found === undefined)
     return {
-      say: `${client} is not connected and has no session, so nothing waits for it.`,
-      steps: [{ outcome: 'no', what: 'Session', say: 'There is none.' }],
-      todo: [{ say: 'Ask why it does not connect.', command: `robust-server why ${quoted(client)} connect` }],
+      say: `${client} is not connected and has no session, so no messages are queued for it.`,
+      steps: [{ outcome: 'no', what: 'Session', say: 'No session exists.' }],
+      todo: [{ say: 'Find out why it does not connect.', command: `robust-server why ${quoted(client)} connect` }],
     };
   const shared = found.subscriptions.map(({ filter }) => filter).filter((filter) => filter.startsWith('$share/'));
   const own =
@@ -226,9 +231,9 @@ async function explainNoMessages(
   const subscription =
     group === undefined
       ? `It has a subscription to ${topic}.`
-      : `It has ${group.name}: one of ${plural(group.members, 'client')} gets each message.`;
+      : `It is a member of ${group.name}: each message is delivered to one of ${plural(group.members, 'client')}.`;
   const steps: WhyStep[] = [{ outcome: 'yes', what: 'Subscription', say: subscription }];
-  const say = reason === undefined ? 'It gets each message now.' : sentence(reason);
+  const say = reason === undefined ? 'Messages are delivered immediately.' : sentence(reason);
   steps.push({ outcome: outcome === 'got' ? 'yes' : outcome === 'will' ? 'waits' : 'no', what: 'Delivery', say });
   if (fate === 'got' && published === undefined) {
     if (countedMs >= COUNT_MS || poll === 'second') return explainNoPublisher(request, steps, cluster);
@@ -237,9 +242,9 @@ async function explainNoMessages(
   }
   return {
     say: {
-      got: `${client} gets what is published to ${topic}.`,
-      will: `${client} gets it later: ${reason}${waiting > 0 ? `, and ${plural(waiting, 'message waits', 'messages wait')} for it` : ''}.`,
-      not: `${client} does not get ${topic}: ${reason}.`,
+      got: `${client} receives the messages published to ${topic}.`,
+      will: `Delivery to ${client} is delayed: ${reason}${waiting > 0 ? `, and ${plural(waiting, 'message is', 'messages are')} queued for it` : ''}.`,
+      not: `${client} does not receive ${topic}: ${reason}.`,
     }[outcome],
     steps,
     todo: DELIVERY_ADVICE[fate] ?? [],
@@ -260,16 +265,14 @@ async function lastMessage(topic: string, cluster: ClusterQueries) {
 }
 
 const DELIVERY_ADVICE: Readonly<Partial<Record<DeliveryOutcome, ToDo[] | undefined>>> = {
-  away: [{ say: 'Have the client connect with the same client id, and without a clean start.' }],
-  'not kept': [
-    { say: 'Have it subscribe at QoS 1 with a session that outlives the connection, and publish at QoS 1.' },
-  ],
+  away: [{ say: 'Reconnect the client with the same client id and without a clean start.' }],
+  'not kept': [{ say: 'Subscribe at QoS 1 with a persistent session, and publish at QoS 1.' }],
   slow: DROP_ADVICE['congested'],
-  behind: [{ say: 'Have it acknowledge faster, or take fewer topics.' }],
+  behind: [{ say: 'Make the client acknowledge faster, or subscribe to fewer topics.' }],
   'queue full': DROP_ADVICE['queueFull'],
   'too large': DROP_ADVICE['tooLarge'],
-  'no local': [{ say: 'Have it subscribe without No Local.' }],
-  revoked: [{ say: 'See which rules there are.', command: 'robust-server acl list' }],
+  'no local': [{ say: 'Subscribe without the No Local option.' }],
+  revoked: [{ say: 'Review the access rules.', command: 'robust-server acl list' }],
 };
 
 async function receiverSteps(
@@ -279,7 +282,7 @@ async function receiverSteps(
 ): Promise<Verdict> {
   if (receivers.length > 0) {
     const steps = receivers.slice(0, EVENTS_MAX).map(({ client, fate, group }): WhyStep => {
-      const { outcome, reason = 'it gets each message now' } = OUTCOMES[fate];
+      const { outcome, reason = 'messages are delivered immediately' } = OUTCOMES[fate];
       const how = { got: 'yes', will: 'waits', not: 'no' } as const;
       return {
         outcome: how[outcome],
@@ -289,7 +292,7 @@ async function receiverSteps(
     });
     const get = receivers.filter(({ fate }) => OUTCOMES[fate].outcome === 'got').length;
     return {
-      say: `${plural(receivers.length, 'client')} subscribed to ${topic}, and ${int(get)} of them ${get === 1 ? 'gets' : 'get'} it now.`,
+      say: `${plural(receivers.length, 'client')} subscribed to ${topic}, and ${int(get)} of them ${get === 1 ? 'receives' : 'receive'} messages immediately.`,
       steps,
       todo: [],
     };
@@ -297,9 +300,11 @@ async function receiverSteps(
   const near = await nearest(topic, cluster);
   const other = near.filter;
   return {
-    say: `Nobody has subscribed to ${topic}${other ? `; ${plural(other.count, 'client has', 'clients have')} ${other.text}` : ''}.`,
-    steps: [{ outcome: 'no', what: 'Subscriptions', say: 'None matches.' }],
-    todo: other ? [{ say: `Publish to ${other.text}, or subscribe to ${topic}: one of the two may be misspelt.` }] : [],
+    say: `No client is subscribed to ${topic}${other ? `; ${plural(other.count, 'client has', 'clients have')} ${other.text}` : ''}.`,
+    steps: [{ outcome: 'no', what: 'Subscriptions', say: 'No subscription matches.' }],
+    todo: other
+      ? [{ say: `Publish to ${other.text}, or subscribe to ${topic}: one of the two may be misspelled.` }]
+      : [],
   };
 }
 
@@ -311,26 +316,28 @@ async function explainNoSubscription(
   const { client, topic } = request;
   const filters = found.subscriptions.map(({ filter }) => filter);
   const has =
-    filters.length === 0 ? 'It has none' : `It has ${filters.slice(0, 3).join(', ')}${filters.length > 3 ? ' …' : ''}`;
+    filters.length === 0
+      ? 'It has no subscriptions'
+      : `It has ${filters.slice(0, 3).join(', ')}${filters.length > 3 ? ' …' : ''}`;
   const judged = await diagnoseClient(request, 'subscribe', cluster);
   if (judged.decision === 'deny')
     return {
-      say: `${client} has no subscription to ${topic}, and may not have one.`,
+      say: `${client} has no subscription to ${topic}, and is not allowed to subscribe.`,
       steps: [
-        { outcome: 'no', what: 'Subscriptions', say: `None matches. ${has}.` },
+        { outcome: 'no', what: 'Subscriptions', say: `No subscription matches. ${has}.` },
         ...permissionSteps(judged, request, 'subscribe'),
       ],
-      todo: [...permissionAdvice(judged, request, 'subscribe'), { say: 'Then have it subscribe again.' }],
+      todo: [...permissionAdvice(judged, request, 'subscribe'), { say: 'Then subscribe again.' }],
     };
   const near = await nearest(topic, cluster);
   const isOwn = near.filter !== undefined && filters.includes(near.filter.text);
   return {
     say: `${client} has no subscription to ${topic}${isOwn ? `; it has ${near.filter?.text}` : ''}.`,
-    steps: [{ outcome: 'no', what: 'Subscriptions', say: `None matches. ${has}.` }],
+    steps: [{ outcome: 'no', what: 'Subscriptions', say: `No subscription matches. ${has}.` }],
     todo: [
       isOwn
-        ? { say: `One of the two names may be misspelt: ${topic} and ${near.filter?.text}.` }
-        : { say: `Have it subscribe to ${topic}.` },
+        ? { say: `One of the two names may be misspelled: ${topic} and ${near.filter?.text}.` }
+        : { say: `Subscribe the client to ${topic}.` },
     ],
   };
 }
@@ -342,12 +349,12 @@ async function explainNoPublisher(
 ): Promise<Verdict> {
   const { topic: other } = await nearest(topic, cluster);
   return {
-    say: `${client} would get it, but nobody has published ${topic} in the last ${COUNT_MS / 1000} seconds${other ? `; ${other.text} is published` : ''}.`,
-    steps: [...steps, { outcome: 'waits', what: 'Publishers', say: 'No message came meanwhile.' }],
+    say: `${client} would receive messages, but none were published to ${topic} in the last ${COUNT_MS / 1000} seconds${other ? `; ${other.text} has messages` : ''}.`,
+    steps: [...steps, { outcome: 'waits', what: 'Publishers', say: 'No message was published in this period.' }],
     todo: [
       other
-        ? { say: `One of the two names may be misspelt: ${topic} and ${other.text}.` }
-        : { say: 'Ask again within a minute, as the nodes go on counting, or publish a message yourself.' },
+        ? { say: `One of the two names may be misspelled: ${topic} and ${other.text}.` }
+        : { say: 'Retry within a minute, while the nodes continue sampling, or publish a test message.' },
     ],
   };
 }

@@ -48,7 +48,7 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
   const cluster = new ClusterQueries(clock, fanOut, silentNodes);
   let known: Logins | undefined;
   const meta = () => {
-    if (facts.meta === undefined) throw notReady('The metadata was not heard yet.');
+    if (facts.meta === undefined) throw notReady('The metadata is not available yet.');
     return facts.meta;
   };
   const logins = () => {
@@ -71,7 +71,12 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
   const routes: ApiRoute[] = [
     ...loginRoutes,
     route({
-      ...{ method: 'GET', path: '/overview', role: 'view', about: 'Answers with problems, numbers and nodes' },
+      ...{
+        method: 'GET',
+        path: '/overview',
+        role: 'view',
+        about: 'Returns the problems, metrics and nodes of the cluster',
+      },
       ...{ input: OverviewQuery, output: Overview },
       answer: ({ history }) => overview(ofCluster, history),
     }),
@@ -86,7 +91,12 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
     ...traceRoutes(cluster, clock),
     historyRoute({ clock, cluster, broker }),
     route({
-      ...{ method: 'GET', path: '/flow', role: 'view', about: 'Says who publishes and who receives' },
+      ...{
+        method: 'GET',
+        path: '/flow',
+        role: 'view',
+        about: 'Returns the message flow between publishers and subscribers',
+      },
       ...{ input: FlowQuery, output: Flow },
       answer: (query) => currentFlow(cluster, query),
     }),
@@ -107,7 +117,13 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
 function liveRoutes(streams: LiveStreams, identify: Dashboard['identify']): ApiRoute[] {
   return [
     route({
-      ...{ method: 'GET', path: '/live', role: 'view', kind: 'streams', about: 'Sends changes as server-sent events' },
+      ...{
+        method: 'GET',
+        path: '/live',
+        role: 'view',
+        kind: 'streams',
+        about: 'Streams changes as server-sent events',
+      },
       ...{ input: LiveQuery, output: LiveStream },
       answer: async (input, caller, { request, response }) => {
         const roleNow = async () => (await identify(request))?.role;
@@ -116,7 +132,7 @@ function liveRoutes(streams: LiveStreams, identify: Dashboard['identify']): ApiR
       },
     }),
     route({
-      ...{ method: 'POST', path: '/live/pong', role: 'view', about: 'Answers the event ping of a live stream' },
+      ...{ method: 'POST', path: '/live/pong', role: 'view', about: 'Acknowledges the ping event of an event stream' },
       ...{ input: LivePong, output: z.object({}) },
       answer: async ({ id }) => {
         streams.pong(id);
@@ -128,7 +144,7 @@ function liveRoutes(streams: LiveStreams, identify: Dashboard['identify']): ApiR
 
 function brokerOf(broker: RunningBroker | undefined): RunningBroker {
   if (broker !== undefined) return broker;
-  throw notReady('This node does not serve clients now.', 'Open the dashboard of another node.');
+  throw notReady('This node is not serving clients.', 'Open the dashboard of another node.');
 }
 
 const notReady = (say: string, advice?: string): ApiFailure =>

@@ -12,15 +12,15 @@ export const plural = (count: number, one: string, many = `${one}s`): string =>
 /** The outcome of a message for one client, with the reason if it is not delivered immediately. */
 export const OUTCOMES: Readonly<Record<DeliveryOutcome, { readonly outcome: Outcome; readonly reason?: string }>> = {
   got: { outcome: 'got' },
-  behind: { outcome: 'will', reason: 'it has not acknowledged what it was sent before' },
-  away: { outcome: 'will', reason: 'it is away' },
-  'not kept': { outcome: 'not', reason: 'it is away, and nothing waits for it at QoS 0' },
-  slow: { outcome: 'not', reason: 'it reads too slowly, and nothing waits for it at QoS 0' },
+  behind: { outcome: 'will', reason: 'it has not acknowledged earlier messages' },
+  away: { outcome: 'will', reason: 'it is offline' },
+  'not kept': { outcome: 'not', reason: 'it is offline, and QoS 0 messages are not queued' },
+  slow: { outcome: 'not', reason: 'it reads too slowly, and QoS 0 messages are not queued' },
   'queue full': { outcome: 'not', reason: 'its queue is full' },
-  'too large': { outcome: 'not', reason: 'it takes no packet so large' },
-  'no local': { outcome: 'not', reason: 'it asked not to get what it publishes itself' },
-  revoked: { outcome: 'not', reason: 'it may not read this topic' },
-  nobody: { outcome: 'not', reason: 'none of its members is there' },
+  'too large': { outcome: 'not', reason: 'the message exceeds its maximum packet size' },
+  'no local': { outcome: 'not', reason: 'it subscribed with No Local and published the message itself' },
+  revoked: { outcome: 'not', reason: 'it is not allowed to read this topic' },
+  nobody: { outcome: 'not', reason: 'no member of the group is connected' },
 };
 
 /** "2 clients got it, 1 will get it, 1 did not." */
@@ -29,49 +29,55 @@ export function describePublish(
   { topic, isRetained }: { readonly topic: string; readonly isRetained: boolean },
 ): string {
   if (got + will + not === 0) {
-    const kept = isRetained ? 'It is retained for who subscribes later.' : 'It was not retained, so it is gone.';
-    return `Nobody got it: no client has subscribed to ${topic}. ${kept}`;
+    const kept = isRetained
+      ? 'The message is retained for future subscribers.'
+      : 'The message was not retained, so it is discarded.';
+    return `Not delivered: no client is subscribed to ${topic}. ${kept}`;
   }
   const [first = '', ...others] = [
-    got > 0 || (will === 0 && not > 0) ? `${got === 0 ? 'Nobody' : plural(got, 'client')} got it` : '',
-    will > 0 ? `${got > 0 ? int(will) : plural(will, 'client')} will get it` : '',
-    not > 0 ? `${int(not)} did not` : '',
+    got > 0 || (will === 0 && not > 0) ? `Delivered to ${plural(got, 'client')}` : '',
+    will > 0 ? (got > 0 ? `queued for ${int(will)}` : `Queued for ${plural(will, 'client')}`) : '',
+    not > 0 ? `dropped for ${int(not)}` : '',
   ].filter((part) => part !== '');
   return `${[first, ...others].join(', ')}.`;
 }
 
 /** Describes a client's state. Returns undefined if the client is connected and caught up. */
 export function describeState(state: ClientState, waiting: number): string | undefined {
-  const wait = waiting > 0 ? `, ${int(waiting)} wait` : '';
-  return { now: undefined, away: `away${wait}`, slow: `slow${wait}`, losing: 'loses messages' }[state];
+  const wait = waiting > 0 ? `, ${int(waiting)} queued` : '';
+  return { now: undefined, away: `offline${wait}`, slow: `slow${wait}`, losing: 'dropping messages' }[state];
 }
 
 /** Reasons why messages for a client are dropped, by the labels of `mqtt_messages_dropped_total`. */
 export const DROPS: Readonly<Record<string, string>> = {
-  congested: 'it reads too slowly, and its queue for QoS 0 is full',
+  congested: 'it reads too slowly, and its QoS 0 queue is full',
   queueFull: 'its queue is full',
-  tooLarge: 'it takes no packet so large',
-  expired: 'the message expiry interval was over',
-  hook: 'the program around the broker said so',
-  revoked: 'the right to the topic is gone',
+  tooLarge: 'the message exceeds its maximum packet size',
+  expired: 'the message expired',
+  hook: 'a hook of the embedding application rejected it',
+  revoked: 'it no longer has permission to read the topic',
 };
 
 /** Advice for a client that loses messages, by the labels of `DROPS`. */
 export const DROP_ADVICE: Readonly<Record<string, ToDo[]>> = {
-  congested: [{ say: 'Have it read faster, or subscribe at QoS 1. For bursts, raise mqtt.limits.max_burst_bytes.' }],
-  queueFull: [
-    { say: 'Have it read faster, or keep its session: then messages wait on the disk, and not in a queue.' },
-    { say: 'If its queue is too short for it, raise mqtt.limits.max_queued_messages and max_queued_bytes.' },
+  congested: [
+    { say: 'Make the client read faster, or subscribe at QoS 1. For bursts, raise mqtt.limits.max_burst_bytes.' },
   ],
-  tooLarge: [{ say: 'Raise the Maximum Packet Size that it sends in CONNECT, or publish less at a time.' }],
+  queueFull: [
+    {
+      say: 'Make the client read faster, or use a persistent session, whose messages are queued on disk instead of in memory.',
+    },
+    { say: 'If the queue is too small, raise mqtt.limits.max_queued_messages and max_queued_bytes.' },
+  ],
+  tooLarge: [{ say: 'Raise the Maximum Packet Size that the client sends in CONNECT, or publish smaller messages.' }],
 };
 
 /** Describes the effect of proposed access rules on one client. */
 export function describePermission({ client, action, topic, becomes, why }: PermissionChange): string {
-  if (becomes === 'part') return `${client} would get a part of ${topic} only.`;
+  if (becomes === 'part') return `${client} would receive only part of ${topic}.`;
   const verb = action === 'publish' ? 'publish to' : 'read';
-  if (becomes === 'allow') return `${client} could ${verb} ${topic}.`;
-  return `${client} could not ${verb} ${topic} any more${why === undefined ? '' : `: ${why}`}.`;
+  if (becomes === 'allow') return `${client} would be allowed to ${verb} ${topic}.`;
+  return `${client} would no longer be allowed to ${verb} ${topic}${why === undefined ? '' : `: ${why}`}.`;
 }
 
 /**
@@ -83,11 +89,11 @@ export function describePermissionChanges({
   gained,
   beyond,
 }: Readonly<Record<'lost' | 'gained' | 'beyond', number>>): string {
-  if (beyond > 0) return `${int(lost + gained + beyond)} rights of clients would change.`;
-  if (lost + gained === 0) return 'No client would notice.';
+  if (beyond > 0) return `${int(lost + gained + beyond)} client permissions would change.`;
+  if (lost + gained === 0) return 'No client would be affected.';
   const changes = [
-    lost > 0 ? `lose ${plural(lost, 'right')}` : '',
-    gained > 0 ? `gain ${plural(gained, 'right')}` : '',
+    lost > 0 ? `lose ${plural(lost, 'permission')}` : '',
+    gained > 0 ? `gain ${plural(gained, 'permission')}` : '',
   ];
   return `Clients would ${changes.filter(Boolean).join(' and ')}.`;
 }
@@ -109,9 +115,9 @@ export function describeEvent(event: BrokerEvent): string {
     case 'connected':
       return `${who} connected${from}: ${reason}${times}.`;
     case 'left':
-      return `${who} left: ${reason}${times}.`;
+      return `${who} disconnected: ${reason}${times}.`;
     case 'closed':
-      return `${who} was closed: ${reason}${times}.`;
+      return `${who} was disconnected by the broker: ${reason}${times}.`;
     case 'taken over':
       return `${who} connected a second time${from}, and its first connection was closed: ${reason}${times}.`;
     case 'refused':

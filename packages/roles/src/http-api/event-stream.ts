@@ -123,10 +123,10 @@ export class LiveStreams {
 
   /** Describes the limit that prevents this user from opening another stream, if any. */
   #limitFor(user: string): string | undefined {
-    if (this.#streams.size >= STREAMS_MAX) return `${STREAMS_MAX} pages are live on this node, which is its limit.`;
+    if (this.#streams.size >= STREAMS_MAX) return `This node has reached its limit of ${STREAMS_MAX} event streams.`;
     const own = [...this.#streams.values()].filter(({ caller }) => caller.name === user);
     if (own.length < USER_STREAMS_MAX) return undefined;
-    return `${user} has ${USER_STREAMS_MAX} live pages on this node, which is the limit for one user.`;
+    return `${user} has reached the per-user limit of ${USER_STREAMS_MAX} event streams on this node.`;
   }
 
   /** Sends a ping if one is due. Returns whether the reader is considered alive. */
@@ -159,8 +159,8 @@ export class LiveStreams {
     const { success, data: part } = LivePart.safeParse(name);
     const deps = success ? this.#sources[part] : undefined;
     if (part === undefined || deps === undefined)
-      throw new ApiFailure('WRONG_INPUT', `This server has no live part ${JSON.stringify(name)}.`, {
-        todo: `It has: ${LivePart.options.join(', ')}.`,
+      throw new ApiFailure('WRONG_INPUT', `The stream part ${JSON.stringify(name)} does not exist.`, {
+        todo: `Available parts: ${LivePart.options.join(', ')}.`,
       });
     if (deps.role !== undefined) checkRole(deps.role, caller);
     return { part, everyMs: deps.everyMs, poll: deps.start(input, caller), dueMs: 0, isBusy: false };

@@ -41,7 +41,7 @@ export class LoginThrottle {
   /** Runs `check`, which resolves to undefined for a wrong login. Errors: TOO_MANY; those of `check`. */
   attempt(address: string, given: LoginRequest, check: Check): ReturnType<Check> {
     if ('code' in given) {
-      const detail = `${PER_ACCOUNT.times} links from your address were wrong.`;
+      const detail = `${PER_ACCOUNT.times} invalid login URLs were used from your address.`;
       return counted([{ limiter: this.#accounts, key: address, detail }], check);
     }
     const key = JSON.stringify([address, given.name, given.password]);
@@ -54,8 +54,8 @@ export class LoginThrottle {
 
   async #tryPassword(address: string, name: string, check: Check): ReturnType<Check> {
     const account = `${address} ${name.slice(0, NAME_CHARACTERS_MAX)}`;
-    const forName = `${PER_ACCOUNT.times} logins with this name from your address were wrong.`;
-    const forAll = `${PER_ADDRESS.times} logins from your address were wrong.`;
+    const forName = `${PER_ACCOUNT.times} logins with this name from your address have failed.`;
+    const forAll = `${PER_ADDRESS.times} logins from your address have failed.`;
     const limits = [{ limiter: this.#accounts, key: account, detail: forName }];
     if (!this.#knownLogins.has(account)) limits.push({ limiter: this.#addresses, key: address, detail: forAll });
     const identity = await counted(limits, check);

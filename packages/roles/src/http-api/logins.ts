@@ -82,8 +82,8 @@ export class Logins {
     if (!(await this.#users.isPassword(name, password))) return undefined;
     const role = await this.#users.roleOf(name);
     if (role !== undefined) return { name, role };
-    throw new ApiFailure('NO_ROLE', `The password is right, and ${name} has no role in the dashboard.`, {
-      todo: 'Give the user a role, on the machine of any node: robust-server users add NAME --role view',
+    throw new ApiFailure('NO_ROLE', `The password is correct, but ${name} has no dashboard role.`, {
+      todo: 'Assign a role on any node: robust-server users add NAME --role view',
     });
   }
 
@@ -128,7 +128,7 @@ export class Logins {
       otherwise: [{ get: { key: KEY } }],
     });
     const found = results.flatMap((result) => ('get' in result ? result.get.kvs : []))[0];
-    if (found === undefined) throw new ApiFailure('NOT_READY', 'The metadata has no key for logins.');
+    if (found === undefined) throw new ApiFailure('NOT_READY', 'The login signing key is missing from the metadata.');
     return found.value;
   }
 }

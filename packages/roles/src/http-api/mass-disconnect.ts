@@ -68,7 +68,7 @@ export class MassDisconnects {
         say: `${int(count)} clients disconnected within ${Math.max(1, Math.ceil((to.atMs - from.atMs) / 1000))} s`,
         more: `${cause}Connected before: ${int(from.clients)}, now: ${int(counts.at(-1)?.clients ?? 0)}.`,
         todo: [
-          { say: 'See why their connections ended.', command: 'robust-server events' },
+          { say: 'Check the disconnect reasons.', command: 'robust-server events' },
           { say: 'Check what they have in common: a gateway, a proxy, a network or a power supply.' },
         ],
       },

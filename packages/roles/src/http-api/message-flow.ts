@@ -134,11 +134,11 @@ function deliveryStateOf(
   const waiting = Math.max(0, ...received.map((one) => one.waiting));
   const fates = new Set(received.map(({ fate }) => fate));
   const waits = waiting > 0 ? { waiting } : {};
-  if ([...fates].some((fate) => LOSING.has(fate))) return { state: 'losing', say: 'loses messages', ...waits };
+  if ([...fates].some((fate) => LOSING.has(fate))) return { state: 'losing', say: 'dropping messages', ...waits };
   if (fates.has('away') || (waiting > 0 && fates.has('not kept')))
-    return { state: 'away', say: waiting > 0 ? `away, ${int(waiting)} wait` : 'away', ...waits };
-  if (fates.has('not kept')) return { state: 'away', say: 'away, QoS 0 is lost', isDiscarded: true };
-  if (fates.has('behind')) return { state: 'slow', say: `slow, ${int(waiting)} wait`, ...waits };
+    return { state: 'away', say: waiting > 0 ? `offline, ${int(waiting)} queued` : 'offline', ...waits };
+  if (fates.has('not kept')) return { state: 'away', say: 'offline, QoS 0 is dropped', isDiscarded: true };
+  if (fates.has('behind')) return { state: 'slow', say: `slow, ${int(waiting)} queued`, ...waits };
   return { state: 'now', ...waits };
 }
 

@@ -60,7 +60,7 @@ function describe(routes: readonly ApiRoute[], version: string) {
       schemas: Object.fromEntries(named.map(([id, schema]) => [id, written(schema as z.ZodType)])), // as filtered above
       responses: {
         Refused: {
-          description: 'Refused, or failed',
+          description: 'The request was rejected or failed',
           content: { 'application/problem+json': { schema: refTo(api.ApiError) } },
         },
       },
@@ -70,7 +70,7 @@ function describe(routes: readonly ApiRoute[], version: string) {
           type: 'apiKey',
           in: 'cookie',
           name: 'robustmq-CLUSTER',
-          description: 'As POST /login sets it; over HTTPS its name begins with __Host-.',
+          description: 'Set by POST /login. Over HTTPS, its name starts with __Host-.',
         },
       },
     },

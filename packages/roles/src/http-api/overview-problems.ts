@@ -30,8 +30,8 @@ const diskFull = ({ node, diskUsed = 0 }: NodeRow): Problem => ({
   id: `node-${node}-disk`,
   grave: false,
   say: `The disk of node ${node} is ${Math.floor(100 * diskUsed)} % full`,
-  more: 'A node without room takes no messages that have to be kept.',
-  todo: [{ say: 'Make room on it, or keep messages for a shorter time: see "A full disk" in the manual.' }],
+  more: 'A node with a full disk rejects messages that must be stored.',
+  todo: [{ say: 'Free disk space, or shorten the retention period. See docs/disks.md.' }],
 });
 
 /** A health check detail may end with a suggested command. */
@@ -42,7 +42,7 @@ function healthWarnings(node: number, text: string): Problem {
     id: `node-${node}-${say.replaceAll(/\d+/g, 'n')}`,
     grave: false,
     say: `Node ${node}: ${say}`,
-    todo: command === undefined ? todo : [{ say: 'See what it is about.', command }],
+    todo: command === undefined ? todo : [{ say: 'Show the details.', command }],
   };
 }
 
@@ -73,7 +73,7 @@ function degradedNodes(nodes: readonly NodeRow[], reports: readonly NodeReport[]
 function clientDropProblem({ client, reason, sinceMs }: NonNullable<NodeReport['losing']>[number]): Problem {
   return {
     ...{ id: `client-${client}-loses`, grave: false, client, sinceMs },
-    say: `${client} loses messages`,
+    say: `Messages for ${client} are being dropped`,
     more: sentence(DROPS[reason] ?? reason),
     todo: DROP_ADVICE[reason] ?? [],
   };
@@ -104,15 +104,15 @@ function unreachableNodes(silent: readonly NodeRow[], all: readonly NodeRow[]): 
   return {
     id: isOne ? `node-${names}-silent` : 'nodes-silent',
     grave: true,
-    say: isOne ? `Node ${names} is silent` : `${these} are silent`,
+    say: isOne ? `Node ${names} is unreachable` : `${these} are unreachable`,
     more: describeConsequence(silent, all),
     ...(sinceMs.length === 0 ? {} : { sinceMs: Math.min(...sinceMs) }),
     todo: [
-      { say: 'Look whether the machine and the server on it run.', command: 'robust-server status' },
+      { say: 'Check that the machine and the server are running.', command: 'robust-server status' },
       {
-        say: 'If the server runs, look at its network: it comes back by itself. If it does not, start it: it catches up by itself.',
+        say: 'If the server is running, check its network. Otherwise, start it. The node rejoins and catches up automatically.',
       },
-      { say: 'If its disk is lost, see "Replace one node" in the manual: docs/recovery.md.' },
+      { say: 'If its disk is lost, replace the node. See docs/recovery.md.' },
     ],
   };
 }
@@ -124,7 +124,7 @@ function notReady({ node, state }: NodeRow, reports: readonly NodeReport[]): Pro
     id: `node-${node}-not-ready`,
     grave: true,
     say: `Node ${node} is not ready: ${say}`,
-    todo: [...todo, { say: 'Read the end of its log; health names each check.', command: 'robust-server status' }],
+    todo: [...todo, { say: 'Check the end of its log and its health checks.', command: 'robust-server status' }],
   };
 }
 
@@ -134,9 +134,9 @@ function describeConsequence(silent: readonly NodeRow[], all: readonly NodeRow[]
   const left = voters.filter((node) => !isFailing(node)).length;
   const majority = Math.floor(voters.length / 2) + 1;
   if (left < majority)
-    return `${left} of ${voters.length} nodes with metadata are there: the cluster needs ${majority} to go on.`;
+    return `${left} of ${voters.length} metadata nodes are reachable: the cluster needs a quorum of ${majority}.`;
   const isNext = left === majority && silent.some((node) => voters.includes(node));
   return isNext
-    ? 'The others take the clients. One more silent node would stop the cluster.'
-    : 'The others take the clients.';
+    ? 'The other nodes serve its clients. If one more node fails, the cluster loses its quorum.'
+    : 'The other nodes serve its clients.';
 }

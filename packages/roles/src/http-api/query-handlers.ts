@@ -43,7 +43,7 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
   };
   let turnBefore = Promise.resolve();
   return async (query, input) => {
-    if (!(query in QUERIES)) throw new RuntimeError('USAGE', 'its version cannot say it');
+    if (!(query in QUERIES)) throw new RuntimeError('USAGE', 'its version does not support this query');
     const name = query as QueryName; // checked above
     // Start each query in its own event-loop iteration, so that a burst of queries does not delay MQTT clients.
     const turn = turnBefore.then(() => nextTurn(node.clock));
@@ -188,7 +188,7 @@ function clientRow(client: ClientReport): QueryResult<'clients'>['clients'][numb
 }
 
 function brokerOf({ facts }: NodeWithHistory): RunningBroker {
-  if (facts.broker === undefined) throw new RuntimeError('USAGE', 'it does not serve clients now');
+  if (facts.broker === undefined) throw new RuntimeError('USAGE', 'it is not serving clients');
   return facts.broker;
 }
 

@@ -24,8 +24,8 @@ export function checkHost({ host = '' }: IncomingHttpHeaders, hosts: readonly st
     name.endsWith('.localhost') ||
     hosts.some((one) => one.toLowerCase() === name);
   if (isKnown) return;
-  throw new ApiFailure('UNKNOWN_HOST', `The server does not know itself by the name ${JSON.stringify(name)}.`, {
-    todo: `Use its address, or add the name to the setting http.hosts and start the server again.`,
+  throw new ApiFailure('UNKNOWN_HOST', `The host name ${JSON.stringify(name)} is not allowed.`, {
+    todo: 'Use the IP address, or add the name to http.hosts and restart the server.',
   });
 }
 
@@ -37,11 +37,11 @@ const hostName = (host: string): string => host.toLowerCase().replace(/:\d*$/, '
  */
 export function checkOrigin({ origin, host = '', 'sec-fetch-site': site }: IncomingHttpHeaders): void {
   if (origin === undefined || site === 'same-origin') return; // only browsers send an origin
-  const refusal = `A page of ${origin} may not change anything here.`;
+  const refusal = `Cross-origin requests from ${origin} are not allowed to make changes.`;
   if (site !== undefined) throw new ApiFailure('FOREIGN_PAGE', refusal);
   if (URL.canParse(origin) && new URL(origin).host === host.toLowerCase()) return;
-  throw new ApiFailure('FOREIGN_PAGE', `${refusal} The request names the host ${host}.`, {
-    todo: 'A proxy has to pass on the Host header with its port. For nginx: proxy_set_header Host $http_host;',
+  throw new ApiFailure('FOREIGN_PAGE', `${refusal} The Host header is ${host}.`, {
+    todo: 'A proxy must forward the Host header with its port. For nginx: proxy_set_header Host $http_host;',
   });
 }
 
@@ -51,8 +51,8 @@ export async function jsonBody(request: IncomingMessage): Promise<unknown> {
   const isEmpty = headers['content-length'] === '0' || (!headers['content-length'] && !headers['transfer-encoding']);
   if (isEmpty) return {};
   if (!/^application\/json\s*(;|$)/i.test(headers['content-type'] ?? ''))
-    throw new ApiFailure('NO_JSON', 'The body has to be JSON, with the header content-type: application/json.');
-  const tooLarge = () => new ApiFailure('TOO_LARGE', `A body may have ${BODY_BYTES_MAX} bytes.`);
+    throw new ApiFailure('NO_JSON', 'The body must be JSON, with the header content-type: application/json.');
+  const tooLarge = () => new ApiFailure('TOO_LARGE', `The body exceeds the limit of ${BODY_BYTES_MAX} bytes.`);
   if (Number(headers['content-length']) > BODY_BYTES_MAX) throw tooLarge();
   const chunks: Buffer[] = [];
   let bytes = 0;
@@ -64,7 +64,7 @@ export async function jsonBody(request: IncomingMessage): Promise<unknown> {
       if (bytes > BODY_BYTES_MAX) break;
     }
   } catch {
-    throw new ApiFailure('WRONG_INPUT', 'The body broke off.'); // the client disconnected or timed out
+    throw new ApiFailure('WRONG_INPUT', 'The body is incomplete.'); // the client disconnected or timed out
   }
   if (bytes > BODY_BYTES_MAX) throw tooLarge();
   const text = decodeBody(Buffer.concat(chunks), headers['content-type']);
@@ -72,7 +72,7 @@ export async function jsonBody(request: IncomingMessage): Promise<unknown> {
   try {
     return JSON.parse(text);
   } catch {
-    throw new ApiFailure('WRONG_INPUT', 'The body is no JSON.');
+    throw new ApiFailure('WRONG_INPUT', 'The body is not valid JSON.');
   }
 }
 
@@ -86,7 +86,7 @@ function decodeBody(body: Buffer, contentType = ''): string {
       return new TextDecoder(charset, { fatal: true }).decode(body);
     } catch {
       throw new ApiFailure('WRONG_INPUT', 'The body is not UTF-8.', {
-        todo: 'Send UTF-8, or name its encoding: content-type: application/json; charset=windows-1252.',
+        todo: 'Send UTF-8, or specify the encoding: content-type: application/json; charset=windows-1252.',
       });
     }
   }
@@ -104,7 +104,7 @@ function checkStructure(text: string): void {
     if (fields > FIELDS_MAX || items > ITEMS_MAX)
       throw new ApiFailure(
         'TOO_LARGE',
-        `A body may have ${FIELDS_MAX} fields, objects and lists, and ${ITEMS_MAX} items.`,
+        `The body exceeds the limit of ${FIELDS_MAX} fields, objects and lists, or ${ITEMS_MAX} items.`,
       );
   }
 }
@@ -112,7 +112,8 @@ function checkStructure(text: string): void {
 /** A repeated field becomes a list. Errors: TOO_LARGE, WRONG_INPUT. */
 export function queryOf({ url = '' }: IncomingMessage): Readonly<Record<string, string | string[]>> {
   const query = new URLSearchParams(url.split('?').slice(1).join('?'));
-  if (query.size > FIELDS_MAX) throw new ApiFailure('TOO_LARGE', `A query may have ${FIELDS_MAX} fields.`);
+  if (query.size > FIELDS_MAX)
+    throw new ApiFailure('TOO_LARGE', `The query exceeds the limit of ${FIELDS_MAX} fields.`);
   if (!/%EF%BF%BD/i.test(url) && [...query.values()].some((value) => value.includes('\ufffd')))
     throw new ApiFailure('WRONG_INPUT', 'The query is not percent-encoded UTF-8.');
   const fields = [...new Set(query.keys())].map((name) => {

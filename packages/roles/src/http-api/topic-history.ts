@@ -28,12 +28,12 @@ interface HistoryRequest {
 
 export function historyRoute({ clock, cluster, broker }: Deps): ApiRoute {
   return route({
-    ...{ method: 'GET', path: '/history', role: 'read', about: 'Answers with the past of a number in a topic' },
+    ...{ method: 'GET', path: '/history', role: 'read', about: 'Returns the history of a numeric value in a topic' },
     ...{ input: HistoryQuery, output: TopicHistory },
     answer: async ({ topic, field, since: sinceMs }) => {
       const untilMs = clock.wallTime();
-      if (sinceMs >= untilMs) throw invalidField('since', 'it lies ahead');
-      if (/[+#]/.test(topic)) throw invalidField('topic', 'name one topic, without + and #');
+      if (sinceMs >= untilMs) throw invalidField('since', 'must not be in the future');
+      if (/[+#]/.test(topic)) throw invalidField('topic', 'must be a topic name without + and #');
       const request = { topic, field, sinceMs };
       const recorded = await fromMemory(cluster, request, untilMs);
       // A stream has a finer resolution than the in-memory history, except for the last 15 minutes.

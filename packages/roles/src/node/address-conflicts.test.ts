@@ -15,7 +15,7 @@ it.each([
     'another machine that others reach',
     [],
     [at(1, '127.0.0.1:1228'), at(2, '10.0.0.2:1228')],
-    /grpc.bind is 127.0.0.1:1228, .* not node 2 \(10.0.0.2:1228\)/,
+    /grpc.bind is 127.0.0.1:1228, .* node 2 \(10.0.0.2:1228\) cannot reach/,
   ],
   ['two nodes of one machine', [], [at(1, '127.0.0.1:1228'), at(2, '127.0.0.1:2228')], undefined],
   [

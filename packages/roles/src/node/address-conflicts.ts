@@ -33,12 +33,12 @@ export class AddressConflicts {
     const own = nodes.find(({ nodeId }) => nodeId === here)?.addresses['grpc'];
     const addressOf = ({ addresses }: RegisteredNode) => addresses['grpc'];
     const others = nodes.filter((node) => node.nodeId !== here && addressOf(node) !== undefined);
-    const advice = `On all nodes, set grpc.bind to 0.0.0.0:${grpc.bind.port} with a grpc.secret, and advertise_host to a name or an address that the others know`;
+    const advice = `On all nodes, set grpc.bind to 0.0.0.0:${grpc.bind.port} with a grpc.secret, and advertise_host to a name or address that the other nodes can reach`;
     const duplicate = others.find((node) => addressOf(node) === own);
     if (own !== undefined && duplicate !== undefined)
-      return `node ${duplicate.nodeId} and this one are both registered at ${own}, so that neither reaches the other. ${advice}`;
+      return `node ${duplicate.nodeId} and this one are both registered at ${own}, so they cannot reach each other. ${advice}`;
     const elsewhere = others.find((node) => !isLoopback(parseAddress(addressOf(node) ?? '')?.host ?? 'localhost'));
     if (!isLoopback(grpc.bind.host) || elsewhere === undefined) return undefined;
-    return `grpc.bind is ${formatAddress(grpc.bind)}, which only this machine reaches, and not node ${elsewhere.nodeId} (${addressOf(elsewhere)}). Unless a tunnel leads here: ${advice.replace('On', 'on')}`;
+    return `grpc.bind is ${formatAddress(grpc.bind)}, a loopback address that node ${elsewhere.nodeId} (${addressOf(elsewhere)}) cannot reach. Unless you use a tunnel: ${advice.replace('On', 'on')}`;
   }
 }

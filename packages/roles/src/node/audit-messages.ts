@@ -8,28 +8,28 @@ export const passwordSet = (name: string, role?: UserRole | 'none'): string =>
 export const roleSet = (name: string, role: UserRole | 'none'): string => `changed the user ${name}${withRole(role)}`;
 
 const withRole = (role: UserRole | 'none' | undefined): string =>
-  role === undefined ? '' : role === 'none' ? ', who has no role any more' : `, who has the role ${role}`;
+  role === undefined ? '' : role === 'none' ? ', who no longer has a role' : `, who has the role ${role}`;
 
 export const userRemoved = (name: string): string => `removed the user ${name}`;
 
 export const rulesSet = (name: string, rules: readonly string[]): string =>
-  `set the rules ${name}: ${rules.length === 0 ? 'none' : rules.join('; ')}`;
+  `set the rule set ${name}: ${rules.length === 0 ? 'none' : rules.join('; ')}`;
 
-export const rulesRemoved = (name: string): string => `removed the rules ${name}`;
+export const rulesRemoved = (name: string): string => `removed the rule set ${name}`;
 
 export const banAdded = ({ kind, value }: Pick<Ban, 'kind' | 'value'>): string => `banned the ${kind} ${value}`;
 
 export const banRemoved = ({ kind, value }: Pick<Ban, 'kind' | 'value'>): string =>
-  `lifted the ban of the ${kind} ${value}`;
+  `removed the ban of the ${kind} ${value}`;
 
 export const nodeCommandSent = ({ node, does }: { readonly node: number; readonly does: 'drain' | 'serve' }): string =>
-  does === 'drain' ? `drained node ${node}` : `had node ${node} take clients again`;
+  does === 'drain' ? `drained node ${node}` : `returned node ${node} to service`;
 
 export const clientDisconnected = ({ id, session }: { readonly id: string; readonly session: boolean }): string =>
-  session ? `ended the session of the client ${id}` : `disconnected the client ${id}`;
+  session ? `deleted the session of the client ${id}` : `disconnected the client ${id}`;
 
 export const retainedRemoved = ({ filter, confirm }: { readonly filter: string; readonly confirm: number }): string =>
   `removed ${confirm} retained ${confirm === 1 ? 'message' : 'messages'} of ${filter}`;
 
 export const traceStarted = ({ of, value }: { readonly of: string; readonly value: string }): string =>
-  `began a trace of the ${of} ${value}`;
+  `started a trace of the ${of} ${value}`;

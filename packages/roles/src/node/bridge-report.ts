@@ -55,12 +55,12 @@ export function describeBridge(
   { name, state, nextMs = 0, why, behindMs, acknowledgedMs, refused }: BridgeReport,
   node: number | undefined,
 ): string {
-  const next = `next try in ${formatDuration(nextMs)}`;
+  const next = `retry in ${formatDuration(nextMs)}`;
   return [
     ...[name, ...(node === undefined ? [] : [`node ${node}`])],
     state === 'held' ? `held, ${next}` : state === 'waiting' ? next : state,
-    `${formatDuration(behindMs)} behind`,
-    ...(refused === 0 ? [] : [`${refused} refused`]),
+    `lag ${formatDuration(behindMs)}`,
+    ...(refused === 0 ? [] : [`${refused} rejected`]),
     ...(why === undefined ? [] : [why]),
     ...(acknowledgedMs === undefined ? [] : [`last acknowledged ${formatDuration(acknowledgedMs)} ago`]),
   ].join('  ');

@@ -15,7 +15,7 @@ it('a node that has not heard the metadata yet does not answer for the others', 
     clients: () => ({ total: 0, clients: [] }),
     ask: () => Promise.reject(new Error('nobody asks')),
   };
-  const reason = expect.stringContaining('the metadata has not yet told');
+  const reason = expect.stringContaining('has not yet read the addresses');
   expect(await new ClusterFanOut({ config, tls: undefined, clock: new ManualClock() }, own).clients('')).toEqual({
     total: 0,
     clients: [],

@@ -66,7 +66,8 @@ const POLL_INTERVAL_MS = 5_000;
  * registration has expired.
  */
 const MAY_SERVE_MS = POLL_INTERVAL_MS + 15_000;
-const UNKNOWN_ADDRESS = 'it was not asked, because the metadata has not yet told this node where others listen';
+const UNKNOWN_ADDRESS =
+  'it was not queried, because this node has not yet read the addresses of its peers from the metadata';
 
 export class ClusterFanOut {
   /** The id of this node. */
@@ -136,7 +137,7 @@ export class ClusterFanOut {
   /** Sends a command to a node. Errors: RuntimeError USAGE if the node is unknown or rejects the command. */
   async change(node: number, order: BrokerOrder): Promise<void> {
     const address = (await this.#list()).find(({ nodeId }) => nodeId === node)?.addresses['grpc'];
-    if (address === undefined) throw new RuntimeError('USAGE', `no node ${node} is there`);
+    if (address === undefined) throw new RuntimeError('USAGE', `node ${node} not found`);
     await this.#deps.calls.change(address, order, node);
   }
 

@@ -182,7 +182,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
   for (const warning of loaded.warnings ?? []) log.warn(warning);
   if (loaded.assumedHost !== undefined)
     log.warn(
-      `other nodes are to reach this one as ${loaded.assumedHost}, the name of this machine: if they do not know that, set advertise_host to a name or an address that they know`,
+      `this node advertises the host name ${loaded.assumedHost}: if other nodes cannot resolve it, set advertise_host to a name or address that they can reach`,
     );
 
   // Node-local resources: the certificates and the data directory.
@@ -253,8 +253,8 @@ async function serveUntilStopped(
   quiet.end();
   const reason = await Promise.race([context.shutdownRequested(), whenAborted(recoveryRequested)]);
   health.stopping();
-  if (reason === 'recoveryRequested') log.warn('this node starts anew, to go on without nodes that are lost');
-  else log.info(reason.kind === 'signal' ? `${reason.signal}: stopping` : 'a part of the node failed: stopping');
+  if (reason === 'recoveryRequested') log.warn('this node is restarting to recover without the lost nodes');
+  else log.info(reason.kind === 'signal' ? `${reason.signal}: stopping` : 'a component failed: stopping');
   quiet.begin();
   return reason === 'recoveryRequested' ? 'recoveryRequested' : 'stopped';
 }

@@ -68,7 +68,7 @@ export function clusterOrphans(responses: readonly NodeBridges[]): OrphanedQueue
 export function describeOrphan(report: OrphanReport): string {
   const { name, filters, queued, behindMs, isGrowing, deadLetters, deliveredBy } = report;
   const what = `up to ${queued} ${queued === 1 ? 'message is' : 'messages are'} queued for ${filters.join(', ') || 'it'}`;
-  const queue = `${what}, ${formatDuration(behindMs)} behind${isGrowing ? ', and new ones are added' : ''}`;
+  const queue = `${what}, lag ${formatDuration(behindMs)}${isGrowing ? ', and new ones are added' : ''}`;
   const letters = `it has ${deadLetters} dead ${deadLetters === 1 ? 'letter' : 'letters'}`;
   const state = deadLetters === undefined ? queue : filters.length === 0 ? letters : `${queue}; ${letters}`;
   if (deliveredBy !== undefined) return `${state}: ${deliveredBy} delivers them`;

@@ -55,7 +55,7 @@ export async function importPlugins({ config, origins, file }: LoadedConfig, clo
       new RuntimeError('CONFIG_INVALID', `${origin}: mqtt.plugins: ${name} ${why}`, { cause });
     if (file === undefined || /^(flag|environment) /.test(origin))
       throw invalid(
-        "runs with the server's rights, so only the configuration file may name it: move the setting there",
+        "runs with the server's privileges, so it can be set only in the configuration file: move the setting there",
       );
     const path = await findModule(name, base);
     if (path === undefined)

@@ -59,7 +59,7 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
   const reload: Reload = (cause) => {
     const done = reading.then(() => readOnce(cause));
     reading = done.catch((error: unknown) => {
-      node.log.error(`${cause}: the configuration stays as it was: ${errorMessage(error)}`);
+      node.log.error(`${cause}: the configuration was not reloaded: ${errorMessage(error)}`);
     });
     return done;
   };
@@ -75,7 +75,7 @@ function isReloadable({ reloadable }: ReloadingNode, key: string): boolean {
 }
 
 function describe(applied: readonly string[], waiting: readonly string[]): string {
-  const news = applied.length === 0 ? 'no setting has changed that can change now' : `in force: ${applied.join(', ')}`;
-  const rest = waiting.length === 0 ? '' : `; waiting for a restart: ${waiting.join(', ')}`;
-  return `the configuration was read again; ${news}${rest}`;
+  const news = applied.length === 0 ? 'no reloadable setting has changed' : `applied: ${applied.join(', ')}`;
+  const rest = waiting.length === 0 ? '' : `; restart required: ${waiting.join(', ')}`;
+  return `configuration reloaded; ${news}${rest}`;
 }

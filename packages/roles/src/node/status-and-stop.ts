@@ -61,11 +61,11 @@ export async function stopNode(loaded: LoadedConfig, print: StatusOptions['print
   if (pid === undefined) {
     if (await isHeldElsewhere(dataPath))
       throw new RuntimeError('USAGE', `the server on ${dataPath} runs in a container: stop it there`);
-    print(`nothing runs on ${dataPath}`);
+    print(`no server is running on ${dataPath}`);
     return EXIT_CODES.ok;
   }
   const { stopMsMax = config.shutdown.deadline_ms, isStopping } = (await readRunningServer(dataPath)) ?? {};
-  print(isStopping ? `process ${pid} is stopping already …` : `stopping process ${pid} …`);
+  print(isStopping ? `process ${pid} is already stopping …` : `stopping process ${pid} …`);
   if (!isStopping) process.kill(pid, 'SIGTERM');
   const deadlineMs = systemClock.now() + stopMsMax + 1000;
   while (systemClock.now() < deadlineMs) {
@@ -75,7 +75,7 @@ export async function stopNode(loaded: LoadedConfig, print: StatusOptions['print
     }
     await pause(systemClock, POLL_INTERVAL_MS);
   }
-  throw new RuntimeError('STOP_DEADLINE', `process ${pid} is still there after ${stopMsMax} ms: see its log`);
+  throw new RuntimeError('STOP_DEADLINE', `process ${pid} is still running after ${stopMsMax} ms: see its log`);
 }
 
 /**
@@ -111,7 +111,7 @@ export async function httpAddress(loaded: LoadedConfig): Promise<ServerAddress> 
   const noted = parseAddress(server?.addresses['http'] ?? '');
   if (noted) return { ...reachable(noted), token };
   if (http.bind === 'off')
-    throw new RuntimeError('USAGE', 'http.bind is "off": a server without HTTP cannot be asked for its status');
+    throw new RuntimeError('USAGE', 'http.bind is "off": the status is available only over HTTP');
   const address = { ...reachable(http.bind), token };
   if (isOnlyFromDirectory(loaded, 'http.bind') && !(await isServerOf(dataPath, address)))
     throw await noResponse(dataPath, server);
@@ -136,13 +136,13 @@ async function noResponse(dataPath: string, server: RunningServer | undefined): 
 /** Explains why the server's address is unknown, and what to do. */
 async function explainUnknownAddress(dataPath: string, server: RunningServer | undefined): Promise<string> {
   if (server)
-    return `process ${server.pid} on ${dataPath} does not say where it listens: it has only just begun to start, or this user may not read that directory`;
+    return `the address of process ${server.pid} on ${dataPath} is unknown: it is still starting, or this user cannot read that directory`;
   try {
-    if (await isHeldElsewhere(dataPath)) return `the server on ${dataPath} runs in a container: type this there`;
+    if (await isHeldElsewhere(dataPath)) return `the server on ${dataPath} runs in a container: run this command there`;
   } catch (error) {
-    return `${dataPath} cannot be read (${errorMessage(error)}): type this as the user of the server`;
+    return `${dataPath} cannot be read (${errorMessage(error)}): run this command as the user that runs the server`;
   }
-  return `nothing runs on ${dataPath}: start that server, or name the directory of another one (--data-path)`;
+  return `no server is running on ${dataPath}: start it, or specify another data directory (--data-path)`;
 }
 
 /**
@@ -168,22 +168,21 @@ export async function fetchStatus(address: ServerAddress): Promise<ServerStatus>
   const at = `http://${formatAddress(address)}`;
   const responses = ['/status', '/health/ready'].map((path) => fetchJson(`${at}${path}`, address));
   const [status, health] = await Promise.all(responses).catch((error: unknown) => {
-    throw new RuntimeError('NO_ANSWER', `nothing answers at ${at}: ${errorMessage(error)}. ${ADVICE}`, {
+    throw new RuntimeError('NO_ANSWER', `no response from ${at}: ${errorMessage(error)}. ${ADVICE}`, {
       cause: error,
     });
   });
   if (status && 'code' in status && status.code === 'LOGIN_NEEDED')
     throw new RuntimeError(
       'NO_ANSWER',
-      `the server at ${at} tells its state only to who is logged in (http.open): type this as the user of the server, with its data directory (--data-path)`,
+      `the server at ${at} requires a login for its status (http.open): run this command as the user that runs the server, with its data directory (--data-path)`,
     );
   // the same in every version
   if (status && 'dataPath' in status && health && 'status' in health) return { ...status, health } as ServerStatus;
-  throw new RuntimeError('NO_ANSWER', `another program answers at ${at}. ${ADVICE}`);
+  throw new RuntimeError('NO_ANSWER', `another application is listening at ${at}. ${ADVICE}`);
 }
 
-const ADVICE =
-  'Is the server started? Name it by its data directory (--data-path), or with the settings it was started with';
+const ADVICE = 'Is the server running? Specify its data directory (--data-path), or the settings it was started with';
 
 /** Fetches JSON. Returns undefined if the response is not JSON. Throws if the response is incomplete at the timeout. */
 export async function fetchJson(
@@ -198,7 +197,7 @@ export async function fetchJson(
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
     return parsedJson(await fetchText(url, { headers, signal: limit.signal }));
   } catch (error) {
-    throw limit.signal.aborted ? new RuntimeError('NO_ANSWER', `no answer within ${atMostMs} ms`) : error;
+    throw limit.signal.aborted ? new RuntimeError('NO_ANSWER', `no response within ${atMostMs} ms`) : error;
   } finally {
     limit.end();
   }

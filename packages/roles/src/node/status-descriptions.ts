@@ -11,7 +11,7 @@ import type { ReplicaCount, ReplicaStatus } from './replica-count.js';
 export function describeStorage(config: Config, replicas: ReplicaStatus | undefined): string {
   const { storage, data_path: path } = config;
   const hasRules = storage.rules.some((rule) => rule.includes(' '));
-  return `${storageLocation(config, path, replicas)}${hasRules ? '; some topics elsewhere (storage.rules)' : ''}`;
+  return `${storageLocation(config, path, replicas)}${hasRules ? '; some topics use other storage (storage.rules)' : ''}`;
 }
 
 function storageLocation(config: Config, path: string, replicas: ReplicaStatus | undefined): string {
@@ -19,21 +19,21 @@ function storageLocation(config: Config, path: string, replicas: ReplicaStatus |
   switch (storage.type) {
     case 'journal':
       if (replicas === 'unknown')
-        return 'on disk in the journal; on how many nodes cannot be said while the metadata does not answer';
+        return 'on disk in the journal; the replica count is unknown while the metadata is unavailable';
       if (replicas) return describeReplicas(replicas, journal.replication_factor);
       if (!roles.includes('journal'))
-        return 'in the journal of other nodes, over gRPC: what is acknowledged is on disk there';
+        return 'in the journal of other nodes, over gRPC: acknowledged messages are on disk there';
       return onDisk(journal.data_dirs, path);
     case 'level':
       return onDisk([], path);
     case 'postgres':
-      return 'in PostgreSQL: what is acknowledged is committed there';
+      return 'in PostgreSQL: acknowledged messages are committed there';
     case 's3':
-      return `in the bucket ${storage.s3.bucket}: what is acknowledged is an object there`;
+      return `in the bucket ${storage.s3.bucket}: acknowledged messages are stored as objects`;
     case 'redis':
-      return 'in Redis: what is acknowledged may be lost when it fails over';
+      return 'in Redis: acknowledged messages may be lost in a failover';
     case 'memory':
-      return 'in memory: NOTHING is kept when this process ends';
+      return 'in memory: ALL messages are lost when this process exits';
     default:
       return unreachable(storage.type);
   }
@@ -41,20 +41,20 @@ function storageLocation(config: Config, path: string, replicas: ReplicaStatus |
 
 function onDisk(directories: readonly string[], path: string): string {
   const locations = directories.length === 0 ? [path] : directories;
-  return `on disk in ${locations.join(', ')}, also after power loss`;
+  return `on disk in ${locations.join(', ')}, safe from power loss`;
 }
 
 function describeReplicas({ least, planned, nodes, brokers }: ReplicaCount, configured: number): string {
-  const where = `${least} ${least === 1 ? 'copy' : 'copies'} on disk, on ${listOf(nodes)}`;
+  const where = `${least} ${least === 1 ? 'replica' : 'replicas'} on disk, on ${listOf(nodes)}`;
   const wanted = Math.max(plannedCopies(configured, brokers), planned);
   const lacking = wanted - nodes.length;
   if (lacking > 0)
-    return `${where}. ${wanted} are wanted: that needs ${lacking} more journal node${lacking === 1 ? '' : 's'} with space`;
-  if (least < planned) return `${where}: ${wanted} are wanted, and the others are being made`;
+    return `${where}. The target is ${wanted}, which needs ${lacking} more journal node${lacking === 1 ? '' : 's'} with free space`;
+  if (least < planned) return `${where}: the target is ${wanted}, and replication is in progress`;
   if (least < wanted)
-    return `${where}: ${wanted} are wanted, and some shards ${planned === 1 ? 'are on one node until that starts again' : `keep the ${planned} they were created with`}`;
+    return `${where}: the target is ${wanted}, but some shards ${planned === 1 ? 'stay on one node until it restarts' : `keep the ${planned} they were created with`}`;
   const spare = brokers === 2 ? 1 : least - Math.floor(least / 2) - 1;
-  return `${where}: what is acknowledged survives the loss of ${spare} ${spare === 1 ? 'node' : 'nodes'}`;
+  return `${where}: acknowledged messages survive the loss of ${spare} ${spare === 1 ? 'node' : 'nodes'}`;
 }
 
 export interface ServingBrokers {
@@ -67,9 +67,9 @@ export interface ServingBrokers {
 export function describeBrokers({ nodes, silent, drained = [] }: ServingBrokers): string {
   const serving = nodes.filter((node) => !drained.includes(node));
   return [
-    serving.length === 1 ? `${listOf(serving)} serves alone` : `${listOf(serving)} serve together`,
+    serving.length === 1 ? `${listOf(serving)} is active` : `${listOf(serving)} are active`,
     ...(drained.length === 0 ? [] : [`${listOf(drained)} ${drained.length === 1 ? 'is' : 'are'} drained`]),
-    ...(silent.length === 0 ? [] : [`${listOf(silent)} not heard from here`]),
+    ...(silent.length === 0 ? [] : [`${listOf(silent)} unreachable from this node`]),
   ].join('; ');
 }
 
@@ -85,7 +85,7 @@ export function describeProcesses(listeners: readonly ProcessNumbers[], nowMs: n
 
 export function describeUnreachable({ node, since }: Pick<UnreachableNode, 'node' | 'since'>, nowMs: number): string {
   const at = new Date(since);
-  return `node ${node} silent since ${formatTime(at, nowMs)} (${formatAge(nowMs - at.getTime())})`;
+  return `node ${node} unreachable since ${formatTime(at, nowMs)} (${formatAge(nowMs - at.getTime())})`;
 }
 
 /** Formats the local time, with the date unless it is today. */
@@ -113,11 +113,11 @@ function listOf(nodes: readonly number[]): string {
 export function describeClients({ mqtt: { auth } }: Config): string {
   switch (auth.anonymous) {
     case 'loopback':
-      return 'from this machine without a password; from others with a user';
+      return 'anonymous from this machine; remote clients need a user';
     case 'everywhere':
-      return 'from everywhere WITHOUT a password (mqtt.auth.anonymous)';
+      return 'anonymous from ANY address (mqtt.auth.anonymous)';
     case 'nowhere':
-      return 'with a user name and a password, or what else mqtt.auth names';
+      return 'authentication required (mqtt.auth)';
     default:
       return unreachable(auth.anonymous);
   }

@@ -18,7 +18,7 @@ it('says how a ready server is in seven lines', () => {
     '  MQTT       port 1883, 192.0.2.7:8883 (TLS), port 8083 (WebSocket)',
     '  Messages   on disk',
     '  Clients    3 connected; from this machine',
-    '  Dashboard  http://127.0.0.1:8080; `robust-server dashboard` prints a link that logs in',
+    '  Dashboard  http://127.0.0.1:8080; `robust-server dashboard` prints a login URL',
     '  Metrics    http://127.0.0.1:8080/metrics',
   ]);
 });
@@ -29,9 +29,9 @@ it('begins with what a server does that is not', () => {
   const stopping = { status: 'not ready', checks: { process: { ok: false, reason: 'it is stopping' } } } as const;
   const activity = 'standing by: node 3 is the broker';
   expect(first({ activity, health: waits, activeBroker: { node: 3, mqtt: 'h:1883' } })).toBe(
-    'stand-by; node 3 is the active broker (h:1883)',
+    'standby; node 3 is the active broker (h:1883)',
   );
-  expect(first({ activity, health: waits })).toBe('stand-by; node 3 is the broker');
+  expect(first({ activity, health: waits })).toBe('standby; node 3 is the broker');
   expect(first({ activity, health: unready })).toBe('not ready; no leader');
   const cannotCheck = 'standing by: cannot check which nodes are brokers: The time limit passed.';
   expect(first({ activity: cannotCheck, health: unready })).toBe('not ready; no leader');
@@ -58,7 +58,7 @@ it('says in the first line why writes fail and what to do, whether the node is r
   } as const;
   expect(first({ health })).toBe('ready, with 1 problem: it is full. Free space');
   expect(first({ health, silentNodes: [{ node: 3, since: new Date(NOW_MS).toISOString() }] })).toBe(
-    'ready, with 2 problems: it is full. Free space. Also: node 3 silent since 02:18 (0 min)',
+    'ready, with 2 problems: it is full. Free space. Also: node 3 unreachable since 02:18 (0 min)',
   );
 });
 
@@ -77,11 +77,11 @@ it('says in the first line who is silent, since when, and what to do', () => {
   };
   expect(first({ silentNodes: [] })).toBe('ready');
   expect(first({ silentNodes: [silent(3, 22, 2)] })).toBe(
-    'ready, with 1 problem: node 3 silent since 02:14 (4 min). If it runs, look at its network: it comes back by itself. If not, start it. Replace it when its disk is lost; `brokers forget 3` if node 3 is not to come back',
+    'ready, with 1 problem: node 3 unreachable since 02:14 (4 min). If it is running, check its network; it rejoins automatically. Otherwise, start it, or replace it if its disk is lost; run `brokers forget 3` if node 3 will not return',
   );
   const four = [silent(2, 21, 23), silent(3, 20, 9), silent(4, 1, 9), silent(5, 22, 2)];
   expect(first({ silentNodes: four })).toMatch(
-    /^ready, with 4 problems: node 2 silent since 2026-12-21 23:14 \(3 h\), node 3 silent since 2026-12-20 09:14 \(41 h\), node 4 silent since 2026-12-01 09:14 \(20 days\), 1 more \(`brokers list`\)\. Those that run come back/,
+    /^ready, with 4 problems: node 2 unreachable since 2026-12-21 23:14 \(3 h\), node 3 unreachable since 2026-12-20 09:14 \(41 h\), node 4 unreachable since 2026-12-01 09:14 \(20 days\), 1 more \(`brokers list`\)\. Check the network of running nodes/,
   );
 });
 

@@ -59,7 +59,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs)],
     ['Messages', messages ?? ''],
     ['Clients', [count, clients].filter((one) => one !== undefined).join('; ')],
-    ['Dashboard', web === undefined || !dashboard ? '' : `${web}; \`${app} dashboard\` prints a link that logs in`],
+    ['Dashboard', web === undefined || !dashboard ? '' : `${web}; \`${app} dashboard\` prints a login URL`],
     ['Metrics', web === undefined ? '' : `${web}/metrics`],
   ];
   return [headline(status, nowMs), ...rows(shown, columns), ...healthRows(status)];
@@ -89,9 +89,9 @@ function headline(status: ServerStatus, nowMs: number): string {
 
 function stateOf({ activity, waitingFor, activeBroker, health }: ServerStatus): string {
   if (activity.startsWith(ON_STANDBY) && health.status === 'standing by') {
-    if (!activeBroker) return `stand-by; ${activity.slice(ON_STANDBY.length)}`;
+    if (!activeBroker) return `standby; ${activity.slice(ON_STANDBY.length)}`;
     const where = activeBroker.mqtt === undefined ? '' : ` (${activeBroker.mqtt})`;
-    return `stand-by; node ${activeBroker.node} is the active broker${where}`;
+    return `standby; node ${activeBroker.node} is the active broker${where}`;
   }
   if (activity.startsWith(ON_STANDBY)) return `not ready; ${activity.slice(ON_STANDBY.length)}`;
   // The activity and the health come from separate requests, and startup may finish between them.
@@ -109,9 +109,9 @@ function unreachableRows(silentNodes: NonNullable<ServerStatus['silentNodes']>, 
   const who = [...named, ...(more > 0 ? [`${more} more (\`brokers list\`)`] : [])].join(', ');
   const advice =
     silentNodes.length === 1
-      ? 'If it runs, look at its network: it comes back by itself. If not, start it. Replace it when its disk is lost'
-      : 'Those that run come back by themselves: look at their network. Start the others. Replace those whose disks are lost';
-  return { who, todo: `${advice}; \`brokers forget ${first}\` if node ${first} is not to come back` };
+      ? 'If it is running, check its network; it rejoins automatically. Otherwise, start it, or replace it if its disk is lost'
+      : 'Check the network of running nodes; they rejoin automatically. Start stopped nodes, and replace those whose disks are lost';
+  return { who, todo: `${advice}; run \`brokers forget ${first}\` if node ${first} will not return` };
 }
 
 const ON_STANDBY = 'standing by: ';

@@ -7,10 +7,10 @@ import { configuredUserWarning, nameWarning } from './user-name-warnings.js';
 it.each([
   ['\u201cpump-7\u201d', /a typographic quote/],
   ['pump\u20137', /a typographic dash/],
-  ['"pump-7"', /a quote/],
-  ['pump-*', /no wildcard/],
+  ['"pump-7"', /trailing quote/],
+  ['pump-*', /not a wildcard/],
   ['ann,bob', /a comma/],
-  ['bob ', /a space/],
+  ['bob ', /trailing space/],
 ])('warns of the name %s', (name, why) => {
   expect(nameWarning(name)).toMatch(why);
 });

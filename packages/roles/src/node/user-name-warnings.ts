@@ -5,9 +5,9 @@ import type { Config } from '@robustmq/node-runtime';
 import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
 
 const MISTAKES: readonly (readonly [pattern: RegExp, what: string])[] = [
-  [/^ | $/, 'a space at its start or end'],
-  [/^["'`]|["'`]$/, 'a quote at its start or end'],
-  [/\*/, '*, which is no wildcard'],
+  [/^ | $/, 'a leading or trailing space'],
+  [/^["'`]|["'`]$/, 'a leading or trailing quote'],
+  [/\*/, '*, which is not a wildcard'],
   [/,/, 'a comma, which does not separate names'],
 ];
 

@@ -30,7 +30,7 @@ export async function applyRecovery(
   const request = await readRequest(disk, dataPath);
   if (!request) return undefined;
   const { lost } = request;
-  log.warn({ lost }, `this node is to go on without ${lost.join(', ')}`);
+  log.warn({ lost }, `recovering without node ${lost.join(', ')}`);
   const beforeRepair = () => assertNodesUnreachable(dataPath, request);
   await using alone = await openStandalone(config, { directory: join(dataPath, 'meta'), disk, beforeRepair });
   const { client } = alone.meta;
@@ -45,6 +45,6 @@ async function assertNodesUnreachable(dataPath: string, { lost, addresses }: Rec
   if (alive === undefined) return;
   throw new RuntimeError(
     'DATA_PATH_MISMATCH',
-    `node ${alive} answers at ${addresses.get(alive)}, and ${requestPath(dataPath)} tells this node to go on without ${lost.join(', ')}. Nothing was changed: remove that file, and start this node to have it join them`,
+    `node ${alive} is reachable at ${addresses.get(alive)}, but ${requestPath(dataPath)} requests a recovery without node ${lost.join(', ')}. Nothing was changed: remove that file, and start this node to rejoin the cluster`,
   );
 }

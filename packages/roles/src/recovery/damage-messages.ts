@@ -8,31 +8,31 @@ const SHOWN_MAX = 20;
 
 export function describeDamage(damage: DirectoryDamage): string[] {
   const { files, lostMessages, lostChanges, lostKeys, mayLackChanges, refilled, refusal, needsRepair } = damage;
-  if (files.length === 0) return ['nothing is damaged'];
+  if (files.length === 0) return ['no damage found'];
   const lines = shown(files.map(({ path, why }) => `damaged: ${path}: ${why}`));
   if (refusal !== undefined) return [...lines, `this node cannot be repaired: ${refusal}`, ...replaceNodeAdvice];
   lines.push(...shown(lostMessages.map(describeLoss)));
   if (lostChanges > 0) {
-    lines.push(`LOST: changes of the metadata, written within the last second: ${lostChanges}`);
+    lines.push(`LOST: metadata changes written within the last second: ${lostChanges}`);
     lines.push(...shown([...new Set(lostKeys.map(describeKey))].map((what) => `LOST: the last change of ${what}`)));
   }
   if (mayLackChanges)
-    lines.push('PERHAPS LOST: changes of users, rules and sessions in the last second before this node stopped');
+    lines.push('POSSIBLY LOST: changes to users, rules and sessions in the last second before this node stopped');
   for (const directory of refilled)
-    lines.push(`${directory} begins anew: other nodes have what was there, and copy it back`);
-  if (!losesData(damage)) lines.push('nothing is lost');
-  if (!needsRepair) lines.push('nothing is to be repaired: the server starts, and reads around what is damaged');
+    lines.push(`${directory} is reset: its data will be replicated again from other nodes`);
+  if (!losesData(damage)) lines.push('no data is lost');
+  if (!needsRepair) lines.push('no repair is needed: the server can start, and skips the damaged data');
   return lines;
 }
 
 export const repairPrompt = (damage: DirectoryDamage): string =>
-  `type yes to ${losesData(damage) ? 'discard what is lost, and keep the rest' : 'repair'}: `;
+  `type yes to ${losesData(damage) ? 'discard the lost data and repair the rest' : 'repair'}: `;
 
 const losesData = ({ lostMessages, lostChanges, mayLackChanges }: DirectoryDamage): boolean =>
   lostMessages.length + lostChanges > 0 || mayLackChanges;
 
 const replaceNodeAdvice = [
-  'remove it from the members on another node, and start it with an empty data_path, meta.join = true and a node_id that was never used',
+  'remove it from the cluster on another node, then start it with an empty data_path, meta.join = true and an unused node_id',
 ];
 
 function shown(lines: readonly string[]): string[] {
@@ -48,10 +48,10 @@ function describeLoss({ shard, from, to, count, nearMs }: LostRecords): string {
 
 function describeRecords(shard: string): string {
   const [, , kind, name] = shard.split('/');
-  if (kind === 'retained') return 'changes of retained messages';
+  if (kind === 'retained') return 'retained message updates';
   if (kind === 'delayed') return 'delayed messages';
-  if (kind === 'session-log') return 'steps of QoS 2 handshakes';
-  if (kind === 'streams' && name !== undefined) return `messages of the stream ${name.replace(/^\d+-/, '')}`;
+  if (kind === 'session-log') return 'QoS 2 handshake records';
+  if (kind === 'streams' && name !== undefined) return `messages of stream ${name.replace(/^\d+-/, '')}`;
   return 'messages';
 }
 
@@ -62,7 +62,7 @@ function describeKey(key: string): string {
   if (kind === 'sessions') return `the session of client ${text}`;
   if (kind === 'subs') return `the subscriptions of client ${text}`;
   if (kind === 'users') return `user ${text}`;
-  if (kind === 'acl') return `the rules ${text}`;
+  if (kind === 'acl') return `rule set ${text}`;
   if (kind === 'bans') return `a ban of ${text}`;
   return key;
 }

@@ -36,15 +36,14 @@ export async function repairWithoutLoss(error: unknown, { loaded, app, noColor }
   const damage = await repairDirectory(config, disk, 'look').catch(() => undefined); // `repair` reports the reason
   if (!isDamage && !damage?.needsRepair) throw error;
   if (!damage || !isLossless(damage)) {
-    const advice = `To see what is damaged, and to start with the rest: ${suggestedOfflineCommand({ app, loaded }, 'repair')}`;
+    const advice = `To inspect the damage and repair the node: ${suggestedOfflineCommand({ app, loaded }, 'repair')}`;
     throw new RuntimeError('DATA_PATH_CORRUPT', `${errorMessage(error).replace(/\.$/, '')}. ${advice}`, {
       cause: error,
     });
   }
   await repairDirectory(config, disk, 'repair');
   const log = createLogger({ log: config.log, fields: { node: config.node_id }, noColor });
-  for (const { path, why } of damage.files)
-    log.warn({ path }, `a damaged file was made again from others, and nothing is lost: ${why}`);
+  for (const { path, why } of damage.files) log.warn({ path }, `a damaged file was rebuilt without data loss: ${why}`);
 }
 
 function isLossless(damage: DirectoryDamage): boolean {

@@ -13,14 +13,14 @@ it('gives up all that do not answer, when they are named', () => {
 });
 
 it('gives up nobody while a majority is there, nobody who answers, and nobody who was not meant', () => {
-  expect(() => findLostNodes(survey([2], [3]), [3])).toThrow('that is a majority');
-  expect(() => findLostNodes(survey([2], [3, 4, 5]), [2, 3, 4, 5])).toThrow('node 2 answers at host:1228');
-  expect(() => findLostNodes(survey([], [2, 3]), [3])).toThrow('do not answer are 2,3');
+  expect(() => findLostNodes(survey([2], [3]), [3])).toThrow('which is a quorum');
+  expect(() => findLostNodes(survey([2], [3, 4, 5]), [2, 3, 4, 5])).toThrow('node 2 is reachable at host:1228');
+  expect(() => findLostNodes(survey([], [2, 3]), [3])).toThrow('unreachable nodes are 2,3');
 });
 
 it('gives up nobody where another node that is left went on already', () => {
   const second = { ...survey([2], [3, 4, 5]), goneOn: [2] };
-  expect(() => findLostNodes(second, [3, 4, 5])).toThrow('node 2 at host:1228 went on without this one already');
+  expect(() => findLostNodes(second, [3, 4, 5])).toThrow('node 2 at host:1228 has already recovered without this node');
 });
 
 it('says of a node that does not run to start it', () => {
@@ -28,10 +28,12 @@ it('says of a node that does not run to start it', () => {
     ...survey(answering, silent),
     runs: false,
   });
-  expect(nothingToRecover(down([], []))).toMatch(/^node 1 does not run, and there is no other node: .* Start node 1;/);
-  expect(nothingToRecover(down([2], []))).toMatch(/^node 1 does not run, and node 2 answers: .* Start node 1;/);
-  expect(nothingToRecover(survey([2], []))).toMatch(/^node 1 runs, and node 2 answers: there is nothing to recover/);
+  expect(nothingToRecover(down([], []))).toMatch(
+    /^node 1 is not running, and there is no other node: .* Start node 1;/,
+  );
+  expect(nothingToRecover(down([2], []))).toMatch(/^node 1 is not running, and node 2 is reachable: .* Start node 1;/);
+  expect(nothingToRecover(survey([2], []))).toMatch(/^node 1 is running, and node 2 is reachable: there is nothing to recover/);
   expect(() => findLostNodes(down([2], [3]), undefined)).toThrow(
-    'node 1 does not run. Start it: with node 2, which answers, that is a majority of 1, 2, 3',
+    'node 1 is not running. Start it: with node 2, which is reachable, it forms a quorum of 1, 2, 3',
   );
 });

@@ -22,10 +22,10 @@ export interface Survey {
 
 /** Returns advice for the case that no node is lost. This node itself may be the one that is down. */
 export function nothingToRecover({ self, runs, answering }: Survey): string {
-  const others = answering.length === 0 ? 'there is no other node' : `node ${answering.join(', ')} answers`;
+  const others = answering.length === 0 ? 'there is no other node' : `node ${answering.join(', ')} is reachable`;
   return runs
-    ? `node ${self} runs, and ${others}: there is nothing to recover. \`status\` says how node ${self} is`
-    : `node ${self} does not run, and ${others}: nothing has to be given up. Start node ${self}; if it ends again, the end of its log says why`;
+    ? `node ${self} is running, and ${others}: there is nothing to recover. Check node ${self} with \`status\``
+    : `node ${self} is not running, and ${others}: no recovery is needed. Start node ${self}; if it exits again, see the end of its log`;
 }
 
 /**
@@ -40,26 +40,26 @@ export function findLostNodes(
   if (first !== undefined)
     throw new RuntimeError(
       'USAGE',
-      `node ${first} at ${addresses.get(first)} went on without this one already, and a second cluster would serve beside it. Nothing was changed: start this node without the role meta, as the guide says, and it adds its messages there`,
+      `node ${first} at ${addresses.get(first)} has already recovered without this node, so this would create a second cluster. Nothing was changed: start this node without the meta role to add its messages to that cluster (see docs/recovery.md)`,
     );
   const there = voters.filter((node) => node === self || answering.includes(node));
   if (voters.length > 1 && there.length > voters.length / 2)
     throw new RuntimeError(
       'USAGE',
       runs || !voters.includes(self)
-        ? `node ${there.join(', ')} of ${voters.join(', ')} can be reached, and that is a majority: start all of them and look at their logs. Nothing has to be given up`
-        : `node ${self} does not run. Start it: with node ${answering.join(', ')}, which answers, that is a majority of ${voters.join(', ')}. Nothing has to be given up`,
+        ? `node ${there.join(', ')} of ${voters.join(', ')} can be reached, which is a quorum: start them and check their logs. No recovery is needed`
+        : `node ${self} is not running. Start it: with node ${answering.join(', ')}, which is reachable, it forms a quorum of ${voters.join(', ')}. No recovery is needed`,
     );
   const alive = wanted?.find((node) => answering.includes(node));
   if (alive !== undefined)
     throw new RuntimeError(
       'USAGE',
-      `node ${alive} answers at ${addresses.get(alive)}: it is not lost. Nothing was changed`,
+      `node ${alive} is reachable at ${addresses.get(alive)}: it is not lost. Nothing was changed`,
     );
   if (wanted !== undefined && wanted.join() !== silent.join())
     throw new RuntimeError(
       'USAGE',
-      `the nodes that do not answer are ${silent.join(',') || 'none'}, not ${wanted.join(',')}. Nothing was changed`,
+      `the unreachable nodes are ${silent.join(',') || 'none'}, not ${wanted.join(',')}. Nothing was changed`,
     );
   return silent;
 }

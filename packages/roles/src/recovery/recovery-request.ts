@@ -110,6 +110,6 @@ export class RecoveryRequestWatch implements Disposable {
 }
 
 function unreadable(path: string, cause?: unknown): RuntimeError {
-  const message = `${path} cannot be read: run \`recover\` again, or remove the file to start without`;
+  const message = `${path} cannot be read: run \`recover\` again, or remove the file to start without recovery`;
   return new RuntimeError('DATA_PATH_CORRUPT', message, { cause });
 }

@@ -68,7 +68,7 @@ export async function repairDirectory(config: Config, disk: Disk, what: 'look' |
   const lock = await disk.lock(path).catch((error: unknown) => {
     throw new RuntimeError(
       'DATA_PATH_IN_USE',
-      `the data directory is taken: ${errorMessage(error)}. Stop that server first`,
+      `the data directory is in use: ${errorMessage(error)}. Stop that server first`,
       {
         cause: error,
       },
@@ -152,7 +152,7 @@ class DirectoryRepair {
         !/^DATA_PATH_(CORRUPT|MISMATCH)$/.test(error.code)
       )
         throw error;
-      return { path: join(path, 'identity.json'), why: 'it does not say any more whose directory this is', error };
+      return { path: join(path, 'identity.json'), why: 'the node identity in it is unreadable', error };
     }
   }
 

@@ -43,17 +43,17 @@ export class SharedBroker implements AsyncDisposable {
       await this.#serve();
       return;
     }
-    if (!this.#broker.othersTakeClients) throw new RuntimeError('USAGE', 'no other node takes its clients');
+    if (!this.#broker.othersTakeClients) throw new RuntimeError('USAGE', 'no other node can accept its clients');
     const times = { delayMs: delay * 1000, overMs: over * 1000, serverReference };
     if (order.kind === 'drain') {
-      health.standBy(`drained: its clients go to the other nodes, until \`brokers serve ${config.node_id}\``);
+      health.standBy(`drained: other nodes serve its clients until \`brokers serve ${config.node_id}\``);
       this.#isDrained = true;
       this.#drained.abort();
       this.#drained = new AbortController();
       void this.#serveWhenNeeded(this.#drained.signal);
     }
     const done = order.kind === 'drain' ? this.#broker.drain(times) : this.#broker.sendAway(order.count, times);
-    done.catch((error: unknown) => log.error(`clients could not be sent to the other nodes: ${errorMessage(error)}`));
+    done.catch((error: unknown) => log.error(`clients could not be moved to other nodes: ${errorMessage(error)}`));
   }
 
   async #serve(): Promise<void> {
@@ -75,9 +75,9 @@ export class SharedBroker implements AsyncDisposable {
       try {
         await this.#serve();
         const again = `\`brokers drain ${config.node_id}\``;
-        log.warn(`no other node takes clients any more: this one does again. To drain it once more: ${again}`);
+        log.warn(`no other node accepts clients, so this node accepts them again. To drain it again: ${again}`);
       } catch (error) {
-        log.error(`no other node takes clients, and this one cannot: ${errorMessage(error)}; trying again`);
+        log.error(`no other node accepts clients, and this node cannot resume: ${errorMessage(error)}; retrying`);
       }
     }
   }
@@ -96,7 +96,7 @@ export class SharedBroker implements AsyncDisposable {
     const part = Math.min(1, allowedMs / ((delay + over) * 1000));
     const { connectionCount: clients, othersTakeClients } = this.#broker;
     if (clients > 0 && othersTakeClients)
-      log.info({ part: 'broker', clients }, 'the clients are sent to the other nodes');
+      log.info({ part: 'broker', clients }, 'the clients were moved to other nodes');
     const times = { delayMs: delay * 1000 * part, overMs: over * 1000 * part };
     const isEmpty = new AbortController();
     const emptied = this.#broker.drain({ ...times, serverReference: redirect }).finally(() => isEmpty.abort());

@@ -81,7 +81,7 @@ async function prepareRetry(node: Node, { teardown, error, failingSinceMs }: Fai
   const { clock, context, config, log, steps } = node;
   const isStopped = context.stopSignal.aborted || clock.now() - failingSinceMs > config.start.deadline_ms;
   if (isStopped || !isTransient(error)) throw error;
-  log.warn(`${errorMessage(error)}; trying again`);
+  log.warn(`${errorMessage(error)}; retrying`);
   if ((await waitAtMost(clock, TEARDOWN_MS_MAX, teardown())) === 'late') throw error;
   steps.note(errorMessage(error));
   await pause(clock, RETRY_MS, context.stopSignal);
@@ -191,11 +191,12 @@ async function stepDown(
     describeRollback(cause) === undefined &&
     (await isLatestEpoch(epoch, meta.client))
   ) {
-    const text =
-      'another cluster stores its messages where this one does: give one of them a bucket, prefix or schema of its own';
+    const text = 'another cluster uses the same message storage: give each cluster its own bucket, prefix or schema';
     throw new RuntimeError('BROKER_TAKEN', text, { cause });
   }
-  log.warn('this node stands by, and serves clients again as soon as it may; its metadata and its journal go on');
+  log.warn(
+    'this node is on standby, and serves clients again as soon as possible; its metadata and journal roles keep running',
+  );
 }
 
 /**

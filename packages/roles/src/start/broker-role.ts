@@ -204,12 +204,12 @@ function healthOf(
 ): CheckResult {
   const missing = processes.filter(({ state }) => state === 'starts').map(({ name }) => name);
   if (missing.length > 0 && missing.length === processes.length)
-    return { ok: false, reason: 'no listener process takes clients at the moment' };
+    return { ok: false, reason: 'no listener process is accepting clients' };
   if (broker.addresses.length === 0 && !allOff(config)) return { ok: false, reason: 'no listener is open' };
   const losses = broker.stats.lossesUnconfirmed;
   if (losses === 0)
     return missing.length === 0 ? { ok: true } : { ok: true, detail: `being replaced: ${missing.join(', ')}` };
-  return { ok: true, detail: `DATA_LOSS: ${losses} losses that nobody has confirmed: ${app.name} losses list` };
+  return { ok: true, detail: `DATA_LOSS: ${losses} unconfirmed losses: ${app.name} losses list` };
 }
 
 /** Exposes the broker to status requests until this instance stops. */
@@ -316,7 +316,7 @@ function authOf({ anonymous, users, order, ...auth }: Config['mqtt']['auth']): N
 /** The advice that is logged when a client is refused. */
 const adviceOf = (node: Pick<Node, 'app' | 'loaded'>) => ({
   addUser: suggestedCommand(node, 'users add NAME'),
-  allowAnonymous: 'start the server again with --set mqtt.auth.anonymous=everywhere as well',
+  allowAnonymous: 'restart the server with --set mqtt.auth.anonymous=everywhere added',
 });
 
 function aclOf({ http, ...acl }: Config['mqtt']['acl']): NonNullable<NonNullable<BrokerOptions['auth']>['acl']> {

@@ -63,6 +63,6 @@ export async function reportWarnings({
 function warningsCheck(count: number, program: string): CheckResult {
   if (count === 0) return { ok: true };
   const [warnings, them] = count === 1 ? ['1 warning', 'it'] : [`${count} warnings`, 'them'];
-  const detail = `${warnings} about settings or access rules that may not work as intended: the log and \`${program} config check\` name ${them}`;
+  const detail = `${warnings} about settings or access rules that may not work as intended: the log and \`${program} config check\` show ${them}`;
   return { ok: true, detail };
 }

@@ -14,7 +14,7 @@ import { WRITE_PROBE } from '../health/metadata-writes.js';
 const MARKER_KEY = 'restore-marker';
 const CHECK_EVERY_MS = 1_000;
 const MARK_EVERY_MS = 5_000;
-const LOSS_DESCRIPTION = 'changes of users, access rules, bans, sessions and subscriptions since its snapshot are lost';
+const LOSS_DESCRIPTION = 'changes to users, access rules, bans, sessions and subscriptions since its snapshot are lost';
 
 interface MarkerState {
   /** The revision of the whole store. */

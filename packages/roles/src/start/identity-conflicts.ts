@@ -16,7 +16,7 @@ export async function assertNotCopiedDirectory(node: Node, grpc: string | undefi
   if (!isCopy) return;
   throw new RuntimeError(
     'NODE_ID_TAKEN',
-    `node ${config.node_id} runs at ${grpc}, and ${directory.path} is a copy of its data directory. Two nodes cannot share one: start this one under another node_id, with an empty directory`,
+    `node ${config.node_id} runs at ${grpc}, and ${directory.path} is a copy of its data directory. Nodes cannot share a data directory: start this node with another node_id and an empty directory`,
   );
 }
 

@@ -59,7 +59,7 @@ export async function warnOfMessages({ config, log }: Pick<Node, 'config' | 'log
   const own = nodes.find(({ node }) => node === here);
   if (own === undefined || own.segments + own.shards === 0 || (own.mode === 'drains' && own.isSpare)) return;
   log.warn(
-    `messages lie on the disk of this node, where no other node reads them. Start robust-server here again, type \`robust-server journal drain ${here}\`, and start meta-only when \`journal nodes\` says that nothing is left`,
+    `messages are stored on the disk of this node, where other nodes cannot read them. Start robust-server here again, run \`robust-server journal drain ${here}\`, and start meta-only when \`journal nodes\` reports that nothing is left`,
   );
 }
 

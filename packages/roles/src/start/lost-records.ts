@@ -31,7 +31,7 @@ export class LostRecords {
     for (const { shard, from, to, end, atMs } of ranges) {
       const since = new Date(atMs).toISOString();
       const where = end === 'known' ? { from, to } : { from };
-      log.error({ shard, ...where, since }, 'records are lost: only nodes that were given up had them');
+      log.error({ shard, ...where, since }, 'records are lost: they were stored only on nodes that were declared lost');
     }
   }
 
@@ -58,6 +58,6 @@ export class LostRecords {
   #textOf(ranges: readonly { readonly shard: string }[]): string | undefined {
     if (ranges.length === 0) return undefined;
     const shards = new Set(ranges.map(({ shard }) => shard)).size;
-    return `DATA_LOSS: ${ranges.length} ranges of records of ${shards} shards went with nodes that were given up; the log names them, and \`${this.#program} losses confirm\` ends this message`;
+    return `DATA_LOSS: ${ranges.length} ranges of records of ${shards} shards were stored only on nodes that were declared lost; the log lists them, and \`${this.#program} losses confirm\` clears this message`;
   }
 }

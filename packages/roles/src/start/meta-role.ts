@@ -106,7 +106,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
 function noSpace({ config }: Node, meta: MetaService): MetaError {
   const setting = 'meta.disk_reserve_bytes';
   const reserveMiB = Math.ceil(config.meta.disk_reserve_bytes / MiB);
-  const advice = `Free some: a start needs more than ${reserveMiB} MiB (${setting}). To start for reading only, lower ${setting}`;
+  const advice = `Free disk space: startup needs more than ${reserveMiB} MiB (${setting}). To start read-only, lower ${setting}`;
   return new MetaError('NO_SPACE', `${meta.warnings().join(' ')} ${advice}`);
 }
 
@@ -115,21 +115,21 @@ async function metadataHealth(meta: MetaService, writes: MetadataWrites): Promis
   if (!meta.isReady()) return { ok: false, reason: meta.whyLeaderless() ?? NO_QUORUM };
   const warnings = meta.warnings();
   if (warnings.length === 0) return await writes.check('after a failure');
-  const detail = `${warnings.join(' ')} Free space there`;
+  const detail = `${warnings.join(' ')} Free disk space there`;
   return meta.isWritable() ? { ok: true, detail } : { ok: true, degraded: true, detail };
 }
 
 const NO_QUORUM =
-  'no leader with a quorum behind it is known. Start the metadata nodes that are offline, or check the network between them';
+  'no leader with a quorum is known. Start the metadata nodes that are offline, or check the network between them';
 
 /** Returns advice for a metadata startup timeout. Empty for a single node, whose log already has the cause. */
 export function metaHint({ config }: Pick<Node, 'config'>): string {
   if (config.meta.backend === 'etcd') {
-    return `The metadata is in etcd at ${config.meta.etcd.endpoints.join(', ')} (meta.etcd.endpoints): is it started, and can it be reached?`;
+    return `The metadata is in etcd at ${config.meta.etcd.endpoints.join(', ')} (meta.etcd.endpoints): is it running and reachable?`;
   }
   const peers = [...config.meta.peers.values()].map(formatAddress).join(', ');
   if (peers === '') return '';
-  const advice = `The metadata nodes are ${peers} (meta.peers): are enough of them started, and can they be reached?`;
+  const advice = `The metadata nodes are ${peers} (meta.peers): is a quorum of them running and reachable?`;
   const unreached = explainUnreachable(config);
   return unreached === undefined ? advice : `${advice} ${unreached}`;
 }
@@ -143,8 +143,8 @@ export function explainUnreachable({ node_id: here, grpc, meta }: Config): strin
   const elsewhere = [...meta.peers].filter(([node, { host }]) => node !== here && !isLoopback(host));
   if (elsewhere.length === 0) return undefined;
   const who = elsewhere.map(([node, address]) => `node ${node} (${formatAddress(address)})`).join(' and ');
-  const advice = `Unless a tunnel leads here, set it to 0.0.0.0:${grpc.bind.port}`;
-  return `grpc.bind is ${formatAddress(grpc.bind)}, which only this machine reaches, and not ${who}. ${advice}`;
+  const advice = `Unless you use a tunnel, set it to 0.0.0.0:${grpc.bind.port}`;
+  return `grpc.bind is ${formatAddress(grpc.bind)}, a loopback address that ${who} cannot reach. ${advice}`;
 }
 
 /** Waits until a metadata node or etcd responds, up to the step's deadline. */
@@ -196,7 +196,10 @@ async function persistMembers({ disk, config, log }: Node, members: KnownMembers
     await writeKnownMembers(disk, config.data_path, members);
     log.info({ part: 'meta', addresses }, `the metadata nodes are ${addresses.join(', ')}`);
   } catch (error) {
-    log.warn({ part: 'meta', addresses }, `the metadata nodes could not be remembered: ${errorMessage(error)}`);
+    log.warn(
+      { part: 'meta', addresses },
+      `the addresses of the metadata nodes could not be stored: ${errorMessage(error)}`,
+    );
   }
 }
 

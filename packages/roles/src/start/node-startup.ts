@@ -128,7 +128,7 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
       throw await withAllTakenPorts(error, config, node.addresses.values());
     const elsewhere = await startHttpServer({ bind: { ...bind, port: 0 }, tls }, deps);
     log.warn(
-      `another program listens on ${formatAddress(bind)}, so health, status and metrics are at http://${formatAddress(elsewhere.address)} until this server stops. For an address that stays: ${bindFlag('http.bind', { ...bind, port: bind.port + 1 })}`,
+      `${formatAddress(bind)} is in use by another process, so health, status and metrics are at http://${formatAddress(elsewhere.address)} until this server stops. For a fixed address: ${bindFlag('http.bind', { ...bind, port: bind.port + 1 })}`,
     );
     return elsewhere;
   });
@@ -290,9 +290,9 @@ export async function reportReady(node: Node, registration: NodeRegistration): P
   const missing = await awaitReadiness(node);
   if (node.health.standsBy !== undefined) return; // another broker took over; reportServingAgain() reports later
   if (missing?.serves === 'nothing')
-    throw new RuntimeError('START_FAILED', `everything is started, and not ready: ${missing.why}`);
-  const state = missing?.serves === 'reads' ? 'started for reading only' : 'started, and not ready';
-  if (missing) node.log.warn(`${state}, until that ends: ${missing.why}`);
+    throw new RuntimeError('START_FAILED', `all components have started, but the node is not ready: ${missing.why}`);
+  const state = missing?.serves === 'reads' ? 'started read-only' : 'started but not ready';
+  if (missing) node.log.warn(`${state}, until this is resolved: ${missing.why}`);
   const replicas = await node.facts.copies?.();
   if (node.log.show) {
     const columns = process.stdout.columns || undefined; // some terminals have no size

@@ -15,7 +15,7 @@ export function localHandlers(
   return {
     ask: async (query, input) => {
       if (facts.ask) return facts.ask(query, input);
-      throw new RuntimeError('USAGE', 'it has only just begun to start');
+      throw new RuntimeError('USAGE', 'it is still starting');
     },
     broker: () => summaryOf(node),
     clients: (matching) => facts.clients?.(matching) ?? NO_CLIENTS,
@@ -24,8 +24,8 @@ export function localHandlers(
       throw new RuntimeError(
         'USAGE',
         facts.connections === undefined
-          ? `it does not serve clients (${(await summaryOf(node)).state})`
-          : 'one broker at a time serves this cluster: stop the node, and another one takes over',
+          ? `it is not serving clients (${(await summaryOf(node)).state})`
+          : 'only one broker is active in this cluster: stop the node, and a standby takes over',
       );
     },
   };

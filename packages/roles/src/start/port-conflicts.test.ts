@@ -27,7 +27,7 @@ it('All ports that are taken are named at once, with a command that gives each a
     'http.bind=off',
   ];
   const error = await withAllTakenPorts(found, loadConfig({ set }).config);
-  const [, flags = ''] = /ports of its own: (.*)$/.exec(String(error)) ?? [];
+  const [, flags = ''] = /on other ports: (.*)$/.exec(String(error)) ?? [];
   expect(error).toMatchObject({
     code: 'PORT_IN_USE',
     message: expect.stringContaining(`${grpc}, 127.0.0.1:${tcp} are`),

@@ -35,7 +35,7 @@ export async function withAllTakenPorts(error: unknown, config: Config, own: Ite
     return new RuntimeError('PORT_IN_USE', message, { cause: error });
   }
   const ports = taken.map(({ bind }) => formatAddress(bind)).join(', ');
-  const advice = `Stop the other program (ss -ltnp shows it), or start this one with ports of its own: ${flags.join(' ')}`;
+  const advice = `Stop the other process (ss -ltnp shows it), or start this server on other ports: ${flags.join(' ')}`;
   return new RuntimeError('PORT_IN_USE', `the ports ${ports} are in use. ${advice}`, { cause: error });
 }
 

@@ -38,7 +38,7 @@ export function processCount(request: number | 'auto', machine: Machine): Proces
   const obstacle = request === 1 ? undefined : obstacleOn(machine);
   if (obstacle === undefined) return planOf(request === 'auto' ? Math.min(machine.cores, AUTO_MAX) : request);
   if (request === 'auto') return { ...planOf(1), why: `mqtt.processes = "auto" is 1 here: ${obstacle}` };
-  throw new RuntimeError('CONFIG_INVALID', `mqtt.processes is ${request}, and only 1 is possible here: ${obstacle}`);
+  throw new RuntimeError('CONFIG_INVALID', `mqtt.processes is ${request}, but only 1 is possible here: ${obstacle}`);
 }
 
 const planOf = (processes: number): ProcessPlan => ({
@@ -50,15 +50,15 @@ const planOf = (processes: number): ProcessPlan => ({
 export function adviceFor(machine: Machine): string | undefined {
   if (machine.cores === 1 || machine.platform !== 'linux') return undefined;
   const needed = obstacleOn(machine) === undefined ? '' : ` and Node ${NODE_MIN.join('.')} or newer`;
-  return `this server uses one of ${machine.cores} cores, and that one is busy: with mqtt.processes = "auto"${needed} it uses all`;
+  return `this server uses one of ${machine.cores} cores, and that core is saturated: with mqtt.processes = "auto"${needed} it uses all cores`;
 }
 
 function obstacleOn({ platform, version }: Machine): string | undefined {
-  if (platform !== 'linux') return `several processes at one port need Linux, and this is ${platform}`;
+  if (platform !== 'linux') return `sharing a port between processes requires Linux, but this is ${platform}`;
   const [major = 0, minor = 0] = version.split('.').map(Number);
   const [majorMin, minorMin] = NODE_MIN;
   const isNewEnough = major > majorMin || (major === majorMin && minor >= minorMin);
   return isNewEnough
     ? undefined
-    : `several processes at one port need Node ${majorMin}.${minorMin} or newer, and this is ${version}`;
+    : `sharing a port between processes requires Node ${majorMin}.${minorMin} or newer, but this is ${version}`;
 }

@@ -35,16 +35,16 @@ export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): strin
   const brokers = node.facts.brokers?.();
   if (brokers !== undefined) lines.push(`brokers: ${describeBrokers(brokers)}`);
   const processes = node.facts.processes?.();
-  if (processes !== undefined) lines.push(`cores: ${`${processes.length + 1} processes`}`);
+  if (processes !== undefined) lines.push(`cores: ${processes.length + 1} processes`);
   lines.push(`storage: ${describeStorage(config, replicas)}`);
   const rules = config.storage.rules.filter((rule) => rule.includes(' '));
-  if (rules.length > 0) lines.push(`but for messages of these topics (storage.rules): ${rules.join(', ')}`);
+  if (rules.length > 0) lines.push(`storage rules for specific topics (storage.rules): ${rules.join(', ')}`);
   const addUser = addUserOf(node);
-  lines.push(`who may connect: ${describeClients(config)}${addUser === '' ? '' : `: ${addUser}`}`);
+  lines.push(`authentication: ${describeClients(config)}${addUser === '' ? '' : `: ${addUser}`}`);
   if (http !== undefined && hasDashboard(node))
-    lines.push(`a link that logs in to the dashboard: ${suggestedCommand(node, 'dashboard')}`);
+    lines.push(`dashboard login URL: ${suggestedCommand(node, 'dashboard')}`);
   const [subscribe, publish] = exampleCommands;
-  if (subscribe !== undefined) lines.push(`try: ${subscribe}    and in another window: ${publish}`);
+  if (subscribe !== undefined) lines.push(`try: ${subscribe}    and in another terminal: ${publish}`);
   return lines;
 }
 
@@ -66,7 +66,7 @@ export function terminalBanner(node: ShownNode, { state, copies, dashboard = '',
   const listeners = listenersOf(node);
   if (listeners.length === 0) {
     const shown: Row[] = [
-      ['Other nodes', addresses.get('grpc') ?? ''],
+      ['Peer address', addresses.get('grpc') ?? ''],
       ['Metrics', http === undefined ? '' : `http://${localAddress(http)}/metrics`],
     ];
     return [title, '', ...rows(shown, columns)];
@@ -123,9 +123,9 @@ export function standbyBanner({ app, facts }: Pick<Node, 'app' | 'facts'>, colum
   const { node, mqtt = '' } = facts.activeBroker ?? {};
   const shown: Row[] = [
     ['MQTT', mqtt],
-    ['Then', `this node takes over when node ${node} ends or does not answer`],
+    ['Then', `this node takes over if node ${node} stops or becomes unreachable`],
   ];
-  return [`${app.name} ${app.version} stands by: node ${node} is the active broker`, '', ...rows(shown, columns)];
+  return [`${app.name} ${app.version} is on standby: node ${node} is the active broker`, '', ...rows(shown, columns)];
 }
 
 /** Prints a banner. The title is bold if colors are enabled. */

@@ -111,5 +111,5 @@ it('says that deleted retained messages are back', async () => {
   const { store, run } = cluster();
   const retained = parseShardId('mqtt/default/retained');
   await run(5, [{ shard: retained, from: 2, to: 5 }], retained);
-  expect(await store.list()).toMatchObject([{ why: expect.stringContaining('earlier retained messages again') }]);
+  expect(await store.list()).toMatchObject([{ why: expect.stringContaining('reverted to earlier retained messages') }]);
 });

@@ -83,7 +83,7 @@ export class StorageOffsets {
   async #checkpoint(signal: AbortSignal | undefined): Promise<void> {
     if (this.#storage === undefined) return;
     await this.#write(this.#storage, signal).catch((error: unknown) => {
-      this.#deps.logger.debug(`the ends of the shards were not checkpointed: ${errorMessage(error)}`);
+      this.#deps.logger.debug(`the end offsets of the shards were not checkpointed: ${errorMessage(error)}`);
     });
   }
 
@@ -151,8 +151,8 @@ function merge(before: Checkpoints, { confirmedEnds, rollbacks }: Observed) {
 
 const effectOn = (shard: ShardId): string =>
   /^mqtt\/[^/]+\/retained$/.test(shard)
-    ? 'Their topics have their earlier retained messages again, including deleted ones'
-    : 'Subscribers that had not received them never will';
+    ? 'Their topics have reverted to earlier retained messages, including deleted ones'
+    : 'They will not be delivered to subscribers that had not received them';
 
 const keyOf = (type: string): string => `mqtt/storage-ends/${type}`;
 

@@ -39,7 +39,7 @@ export async function openTier(node: Node): Promise<S3Objects | undefined> {
 async function probe(objects: S3Objects, { clock, log }: Node): Promise<void> {
   let stopWaiting = () => {};
   const timeout = new Promise<never>((_, reject) => {
-    const onTimeout = () => reject(new StorageError('UNAVAILABLE', `it said nothing for ${PROBE_MS_MAX} ms`));
+    const onTimeout = () => reject(new StorageError('UNAVAILABLE', `no response within ${PROBE_MS_MAX} ms`));
     const timer = clock.setTimer(PROBE_MS_MAX, onTimeout);
     stopWaiting = () => timer.cancel();
   });
@@ -47,7 +47,7 @@ async function probe(objects: S3Objects, { clock, log }: Node): Promise<void> {
     await Promise.race([objects.probe(), timeout]);
   } catch (error) {
     if (!(error instanceof StorageError) || error.next === 'never') throw error;
-    log.warn({ part: 'journal' }, `segments stay on this disk until the object store answers: ${errorMessage(error)}`);
+    log.warn({ part: 'journal' }, `segments stay on this disk until the object store responds: ${errorMessage(error)}`);
   } finally {
     stopWaiting();
   }

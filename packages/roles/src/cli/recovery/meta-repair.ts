@@ -25,14 +25,14 @@ export async function repairMeta(
   try {
     if (!confirm) {
       for (const line of linesOf(await planRepair(options, deps))) print(line);
-      print('nothing was changed; run it again with --confirm to do this');
+      print('nothing was changed; run it again with --confirm to apply this plan');
       return EXIT_CODES.ok;
     }
     const done = await repairQuorum(options, deps);
     for (const line of linesOf(done)) print(line);
-    print(`done; what was changed is kept, as it was, in ${done.backup}`);
+    print(`done; the original files are backed up in ${done.backup}`);
     print(
-      `start this node, then add others to it: each with meta.join = true, an empty directory, and an id other than ${done.lost.join(', ')}`,
+      `start this node, then add nodes: each with meta.join = true, an empty directory, and an id other than ${done.lost.join(', ')}`,
     );
     return EXIT_CODES.ok;
   } catch (error) {
@@ -47,10 +47,10 @@ function linesOf(plan: RepairPlan): string[] {
     `node ${node} of "${cluster}" is a ${role}; the voters are ${voters.join(', ')}`,
     `its log ends at index ${last.index}, term ${last.term}; its state is at index ${appliedIndex}, revision ${revision}`,
     unsure > 0
-      ? `the last ${unsure} entries are not known to be committed; they are kept`
-      : 'all of its log is known to be committed',
-    `lost: what was acknowledged by the others after index ${last.index} and never reached this node`,
-    `given up for ever: ${lost.join(', ')}; these ids are never used again, and their nodes are turned away`,
+      ? `the last ${unsure} entries are not known to be committed; they are retained`
+      : 'its entire log is known to be committed',
+    `lost: writes that other nodes acknowledged after index ${last.index} and did not replicate to this node`,
+    `declared lost: ${lost.join(', ')}; these ids cannot be reused, and their nodes are rejected`,
     `node ${node} becomes the only voter by entry ${entry.index} of term ${entry.term}; the cluster gets the id ${plan.nextClusterId} (now ${plan.clusterId})`,
   ];
 }

@@ -26,8 +26,8 @@ export async function restoreMeta(
       { file: from, directory: directory.within('meta'), clusterName, nodeId },
       { disk, prng: createPrng(randomSeed()) },
     );
-    print(`done: ${keys} keys, as of revision ${revision}. Node ${nodeId} is a cluster of its own now`);
-    print('start it, then add others to it: each with meta.join = true, an empty directory, and an id of its own');
+    print(`done: ${keys} keys, as of revision ${revision}. Node ${nodeId} is now a single-node cluster`);
+    print('start it, then add nodes: each with meta.join = true, an empty directory, and a unique id');
     return EXIT_CODES.ok;
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;

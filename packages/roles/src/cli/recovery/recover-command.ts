@@ -66,7 +66,7 @@ export async function recoverCluster(
   if (config.meta.backend === 'etcd')
     throw new RuntimeError(
       'USAGE',
-      'the metadata is in an etcd of yours (meta.backend): recover that with its own tools',
+      'the metadata is in an external etcd (meta.backend): recover it with the etcd tools',
     );
   const wanted = flags.lost === undefined ? undefined : numbersIn(flags.lost);
   const hasLeader = running !== undefined && (await hasMajority(running));
@@ -78,7 +78,7 @@ export async function recoverCluster(
   const { survey, lost, report } = surveyed;
   for (const line of describe(survey, lost, report)) print(line);
   if (wanted === undefined && !(await isConfirmed(lost, input))) {
-    print(`nothing was changed; to do this, add --lost ${lost.join(',')}`);
+    print(`nothing was changed; to apply this plan, add --lost ${lost.join(',')}`);
     return EXIT_CODES.ok;
   }
   if (hasLeader) await declareLostOnLiveCluster(config, lost);
@@ -129,7 +129,7 @@ async function surveyLiveCluster(
     if (wanted === undefined)
       throw new RuntimeError(
         'USAGE',
-        `a majority of the metadata nodes runs, so there is nothing to recover: replace a lost node instead. If all disks with some of the messages are gone for good, name their nodes: --lost ${survey.silent.join(',') || '…'}`,
+        `the metadata has a quorum, so there is nothing to recover: replace the lost node instead. If all replicas of some messages are permanently lost, specify their nodes: --lost ${survey.silent.join(',') || '…'}`,
       );
     return await planRecovery(config, meta, {
       survey: { ...survey, silent: survey.silent.filter((node) => wanted.includes(node)) },
@@ -201,7 +201,7 @@ async function isConfirmed(lost: readonly number[], input: RecoverTerminal['inpu
   const lines = createInterface({ input, output: process.stderr });
   try {
     const typed = await lines.question(
-      `type the numbers of these nodes to give them up for ever (${lost.join(',')}): `,
+      `type the ids of these nodes to declare them permanently lost (${lost.join(',')}): `,
     );
     return typed.trim() !== '' && numbersIn(typed).join() === lost.join();
   } finally {
@@ -231,17 +231,17 @@ async function requestLocalRecovery(
     print('done; start this node');
     return;
   }
-  print('this node runs: it starts anew without them …');
+  print('this node is running: restarting it without the lost nodes …');
   const deadlineMs = systemClock.now() + ACCEPT_MS_MAX;
   while (await disk.exists(requestPath(config.data_path))) {
     if (systemClock.now() > deadlineMs)
       throw new RuntimeError(
         'STOP_DEADLINE',
-        `the node has not done it within ${ACCEPT_MS_MAX / 1000} s: end its process and start it again, and it will. If the other nodes are to be started instead, remove ${requestPath(config.data_path)} first`,
+        `the node did not apply the recovery within ${ACCEPT_MS_MAX / 1000} s: kill its process and restart it to apply the recovery. To cancel the recovery and start the other nodes instead, remove ${requestPath(config.data_path)} first`,
       );
     await pause(systemClock, POLL_INTERVAL_MS);
   }
-  print('done; `status` says when it is ready');
+  print('done; `status` shows when the node is ready');
 }
 
 /** Returns false if the node has just started, in which case the node applies the recovery. */
@@ -262,31 +262,31 @@ function describe(
   lost: readonly number[],
   { shards, lost: ranges, isDone }: GiveUpReport,
 ): string[] {
-  const where = (node: number) => `${node} (${addresses.get(node) ?? 'its address is not known'})`;
+  const where = (node: number) => `${node} (${addresses.get(node) ?? 'address unknown'})`;
   const lines = [
-    `no answer from node ${lost.map(where).join(', ')}`,
+    `no response from node ${lost.map(where).join(', ')}`,
     ...(last
       ? [
-          `the metadata goes on with node ${self} alone, instead of ${voters.join(', ')}; its log ends at index ${last.index}, term ${last.term}`,
+          `the metadata continues with node ${self} as its only voter, instead of ${voters.join(', ')}; its log ends at index ${last.index}, term ${last.term}`,
         ]
       : []),
-    `${shards} shards go on with the disks that are left`,
+    `${shards} shards continue on the remaining disks`,
   ];
   const shown = ranges.slice(0, RANGES_SHOWN);
   for (const { shard, from, to, end } of shown)
     lines.push(
-      `LOST: shard ${shard}, offsets ${from} to ${end === 'known' ? to - 1 : 'its end'}: only those nodes had them`,
+      `LOST: shard ${shard}, offsets ${from} to ${end === 'known' ? to - 1 : 'its end'}: stored only on the lost nodes`,
     );
   if (ranges.length > shown.length) lines.push(`LOST: ${ranges.length - shown.length} more ranges of other shards`);
-  if (ranges.length === 0) lines.push('no record is known to be only on those nodes');
-  lines.push('may be lost: what those nodes acknowledged in their last moments and this one never received');
+  if (ranges.length === 0) lines.push('no record is known to be stored only on the lost nodes');
+  lines.push('possibly lost: the last writes that the lost nodes acknowledged and did not replicate to this node');
   if (!isDone) lines.push('no journal node is left: start one with an empty directory, and run this again');
   lines.push(
-    `given up for ever: node ${lost.join(', ')}. Keep them switched off; emptied, and under other ids, they are welcome`,
+    `declared lost: node ${lost.join(', ')}. Do not restart them with their old data; they can rejoin with an empty directory and a new id`,
   );
   if (answering.length > 0 && last)
     lines.push(
-      `node ${answering.join(', ')} answers and keeps its messages: start it without the role meta, as the guide says`,
+      `node ${answering.join(', ')} is reachable and retains its messages: start it without the meta role (see docs/recovery.md)`,
     );
   return lines;
 }
@@ -295,13 +295,13 @@ const RANGES_SHOWN = 20;
 
 function nextSteps({ self }: Survey, lost: readonly number[]): string[] {
   return [
-    `then add as many nodes as were lost, so that one may be lost again: each with an empty data_path, a node_id that is not ${lost.join(', ')}, meta.join = true, and node ${self} in meta.peers`,
+    `then replace the lost nodes to restore fault tolerance: each with an empty data_path, a node_id other than ${lost.join(', ')}, meta.join = true, and node ${self} in meta.peers`,
   ];
 }
 
 function numbersIn(text: string): number[] {
   const words = text.split(/[\s,]+/).filter((word) => word !== '');
   if (words.length === 0 || !words.every((word) => /^[1-9]\d*$/.test(word)))
-    throw new RuntimeError('USAGE', `--lost takes node ids, as in 2,3, not "${text}"`);
+    throw new RuntimeError('USAGE', `--lost expects node ids such as 2,3, not "${text}"`);
   return [...new Set(words.map(Number))].sort((a, b) => a - b);
 }

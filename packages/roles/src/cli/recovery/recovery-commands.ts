@@ -16,7 +16,7 @@ import {
   type RestoreFlags,
 } from './recovery-flags.js';
 
-export const META_GROUP = { meta: 'care for the metadata of a stopped node' };
+export const META_GROUP = { meta: 'repair or restore the metadata of a stopped node' };
 
 export interface RecoveryHandlers {
   readonly repair: (flags: ConfigFlags & RepairDirectoryFlags) => Promise<ExitCode>;
@@ -30,22 +30,26 @@ export function recoveryCommands(on: RecoveryHandlers): Command<Promise<ExitCode
   return [
     command({
       typed: 'repair',
-      about:
-        'when damaged files keep a stopped node from starting: say what is damaged and what would be lost, and keep the rest',
+      about: 'repair a node that cannot start because of damaged files; reports the damage and any data loss first',
       args: {},
       flags: REPAIR_DIRECTORY_FLAGS,
       examples: [
-        { typed: 'repair --data-path /var/lib/robustmq', does: 'look, and ask' },
-        { typed: 'repair --yes', does: 'do it without asking' },
+        { typed: 'repair --data-path /var/lib/robustmq', does: 'report the damage and prompt for confirmation' },
+        { typed: 'repair --yes', does: 'repair without prompting' },
       ],
       run: on.repair,
     }),
     command({
       typed: 'recover',
-      about: 'when most nodes are lost for good: have this one go on without them, with everything it has',
+      about: 'recover from permanent loss of quorum: continue with this node and its data, without the lost nodes',
       args: {},
       flags: RECOVER_FLAGS,
-      examples: [{ typed: 'recover --config robust-server.toml', does: 'on a node that is left: look, and ask' }],
+      examples: [
+        {
+          typed: 'recover --config robust-server.toml',
+          does: 'run on a surviving node; shows the plan and prompts for confirmation',
+        },
+      ],
       run: on.recover,
     }),
     command({
@@ -61,19 +65,18 @@ export function recoveryCommands(on: RecoveryHandlers): Command<Promise<ExitCode
     }),
     command({
       typed: 'meta repair',
-      about: 'when a majority of the metadata nodes is lost for good: make this stopped survivor a cluster of its own',
+      about: 'recover from permanent loss of the metadata quorum: make this stopped node a single-node cluster',
       args: {},
       flags: REPAIR_FLAGS,
-      examples: [{ typed: 'meta repair --config robust-server.toml', does: 'says what it would do' }],
+      examples: [{ typed: 'meta repair --config robust-server.toml', does: 'show the plan without applying it' }],
       run: on.repairMeta,
     }),
     command({
       typed: 'meta restore',
-      about:
-        'when all metadata nodes are lost for good: make a snapshot a cluster of this node, in an empty data directory',
+      about: 'restore a metadata snapshot into an empty data directory, as a single-node cluster',
       args: {},
       flags: RESTORE_FLAGS,
-      examples: [{ typed: 'meta restore --from snapshot.db', does: 'the metadata alone, without messages' }],
+      examples: [{ typed: 'meta restore --from snapshot.db', does: 'restore only the metadata, without messages' }],
       run: on.restoreMeta,
     }),
   ];

@@ -11,9 +11,13 @@ export const REPAIR_DIRECTORY_FLAGS = {
   ...CONFIG_FLAGS,
   yes: {
     type: 'boolean',
-    describe: 'do it without asking. Without this flag it looks, says what is damaged and what would be lost, and asks',
+    describe:
+      'repair without prompting. By default, the command reports the damage and any data loss, and prompts for confirmation',
   },
-  json: { type: 'boolean', describe: 'as JSON, which is the default where no terminal is; --no-json for words' },
+  json: {
+    type: 'boolean',
+    describe: 'print JSON (the default if the output is not a terminal); --no-json prints text',
+  },
 } as const;
 
 export interface RecoverFlags {
@@ -25,7 +29,7 @@ export const RECOVER_FLAGS = {
   lost: {
     type: 'string',
     describe:
-      'the nodes to give up, as in 2,3: do it without asking. Without this flag it looks, says what it would do, and asks',
+      'the nodes to declare lost, such as 2,3; skips the prompt. By default, the command shows the plan and prompts for confirmation',
   },
 } as const;
 
@@ -37,7 +41,7 @@ export const REPAIR_FLAGS = {
   ...CONFIG_FLAGS,
   confirm: {
     type: 'boolean',
-    describe: 'do it; without this flag it only says what it would do, and changes nothing',
+    describe: 'apply the changes; by default, the command only shows the plan',
   },
 } as const;
 
@@ -47,7 +51,7 @@ export interface RestoreFlags {
 
 export const RESTORE_FLAGS = {
   ...CONFIG_FLAGS,
-  from: { type: 'string', demandOption: true, describe: 'the file that etcdctl snapshot save has written' },
+  from: { type: 'string', demandOption: true, describe: 'the snapshot file written by etcdctl snapshot save' },
 } as const;
 
 export interface RestoreClusterFlags {
@@ -61,7 +65,6 @@ export const CLUSTER_RESTORE_FLAGS = {
     type: 'string',
     array: true,
     nargs: 1,
-    describe:
-      'a journal directory that is left of an old node, or a copy of one; may be given several times. It is only read',
+    describe: 'a journal directory of an old node, or a copy of it; can be repeated. It is not modified',
   },
 } as const;

@@ -25,16 +25,16 @@ export async function removeNode(config: Config, node: number, print: Print): Pr
     () => `removed node ${node}`,
     async (meta) => {
       if ((await awaitOffline(node, { meta, clock: systemClock, print, responds: respondsWith(config) })) === 'online')
-        throw new RuntimeError('USAGE', `node ${node} is there: stop it first, and then remove it`);
+        throw new RuntimeError('USAGE', `node ${node} is running: stop it before you remove it`);
       const isMember = config.meta.backend === 'embedded' && (await removeFromMetadata(config, node)) === 'removed';
-      if (isMember) print(`node ${node} is no member of the metadata any more`);
+      if (isMember) print(`node ${node} is no longer a metadata member`);
       const hadRecords = await drainJournalNode(meta, node, print);
       const wasListed = await forgetNode(meta, node);
       if (!isMember && !hadRecords && !wasListed)
-        throw new RuntimeError('USAGE', `no node ${node} is known here; \`brokers list\` names those that are`);
+        throw new RuntimeError('USAGE', `node ${node} not found; see \`brokers list\``);
     },
   );
-  print(`node ${node} is removed. Its id is used up: another node needs another one`);
+  print(`node ${node} is removed. Its id cannot be reused`);
   return EXIT_CODES.ok;
 }
 
@@ -47,7 +47,7 @@ async function removeFromMetadata({ grpc }: Config, node: number): Promise<'remo
 /** Drains the node and waits until its replicas are re-created elsewhere. Returns whether it was a journal node. */
 async function drainJournalNode(meta: MetaClient, node: number, print: Print): Promise<boolean> {
   if ((await setJournalNodeMode(meta, node, 'drains')) === 'unknown') return false;
-  print('where too few nodes are left for all copies, start the node that replaces it meanwhile');
+  print('if too few nodes remain for all replicas, start the replacement node now');
   let least = Number.POSITIVE_INFINITY;
   let sinceMs = systemClock.now();
   for (;;) {
@@ -55,19 +55,19 @@ async function drainJournalNode(meta: MetaClient, node: number, print: Print): P
     const count = (left?.segments ?? 0) + (left?.shards ?? 0);
     if (count === 0) break;
     if (count < least) {
-      print(`the other nodes make copies of what node ${node} had: ${count} are left`);
+      print(`re-replicating the data of node ${node}: ${count} replicas remaining`);
       sinceMs = systemClock.now();
     }
     least = Math.min(least, count);
     if (systemClock.now() - sinceMs > STUCK_MS)
       throw new RuntimeError(
         'NOT_SAFE',
-        `${count} copies of node ${node} are left, and nobody makes them: too few other nodes are there, or their disks are full. Start the node that replaces it, and repeat this`,
+        `${count} replicas of node ${node} cannot be re-replicated: too few nodes are running, or their disks are full. Start the replacement node, and run this command again`,
       );
     await pause(systemClock, POLL_INTERVAL_MS);
   }
   if ((await forgetJournalNode(meta, node)) === 'is live')
-    throw new RuntimeError('USAGE', `node ${node} takes part in the journal: stop it first`);
-  print(`node ${node} keeps no records any more`);
+    throw new RuntimeError('USAGE', `node ${node} is running in the journal: stop it first`);
+  print(`node ${node} no longer stores records`);
   return true;
 }

@@ -31,9 +31,8 @@ export async function repairNode(
     const isRepaired = canRepair && (yes || (!asJson && (await isConfirmed(damage, input))));
     if (isRepaired) await repairDirectory(config, disk, 'repair');
     if (asJson) print(JSON.stringify({ ...damage, isRepaired }, null, 2));
-    else if (isRepaired)
-      print('repaired; the damaged files are kept in before-repair-… beside the new ones. Start this node');
-    else if (canRepair) print('nothing was changed; to do this, add --yes');
+    else if (isRepaired) print('repaired; the damaged files are backed up in before-repair-…. Start this node');
+    else if (canRepair) print('nothing was changed; to repair, add --yes');
     return isRepaired || !damage.needsRepair ? EXIT_CODES.ok : EXIT_CODES.runtime;
   } catch (error) {
     throw metaDirectoryError(error);

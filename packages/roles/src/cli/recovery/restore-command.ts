@@ -89,7 +89,7 @@ async function assertLeftOver(disk: Disk, directory: string): Promise<void> {
   if (!(await disk.exists(join(directory, 'journal.json'))))
     throw new RuntimeError(
       'USAGE',
-      `${directory} is no journal directory: it has no journal.json. It is the folder journal in the data_path of a node`,
+      `${directory} is not a journal directory: it has no journal.json. Specify the journal subdirectory of a node's data_path`,
     );
   const holder = await directoryHolder(directory);
   if (holder !== undefined)
@@ -120,20 +120,20 @@ function describe(
   const { keys, revision } = state;
   const { shards, records, lost, unknownShards } = restored;
   const gaps = lost.map(
-    ({ shard, from: start, to }) => `LOST: shard ${shard}, offsets ${start} to ${to - 1}: no directory has them`,
+    ({ shard, from: start, to }) => `LOST: shard ${shard}, offsets ${start} to ${to - 1}: not found in any directory`,
   );
   const messages =
     from.length === 0
-      ? ['MESSAGES ARE GONE: no --journal was given. Sessions, subscriptions, users and rules are there']
+      ? ['MESSAGES ARE NOT RESTORED: no --journal was given. Sessions, subscriptions, users and rules are restored']
       : [`messages: ${records} records of ${shards} shards, from ${from.join(', ')}`, ...gaps];
-  const younger = `${unknownShards} shards are younger than the snapshot: nobody knows their names, and they are left out`;
+  const younger = `${unknownShards} shards were created after the snapshot: their names are unknown, so they are skipped`;
   return [
     `metadata: ${keys} keys, as of revision ${revision}`,
     ...messages,
     ...(unknownShards > 0 ? [younger] : []),
-    `done: node ${node} is a cluster of its own. Start it`,
+    `done: node ${node} is now a single-node cluster. Start it`,
     copies === 1
-      ? 'each message has one copy (journal.replication_factor): for more, empty the directory, set it to 3 and restore again'
-      : `then add others: each with an empty data_path, a node_id of its own, and meta.join = true; messages get up to ${copies} copies as they join`,
+      ? 'each message has one replica (journal.replication_factor): for more, empty the directory, set it to 3 and restore again'
+      : `then add nodes: each with an empty data_path, a unique node_id, and meta.join = true; messages get up to ${copies} replicas as nodes join`,
   ];
 }

@@ -73,7 +73,7 @@ function userRoutes({ meta, config, changes }: AccessDeps): ApiRoute[] {
       },
     }),
     route({
-      ...{ method: 'POST', path: '/users', role: 'admin', about: 'Adds or changes a user' },
+      ...{ method: 'POST', path: '/users', role: 'admin', about: 'Adds or updates a user' },
       ...{ input: SetUser, output: Done },
       changes: ({ name, password, role }) =>
         password === undefined && role !== undefined ? roleSet(name, role) : passwordSet(name, role),
@@ -81,26 +81,26 @@ function userRoutes({ meta, config, changes }: AccessDeps): ApiRoute[] {
         if (password !== undefined) {
           await asInput('name', store().setUser(name, password, { ...(role && { role }) }));
           const warnings = [await configuredUserWarning(config().mqtt.auth, name), nameWarning(name)];
-          return warned({ say: `${name} may log in, on every node.` }, warnings);
+          return warned({ say: `User ${name} saved on all nodes.` }, warnings);
         }
         if (role !== undefined && !(await store().setRole(name, role))) throw noUser(name);
-        return { say: role === 'none' ? `${name} has no role any more.` : `${name} has the role ${role}.` };
+        return { say: role === 'none' ? `${name} no longer has a role.` : `${name} has the role ${role}.` };
       },
     }),
     route({
-      ...{ method: 'DELETE', path: '/users', role: 'admin', about: 'Removes a user, and closes its connections' },
+      ...{ method: 'DELETE', path: '/users', role: 'admin', about: 'Removes a user and closes its connections' },
       ...{ input: RemoveUser, output: Done },
       changes: ({ name }) => userRemoved(name),
       answer: async ({ name, connections = 'close' }) => {
         if ((await store().removeUser(name, { connections })) === 'unknown') throw noUser(name);
         const warning = await configuredUserWarning(config().mqtt.auth, name);
         if (warning !== undefined) return warned({ say: `${name} is removed from the metadata.` }, [warning]);
-        const outcome = connections === 'keep' ? 'stay open' : 'are closed on every node';
-        return { say: `${name} cannot log in any more. Its connections ${outcome}.` };
+        const outcome = connections === 'keep' ? 'stay open' : 'are closed on all nodes';
+        return { say: `User ${name} removed. Its connections ${outcome}.` };
       },
     }),
     route({
-      ...{ method: 'GET', path: '/changes', role: 'admin', about: 'Lists who has changed what' },
+      ...{ method: 'GET', path: '/changes', role: 'admin', about: 'Lists the audit log' },
       ...{ input: nothing, output: Changes },
       answer: async () => ({ items: [...(await changes().newest(CHANGES_SHOWN))] }),
     }),
@@ -108,8 +108,8 @@ function userRoutes({ meta, config, changes }: AccessDeps): ApiRoute[] {
 }
 
 const noUser = (name: string): ApiFailure =>
-  new ApiFailure('WRONG_INPUT', `There is no user ${name}.`, {
-    todo: 'Give a password to add the user.',
+  new ApiFailure('WRONG_INPUT', `User ${name} not found.`, {
+    todo: 'Specify a password to add the user.',
     fields: [{ field: 'name', say: 'no such user' }],
   });
 
@@ -119,7 +119,7 @@ function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
     warned(response, await store().ruleWarnings(config().mqtt.acl.rules, change));
   return [
     route({
-      ...{ method: 'GET', path: '/rules', role: 'admin', about: 'Lists access rules in their order' },
+      ...{ method: 'GET', path: '/rules', role: 'admin', about: 'Lists access rules in evaluation order' },
       ...{ input: nothing, output: Rules },
       answer: async () => {
         const { rules: configured, default: byDefault } = config().mqtt.acl;
@@ -137,12 +137,17 @@ function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
         await asInput('rules', store().setRules(name, rules));
         return await withWarnings(
           { name, rules },
-          { say: `${name}: ${plural(rules.length, 'rule')} in force, on every node.` },
+          { say: `${name}: ${plural(rules.length, 'rule')} applied on all nodes.` },
         );
       },
     }),
     route({
-      ...{ method: 'POST', path: '/rules/try', role: 'admin', about: 'Says whom access rules would stop or let in' },
+      ...{
+        method: 'POST',
+        path: '/rules/try',
+        role: 'admin',
+        about: 'Previews which clients a rule change would deny or allow',
+      },
       ...{ input: SetRules, output: TriedRules },
       answer: async ({ name, rules }) => {
         await asInput('rules', store().checkRules(name, rules));
@@ -155,7 +160,7 @@ function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
       changes: ({ name }) => rulesRemoved(name),
       answer: async ({ name }) => {
         const outcome = await store().removeRules(name);
-        return { say: outcome === 'removed' ? `${name} is removed.` : `There are no rules ${name}.` };
+        return { say: outcome === 'removed' ? `Rule set ${name} removed.` : `Rule set ${name} not found.` };
       },
     }),
   ];
@@ -200,12 +205,12 @@ function banRoutes({ meta, clock }: AccessDeps): ApiRoute[] {
       answer: async ({ kind, value, forMs, reason }) => {
         const untilMs = forMs === undefined ? undefined : clock.wallTime() + forMs;
         await asInput('value', store().add({ kind, value, reason, untilMs }));
-        const say = `The ${kind} ${value} is banned, on every node. Who is connected is sent away.`;
+        const say = `The ${kind} ${value} is banned on all nodes. Matching clients are disconnected.`;
         return warned({ say }, [nameWarning(value)]);
       },
     }),
     route({
-      ...{ method: 'DELETE', path: '/bans', role: 'operate', about: 'Lifts a ban' },
+      ...{ method: 'DELETE', path: '/bans', role: 'operate', about: 'Removes a ban' },
       ...{ input: BanQuery, output: Done },
       changes: banRemoved,
       answer: async (ban) => {

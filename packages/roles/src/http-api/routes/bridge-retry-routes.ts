@@ -10,9 +10,9 @@ import type { Input, QueryResult } from '../query-schemas.js';
 export function bridgeRetryRoutes(cluster: ClusterQueries): ApiRoute[] {
   return [
     route({
-      ...{ method: 'POST', path: '/bridge/retry', role: 'operate', about: 'Has a waiting bridge retry at once' },
+      ...{ method: 'POST', path: '/bridge/retry', role: 'operate', about: 'Retries a waiting bridge immediately' },
       ...{ input: BridgeName, output: Done },
-      changes: ({ name }) => `had the bridge ${name} retry`,
+      changes: ({ name }) => `retried the bridge ${name}`,
       answer: async ({ name }) => {
         await queryOwner(cluster, { name, resend: false });
         return { say: `${name} retries now; \`bridges list\` shows the result.` };
@@ -47,12 +47,16 @@ async function queryOwner(
   const name = JSON.stringify(request.name);
   if (missing.length > 0) {
     const silent = missing.map(({ node }) => `node ${node}`).join(', ');
-    throw new ApiFailure('NOT_READY', `No node that answers runs a bridge called ${name}; no answer from ${silent}.`, {
-      todo: 'Try again when all nodes answer and run this version.',
-    });
+    throw new ApiFailure(
+      'NOT_READY',
+      `Bridge ${name} is not running on any reachable node; no response from ${silent}.`,
+      {
+        todo: 'Retry when all nodes respond and run this version.',
+      },
+    );
   }
   const running = answers.flatMap((one) => one.running).sort();
-  throw new ApiFailure('WRONG_INPUT', `No bridge called ${name} runs; running: ${running.join(', ') || 'none'}.`, {
+  throw new ApiFailure('WRONG_INPUT', `Bridge ${name} is not running; running: ${running.join(', ') || 'none'}.`, {
     todo: 'For a renamed bridge, `bridges deliver` sends the queue and the dead letters.',
   });
 }

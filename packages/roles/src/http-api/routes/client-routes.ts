@@ -54,7 +54,7 @@ export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
       },
     }),
     route({
-      ...{ method: 'GET', path: '/client', role: 'view', about: 'Says all about one client' },
+      ...{ method: 'GET', path: '/client', role: 'view', about: 'Returns the details of a client' },
       ...{ input: ClientQuery, output: Client },
       answer: async ({ id }, { role }) => {
         const [found, happened] = await Promise.all([
@@ -82,13 +82,13 @@ export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
         const isOffline = client.state === 'away';
         if (!isOffline) await addKickBan(id, meta(), clock); // otherwise most clients reconnect at once
         await cluster.query('end client', { id, session });
-        const gone = session ? ' Its session is over, and what waited for it is gone.' : '';
-        if (isOffline) return { say: `${id} was away.${gone}` };
-        return { say: `${id} is disconnected.${gone} It may come back after ${KICK_MS / 1000} seconds.` };
+        const gone = session ? ' Its session and queued messages are deleted.' : '';
+        if (isOffline) return { say: `${id} was offline.${gone}` };
+        return { say: `${id} is disconnected.${gone} It can reconnect after ${KICK_MS / 1000} seconds.` };
       },
     }),
     route({
-      ...{ method: 'GET', path: '/events', role: 'view', about: 'Lists what happened, the newest first' },
+      ...{ method: 'GET', path: '/events', role: 'view', about: 'Lists events, newest first' },
       ...{ input: EventsQuery, output: Events },
       answer: async ({ after, ...query }) =>
         findEvents(
@@ -146,8 +146,8 @@ function rowOf(client: QueryResult<'clients'>['clients'][number], node: number):
 
 function noClient(id: string, missing: readonly MissingNode[]): ApiFailure {
   const silent = missing.map(({ node }) => `node ${node}`).join(', ');
-  const unless = silent === '' ? '' : `, unless it is at ${silent}, which did not answer`;
+  const unless = silent === '' ? '' : `, unless it is on ${silent}, which did not respond`;
   return new ApiFailure('NO_CLIENT', `${JSON.stringify(id)} is not connected and has no session${unless}.`, {
-    todo: 'Its events say what happened before.',
+    todo: 'Check its events for earlier activity.',
   });
 }

@@ -58,7 +58,12 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
   };
   const routes = [
     route({
-      ...{ method: 'POST', path: '/login', role: undefined, about: 'Logs in, and sets a cookie for 12 hours' },
+      ...{
+        method: 'POST',
+        path: '/login',
+        role: undefined,
+        about: 'Logs in and sets a cookie that is valid for 12 hours',
+      },
       ...{ input: LoginRequest, output: Login },
       answer: async (given, _caller, { request, response }) => {
         const identity = await check(given, request);
@@ -68,12 +73,12 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
       },
     }),
     route({
-      ...{ method: 'GET', path: '/login', role: 'view', about: 'Says who is logged in' },
+      ...{ method: 'GET', path: '/login', role: 'view', about: 'Returns the logged-in user' },
       ...{ input: z.strictObject({}), output: Login },
       answer: async (_, { name, role }) => ({ name, role, version }),
     }),
     route({
-      ...{ method: 'POST', path: '/logout', role: undefined, about: 'Removes the cookie' },
+      ...{ method: 'POST', path: '/logout', role: undefined, about: 'Logs out and removes the cookie' },
       ...{ input: z.strictObject({}), output: z.object({}) },
       answer: async (_, _caller, { request, response }) => {
         const prefixes = isHttps(request) ? [SECURE_PREFIX, ''] : [''];
@@ -96,13 +101,15 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
 }
 
 const unsafe = (): ApiFailure =>
-  new ApiFailure('UNSAFE_LOGIN', 'What you type could be read on its way, because this is not encrypted.', {
-    todo: 'Log in on the machine of the server, or by an SSH tunnel to it. To log in from here, give the server a certificate (http.tls.cert, http.tls.key). Behind a proxy that encrypts, and in a container, set http.login to everywhere.',
+  new ApiFailure('UNSAFE_LOGIN', 'This connection is not encrypted, so your credentials could be intercepted.', {
+    todo: 'Log in on the server host or through an SSH tunnel. To log in remotely, configure a certificate (http.tls.cert, http.tls.key). Behind a TLS-terminating proxy or in a container, set http.login to everywhere.',
   });
 
 function refused(given: LoginRequest): ApiFailure {
-  const advice = 'Print another link on the machine of any node: robust-server dashboard';
+  const advice = 'Print a new login URL on any node: robust-server dashboard';
   if ('code' in given)
-    return new ApiFailure('WRONG_LOGIN', 'This link was used already, or is older than an hour.', { todo: advice });
-  return new ApiFailure('WRONG_LOGIN', 'The name or the password is wrong.', { todo: advice });
+    return new ApiFailure('WRONG_LOGIN', 'This login URL has already been used, or is more than an hour old.', {
+      todo: advice,
+    });
+  return new ApiFailure('WRONG_LOGIN', 'The user name or password is incorrect.', { todo: advice });
 }

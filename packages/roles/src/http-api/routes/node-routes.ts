@@ -20,7 +20,7 @@ export interface NodeRoutesDeps {
 export function nodeRoutes({ node: here, loaded, fanOut, reload }: NodeRoutesDeps): ApiRoute[] {
   return [
     route({
-      ...{ method: 'POST', path: '/broker', role: 'operate', about: 'Drains a node, or has it take clients again' },
+      ...{ method: 'POST', path: '/broker', role: 'operate', about: 'Drains a node, or returns it to service' },
       ...{ input: BrokerOrder, output: Done },
       changes: nodeCommandSent,
       answer: async ({ node, does }) => {
@@ -31,7 +31,7 @@ export function nodeRoutes({ node: here, loaded, fanOut, reload }: NodeRoutesDep
             throw new ApiFailure('WRONG_INPUT', `Node ${node}: ${error.message}.`);
           });
         return {
-          say: does === 'drain' ? `Node ${node} sends its clients to the others.` : `Node ${node} takes clients.`,
+          say: does === 'drain' ? `Node ${node} is draining.` : `Node ${node} accepts clients.`,
         };
       },
     }),
@@ -44,14 +44,14 @@ export function nodeRoutes({ node: here, loaded, fanOut, reload }: NodeRoutesDep
       }),
     }),
     route({
-      ...{ method: 'POST', path: '/reload', role: 'admin', about: 'Has this node read its configuration again' },
+      ...{ method: 'POST', path: '/reload', role: 'admin', about: 'Reloads the configuration of this node' },
       ...{ input: z.strictObject({}), output: Reloaded },
-      changes: () => `had node ${here} read its configuration again`,
+      changes: () => `reloaded the configuration of node ${here}`,
       answer: async () => {
         const read = reload();
-        if (!read) throw new ApiFailure('NOT_READY', 'This node has only just begun to start.', { retryAfterS: 2 });
+        if (!read) throw new ApiFailure('NOT_READY', 'This node is still starting.', { retryAfterS: 2 });
         const { applied, waiting, say } = await read('dashboard').catch((error: Error) => {
-          throw new ApiFailure('WRONG_CONFIG', `The configuration stays as it was: ${error.message}`);
+          throw new ApiFailure('WRONG_CONFIG', `The configuration was not reloaded: ${error.message}`);
         });
         return { applied: [...applied], waiting: [...waiting], say: `Node ${here}: ${say}.` };
       },

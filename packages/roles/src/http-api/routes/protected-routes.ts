@@ -22,8 +22,8 @@ export function protectedRoutes({ config, token, identify }: ProtectedRoutesDeps
     if (open.has(name) || isToken(request, token)) return false;
     try {
       if ((await identify(request)) !== undefined) return false;
-      throw new ApiFailure('LOGIN_NEEDED', `/${name} needs a login here, because http.open does not name it.`, {
-        todo: 'Send the name and password of a user who has a role, as curl --user does.',
+      throw new ApiFailure('LOGIN_NEEDED', `/${name} requires a login, because it is not listed in http.open.`, {
+        todo: 'Send the name and password of a user with a role, for example with curl --user.',
         headers: { 'www-authenticate': 'Basic realm="RobustMQ", charset="UTF-8"' },
       });
     } catch (error) {

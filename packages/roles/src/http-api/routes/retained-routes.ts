@@ -35,9 +35,9 @@ export function retainedRoutes(broker: () => RunningBroker): ApiRoute[] {
         const { retained } = broker().insight;
         const { total } = await retained.list({ filter, limit: 1 });
         if (total !== confirm) {
-          const say = `${plural(total, 'retained message matches', 'retained messages match')} ${filter}, and not ${confirm}`;
+          const say = `${plural(total, 'retained message matches', 'retained messages match')} ${filter}, not ${confirm}`;
           throw new ApiFailure('WRONG_INPUT', `${say}.`, {
-            ...{ todo: 'Look at them again, and confirm their number.', fields: [{ field: 'confirm', say }] },
+            ...{ todo: 'List the messages again, and confirm the current count.', fields: [{ field: 'confirm', say }] },
           });
         }
         const removed = await retained.remove(filter, total);

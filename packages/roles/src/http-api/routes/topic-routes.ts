@@ -54,13 +54,13 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
         method: 'GET',
         path: '/topic',
         role: 'read',
-        about: 'Answers with the last and the retained message of a topic',
+        about: 'Returns the last message and the retained message of a topic',
       },
       ...{ input: TopicQuery, output: Topic },
       answer: async ({ name }) => await topicDetail(cluster, name),
     }),
     route({
-      ...{ method: 'POST', path: '/publish', role: 'operate', about: 'Publishes a message, and says who got it' },
+      ...{ method: 'POST', path: '/publish', role: 'operate', about: 'Publishes a message and reports its deliveries' },
       ...{ input: PublishRequest, output: Published },
       answer: async ({ topic, text, base64, qos, retain }) => {
         const payload = base64 === undefined ? Buffer.from(text) : Buffer.from(base64, 'base64');
@@ -78,7 +78,7 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
         const receivers = answers.flatMap(({ node, receivers: found }) =>
           found.map(({ client, group, fate }) => ({
             ...{ client: group?.name ?? client, node },
-            ...(group === undefined ? {} : { reason: `one of ${plural(group.members, 'client')} gets it` }),
+            ...(group === undefined ? {} : { reason: `delivered to one of ${plural(group.members, 'client')}` }),
             ...OUTCOMES[fate],
           })),
         );

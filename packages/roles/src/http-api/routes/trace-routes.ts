@@ -24,27 +24,27 @@ export function traceRoutes(cluster: ClusterQueries, clock: Clock): ApiRoute[] {
       },
     }),
     route({
-      ...{ method: 'POST', path: '/traces', role: 'operate', about: 'Begins a trace' },
+      ...{ method: 'POST', path: '/traces', role: 'operate', about: 'Starts a trace' },
       ...{ input: BeginTrace, output: Trace },
       changes: traceStarted,
       answer: async ({ minutes, ...options }) => {
         const trace = { ...options, id: randomBytes(6).toString('hex') };
         const forMs = minutes * 60_000;
         const { answers } = await cluster.query('begin trace', { ...trace, forMs });
-        if (answers.length === 0) throw new ApiFailure('NOT_READY', 'No node serves clients now.', { retryAfterS: 2 });
+        if (answers.length === 0) throw new ApiFailure('NOT_READY', 'No node is serving clients.', { retryAfterS: 2 });
         if (answers.some(({ state }) => state === 'full')) {
           await cluster.query('end trace', { id: trace.id });
-          throw new ApiFailure('TOO_MANY', 'As many traces go on as may.', { todo: 'End one of them first.' });
+          throw new ApiFailure('TOO_MANY', 'The maximum number of traces is running.', { todo: 'Stop a trace first.' });
         }
         return { ...trace, untilMs: clock.wallTime() + forMs };
       },
     }),
     route({
-      ...{ method: 'DELETE', path: '/traces', role: 'operate', about: 'Ends a trace' },
+      ...{ method: 'DELETE', path: '/traces', role: 'operate', about: 'Stops a trace' },
       ...{ input: EndTraceQuery, output: Done },
       answer: async ({ id }) => {
         await cluster.query('end trace', { id });
-        return { say: 'The trace has ended.' };
+        return { say: 'The trace is stopped.' };
       },
     }),
     route({
