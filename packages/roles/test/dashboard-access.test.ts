@@ -68,7 +68,16 @@ it('says whom rules would stop before they are set, on all nodes', async () => {
   const { body } = await api.ask('/rules/try', { body: { name: '10', rules: ['allow subscribe c'] } });
   expect(body).toEqual({
     say: 'Clients would gain 1 permission.',
-    items: [{ client: 'app', node: 2, change: 'gained', does: 'subscribe', topic: 'c', say: 'app would be allowed to read c.' }],
+    items: [
+      {
+        client: 'app',
+        node: 2,
+        change: 'gained',
+        does: 'subscribe',
+        topic: 'c',
+        say: 'app would be allowed to read c.',
+      },
+    ],
     ...{ more: 0, missing: [] },
   });
   expect((await api.ask('/rules')).body.items).toEqual([]);

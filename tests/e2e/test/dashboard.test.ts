@@ -52,7 +52,7 @@ it('one click logs in, and a message shows who got it', async () => {
     client = await mqtt.connectAsync(overview.mqtt[0], { clientId: 'hub' });
     await client.subscribeAsync('hello/#', { qos: 1 });
     expect(await ask('/publish', { topic: 'hello/world', text: 'it works' })).toMatchObject({
-      say: '1 client got it.',
+      say: 'Delivered to 1 client.',
       receivers: [{ client: 'hub', outcome: 'got' }],
     });
     expect((await ask('/topics?under=hello')).items).toMatchObject([{ value: { text: 'it works' } }]);

@@ -33,7 +33,7 @@ it('one broker at a time, then all together, and back: no message and no session
 
   for (const node of NODES) run(node, 'one');
   const first = await Promise.any(NODES.map(serves));
-  expect(cluster.serverOf(first).transcript()).toContain('survives the loss of 1');
+  expect(cluster.serverOf(first).transcript()).toContain('survive the loss of 1');
   await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 200 }); // the nodes have one machine here
   await load.goesOn();
   const others = NODES.filter((node) => node !== first);

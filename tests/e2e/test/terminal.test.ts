@@ -58,7 +58,7 @@ describe('a server on a terminal', () => {
     const adding = open(command.replace('NAME', 'ann'));
     await adding.shows('password: ');
     adding.type('secret\r');
-    await adding.shows('again: ');
+    await adding.shows('repeat password: ');
     adding.type('secret\r');
     expect(await adding.ended()).toBe(0);
     expect(adding.lines.join('\n')).not.toContain('secret');
@@ -93,7 +93,7 @@ describe('a password', () => {
     const adding = open(`${SERVER} users add ann --data-path ${dataPath}`);
     await adding.shows('password: ');
     adding.type('secret\r');
-    await adding.shows('again: ');
+    await adding.shows('repeat password: ');
     adding.type('sceret\r');
     expect(await adding.ended()).toBe(64);
     expect(adding.lines.join('\n')).toContain('the passwords do not match');

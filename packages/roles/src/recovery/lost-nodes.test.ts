@@ -32,7 +32,9 @@ it('says of a node that does not run to start it', () => {
     /^node 1 is not running, and there is no other node: .* Start node 1;/,
   );
   expect(nothingToRecover(down([2], []))).toMatch(/^node 1 is not running, and node 2 is reachable: .* Start node 1;/);
-  expect(nothingToRecover(survey([2], []))).toMatch(/^node 1 is running, and node 2 is reachable: there is nothing to recover/);
+  expect(nothingToRecover(survey([2], []))).toMatch(
+    /^node 1 is running, and node 2 is reachable: there is nothing to recover/,
+  );
   expect(() => findLostNodes(down([2], [3]), undefined)).toThrow(
     'node 1 is not running. Start it: with node 2, which is reachable, it forms a quorum of 1, 2, 3',
   );
