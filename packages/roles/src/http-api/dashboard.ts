@@ -71,12 +71,7 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
   const routes: ApiRoute[] = [
     ...loginRoutes,
     route({
-      ...{
-        method: 'GET',
-        path: '/overview',
-        role: 'view',
-        about: 'Returns the problems, metrics and nodes of the cluster',
-      },
+      ...{ method: 'GET', path: '/overview', role: 'view', about: 'Returns problems, metrics and nodes' },
       ...{ input: OverviewQuery, output: Overview },
       answer: ({ history }) => overview(ofCluster, history),
     }),
@@ -91,12 +86,7 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
     ...traceRoutes(cluster, clock),
     historyRoute({ clock, cluster, broker }),
     route({
-      ...{
-        method: 'GET',
-        path: '/flow',
-        role: 'view',
-        about: 'Returns the message flow between publishers and subscribers',
-      },
+      ...{ method: 'GET', path: '/flow', role: 'view', about: 'Returns the message flow between clients' },
       ...{ input: FlowQuery, output: Flow },
       answer: (query) => currentFlow(cluster, query),
     }),

@@ -5,7 +5,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Config, openDataDirectory, RuntimeError } from '@robustmq/node-runtime';
 import { type Disk, nodeDisk } from '@robustmq/wal';
-import { removeOrder, writeOrder } from './recovery-request.js';
+import { removeRequest, writeRequest } from './recovery-request.js';
 
 export interface EmptyDirectories {
   readonly disk: Disk;
@@ -28,7 +28,7 @@ export async function fillDataDirectory<Result>(
   const journalDirectory = config.journal.data_dirs[0] ?? data.within('journal');
   const metaDirectory = data.within('meta');
   for (const directory of [journalDirectory, metaDirectory]) await assertEmpty(disk, directory);
-  await writeOrder(disk, path, 'restoring');
+  await writeRequest(disk, path, 'restoring');
   let result: Result;
   try {
     result = await fill({ disk, metaDirectory, journalDirectory });
@@ -37,7 +37,7 @@ export async function fillDataDirectory<Result>(
     for (const directory of [journalDirectory, metaDirectory]) await clear(disk, directory).catch(() => {});
     throw error;
   }
-  await removeOrder(disk, path);
+  await removeRequest(disk, path);
   return result;
 }
 
