@@ -207,6 +207,7 @@ module.exports = {
       'health',
       'memory',
       'start',
+      'import',
       'cli',
     ]),
     {

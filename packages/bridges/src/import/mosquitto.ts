@@ -20,9 +20,27 @@ export interface MosquittoImport {
   readonly remarks: number;
 }
 
+/** A line with an option. */
+export interface MosquittoLine {
+  readonly file: string | undefined;
+  /** Counted from 1. */
+  readonly number: number;
+  readonly option: string;
+  readonly value: string;
+}
+
+/** The settings of a `connection` section. */
+export interface MosquittoBridge {
+  readonly name: string;
+  /** The lines of the section, starting with `connection`. */
+  readonly lines: readonly MosquittoLine[];
+  readonly settings: ReadonlyMap<string, string | number | boolean | readonly string[]>;
+  readonly remarks: ReadonlyMap<MosquittoLine, string>;
+}
+
 interface Draft extends ImportedBridge {
-  /** The source lines, grouped by option and remark, so that each remark is printed once. */
-  readonly remarks: Map<string, string[]>;
+  readonly lines: MosquittoLine[];
+  readonly remarks: Map<MosquittoLine, string>;
 }
 
 const PRESETS = [
@@ -30,53 +48,73 @@ const PRESETS = [
   ['azure-event-grid', /\.ts\.eventgrid\.azure\.net:\d+$/i],
 ] as const;
 
-/** Returns the `include_dir` directories of mosquitto.conf. Includes are not recursive. */
-export const includedBy = (text: string): string[] =>
-  [...text.matchAll(/^[ \t]*include_dir[ \t]+(.*?)\s*$/gm)].flatMap(([, directory]) => directory || []);
+/** Splits a file into options. Skips comments and empty lines. */
+export function mosquittoLines({ name: file, text }: MosquittoFile): MosquittoLine[] {
+  return text.split('\n').flatMap((written, index) => {
+    const line = written.trim();
+    const [option = ''] = line.split(/\s/, 1);
+    if (option === '' || option.startsWith('#')) return [];
+    return [{ file, number: index + 1, option, value: line.slice(option.length).trimStart() }];
+  });
+}
 
-export function importMosquitto(files: readonly MosquittoFile[]): MosquittoImport {
-  const bridges: Draft[] = [];
-  /** Lines that do not belong to a bridge. */
-  const others: string[] = [];
-  for (const { name: file, text } of files) {
-    let bridge: Draft | undefined; // a bridge does not span files
-    for (const [index, line] of text.split(/\r?\n/).entries()) {
-      const [, option = '', value = ''] = /^\s*(\S+)\s*(.*?)\s*$/.exec(line) ?? [];
-      if (option === '' || option.startsWith('#') || option === 'include_dir') continue;
-      const location = `${file === undefined ? '' : `${file} `}line ${index + 1}`;
-      if (option === 'connection') {
-        bridge = newBridge(value.replace(/\s+#.*/, ''), location, bridges);
-        bridges.push(bridge);
-      } else if (bridge === undefined || !isBridgeOption(option)) {
-        others.push(`${location}: ${option}`);
-      } else {
-        const use = BRIDGE_OPTIONS.get(option);
-        const remark = use === undefined ? 'is not supported' : use(value, bridge);
-        const text = `${option}: ${remark}`;
-        if (remark !== undefined) bridge.remarks.set(text, [...(bridge.remarks.get(text) ?? []), location]);
-      }
+/** Converts the bridges, and returns the lines that do not belong to one. */
+export function convertBridges(lines: readonly MosquittoLine[]): {
+  readonly bridges: readonly MosquittoBridge[];
+  readonly others: readonly MosquittoLine[];
+} {
+  const drafts: Draft[] = [];
+  const others: MosquittoLine[] = [];
+  const current = new Map<string | undefined, Draft>(); // a bridge does not span files
+  for (const line of lines) {
+    const { file, option, value } = line;
+    const bridge = current.get(file);
+    if (option === 'connection') {
+      const draft = newBridge(line, drafts);
+      drafts.push(draft);
+      current.set(file, draft);
+    } else if (bridge === undefined || !isBridgeOption(option)) {
+      if (option !== 'include_dir') others.push(line);
+    } else {
+      const use = BRIDGE_OPTIONS.get(option);
+      const remark = use === undefined ? 'is not supported' : use(value, bridge);
+      bridge.lines.push(line);
+      if (remark !== undefined) bridge.remarks.set(line, remark);
     }
   }
+  const bridges = drafts.map((one) => ({
+    name: one.name,
+    lines: one.lines,
+    remarks: one.remarks,
+    settings: settingsOf(one),
+  }));
+  return { bridges, others };
+}
+
+export function importMosquitto(files: readonly MosquittoFile[]): MosquittoImport {
+  const { bridges, others } = convertBridges(files.flatMap(mosquittoLines));
   const settingsOfServer =
     others.length === 0
       ? []
       : [
           [
             '# Lines that do not belong to a bridge. See docs/mosquitto.md for their equivalents.',
-            ...others.map(comment),
+            ...others.map((line) => comment(`${locationOf(line)}: ${line.option}`)),
           ],
         ];
   return {
     toml: [...bridges.map(printBridge), ...settingsOfServer].map((lines) => `${lines.join('\n')}\n`).join('\n'),
     bridges: bridges.length,
-    remarks: bridges.flatMap(({ remarks }) => [...remarks.values()].flat()).length,
+    remarks: bridges.reduce((sum, { remarks }) => sum + remarks.size, 0),
   };
 }
 
-function newBridge(connection: string, location: string, others: readonly Draft[]): Draft {
+function newBridge(line: MosquittoLine, others: readonly Draft[]): Draft {
+  const connection = line.value.replace(/\s+#.*/, '');
   const name = nameOf(connection, others);
   return {
     name,
+    lines: [line],
     addresses: [],
     out: [],
     in: [],
@@ -84,7 +122,7 @@ function newBridge(connection: string, location: string, others: readonly Draft[
     isEncrypted: false,
     isNotifying: true,
     isSilent: false,
-    remarks: new Map(name === connection ? [] : [[`connection: ${connection} is renamed to ${name}`, [location]]]),
+    remarks: new Map(name === connection ? [] : [[line, `${connection} is renamed to ${name}`]]),
   };
 }
 
@@ -101,31 +139,40 @@ function nameOf(connection: string, others: readonly Draft[]): string {
   }
 }
 
-function printBridge(bridge: Draft): string[] {
-  const { name, addresses, settings, isEncrypted, isNotifying, isSilent, remarks } = bridge;
+function settingsOf(bridge: Draft): MosquittoBridge['settings'] {
+  const { addresses, isEncrypted, isNotifying, isSilent } = bridge;
+  const settings = new Map<string, string | number | boolean | readonly string[]>();
+  const [url, ...more] = addresses.map((address) => `${isEncrypted ? 'mqtts' : 'mqtt'}://${address}`);
+  if (url !== undefined) settings.set('url', more.length === 0 ? url : [url, ...more]);
   const [preset] = PRESETS.find(([, host]) => addresses.some((address) => host.test(address))) ?? [];
-  const isTlsPort = !isEncrypted && addresses.some((address) => address.endsWith(':8883'));
-  const urls = addresses.map((address) => `${isEncrypted ? 'mqtts' : 'mqtt'}://${address}`);
+  // The Event Grid preset requires a username; without one the server would not start.
+  if (preset === 'aws-iot' || (preset && bridge.settings.has('username'))) settings.set('preset', preset);
+  for (const [key, value] of bridge.settings) settings.set(key, value);
+  for (const way of ['out', 'in'] as const) if (bridge[way].length > 0) settings.set(way, bridge[way]);
+  if (isNotifying && !isSilent) settings.set('notify', true);
+  return settings;
+}
+
+function printBridge({ name, settings, remarks }: MosquittoBridge): string[] {
+  const urls = [settings.get('url') ?? []].flat();
+  /** All lines of a bridge are in one file, so only the first location names it. */
+  const locations = new Map<string, string>();
+  for (const [line, remark] of remarks) {
+    const text = `${line.option}: ${remark}`;
+    locations.set(text, locations.has(text) ? `${locations.get(text)}, ${line.number}` : locationOf(line));
+  }
   return [
     `[bridges.${name}]`,
-    urls.length === 0
-      ? '# url is missing: the bridge has no "address" line'
-      : `url = ${toml(urls.length === 1 ? urls[0] : urls)}`,
-    // The Event Grid preset requires a username; without one the server would not start.
-    ...(preset === 'aws-iot' || (preset && settings.has('username')) ? [`preset = ${toml(preset)}`] : []),
+    ...(urls.length === 0 ? ['# url is missing: the bridge has no "address" line'] : []),
     ...[...settings].map(([key, value]) => `${key} = ${toml(value)}`),
-    ...(['out', 'in'] as const).flatMap((way) => (bridge[way].length === 0 ? [] : [`${way} = ${toml(bridge[way])}`])),
-    ...(isNotifying && !isSilent ? ['notify = true'] : []),
-    ...(isTlsPort
+    ...(urls.some((url) => /^mqtt:.*:8883$/.test(String(url)))
       ? [comment('no option enables TLS, but 8883 is the usual TLS port: change the scheme to mqtts if needed')]
       : []),
-    ...Array.from(remarks, ([text, locations]) => comment(`${formatLines(locations)}, ${text}`)),
+    ...Array.from(locations, ([text, location]) => comment(`${location}, ${text}`)),
   ];
 }
 
-/** Formats `line 3` or `line 3, 4, 7`. All lines of a bridge are in one file. */
-const formatLines = (locations: readonly string[]): string =>
-  locations.map((location, index) => (index === 0 ? location : location.replace(/^.* /, ''))).join(', ');
+const locationOf = ({ file, number }: MosquittoLine): string => `${file === undefined ? '' : `${file} `}line ${number}`;
 
 const comment = (text: string): string => `# ${text}`;
 

@@ -33,7 +33,7 @@ export class RuleIndex {
    * Calls `ask` in rule order for each rule that may apply to the client and topic. Returns the first defined result.
    */
   firstOf<Answer>(topic: string, client: Subject, ask: (rule: AclRule) => Answer | undefined): Answer | undefined {
-    const keys = ['', keyOf({ clientId: undefined, username: client.username })];
+    const keys = ['', keyOf({ clientId: undefined, username: client.username ?? '' })];
     if (client.clientId !== undefined) keys.push(keyOf(client));
     const ruleIndexes: number[] = [];
     for (const level of meeting(this.#topics, topic.split('/')))

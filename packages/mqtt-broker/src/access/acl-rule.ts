@@ -8,7 +8,8 @@
 //   deny  all user="living room" secret/#
 //
 // A name or filter that contains a space must be in double or single quotes. ${clientid} and ${username} are replaced
-// with the client's id and user name.
+// with the client's id and user name. user="" selects anonymous clients. It is valid only in the configuration, because
+// earlier versions would read it from the metadata as `deny all #`.
 //
 // A mistyped rule would allow or deny the wrong topics, so a new rule that looks like a mistake is rejected. If such a
 // rule is already configured or stored, it stays in effect with a warning. Every rule accepted here has the same
@@ -31,7 +32,7 @@ export interface AclRule {
   readonly line: string;
   readonly permission: 'allow' | 'deny';
   readonly action: 'publish' | 'subscribe' | 'all';
-  /** Undefined if the rule applies to all clients, including anonymous ones. */
+  /** Undefined if the rule applies to all clients, including anonymous ones. Empty for anonymous clients only. */
   readonly username: string | undefined;
   readonly clientId: string | undefined;
   /** The filter as written, including placeholders. */
@@ -53,7 +54,7 @@ const TOPIC_LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 
 /** Parses a new rule and rejects it if it is ambiguous. Errors: INVALID_OPTION, with the line and the reason. */
 export function parseAclRule(line: string): AclRule {
-  const { rule, ambiguity } = parse(line);
+  const { rule, ambiguity } = parseForMetadata(line);
   if (ambiguity !== undefined) throw wrong(line, ambiguity);
   return rule;
 }
@@ -66,7 +67,17 @@ export function parseConfiguredRule(line: string): AclRule {
 }
 
 /** Parses a rule from the metadata, even an ambiguous one. Errors: INVALID_OPTION. */
-export const parseStoredRule = (line: string): AclRule => parse(line).rule;
+export const parseStoredRule = (line: string): AclRule => parseForMetadata(line).rule;
+
+function parseForMetadata(line: string): ReturnType<typeof parse> {
+  const parsed = parse(line);
+  if (parsed.rule.username === '') throw wrong(line, 'user="", for anonymous clients, is valid only in mqtt.acl.rules');
+  return parsed;
+}
+
+/** Returns whether a rule applies to a user, or to an anonymous client if `username` is undefined. */
+export const appliesToUser = (ofRule: AclRule['username'], username: string | undefined): boolean =>
+  ofRule === undefined || ofRule === (username ?? '');
 
 /** Returns the text of a rule that gives one client access to one topic. */
 export function allowRuleFor(clientId: string, action: AclRule['action'], topic: string): string {
@@ -101,7 +112,7 @@ const RULE: EntrySyntax<RuleFields & { readonly slip: string | undefined }> = {
   parse(tokens) {
     const [permission] = tokens.word(/^(allow|deny)/) ?? [];
     const [action] = tokens.word(/^(publish|subscribe|all)/) ?? [];
-    const [user] = tokens.word(/^user=("[^"]+"|'[^']+'|[^\s"']\S*)/) ?? [];
+    const [user] = tokens.word(/^user=("[^"]*"|'[^']*'|[^\s"']\S*)/) ?? [];
     const [client] = tokens.word(/^client=("[^"]+"|'[^']+'|[^\s"']\S*)/) ?? [];
     if (permission === undefined || action === undefined || !/^(?!user=|client=)\S.*$/.test(tokens.rest))
       return 'a rule is "allow|deny publish|subscribe|all [user=NAME] [client=ID] <topic filter>", with names that have a blank in quotes';

@@ -13,7 +13,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import { covers, overlaps } from '../protocol/topic-filter.js';
-import { type AclRule, type PlainNames, plainNamesOf } from './acl-rule.js';
+import { type AclRule, appliesToUser, type PlainNames, plainNamesOf } from './acl-rule.js';
 import { RuleIndex } from './acl-rule-index.js';
 import type { AclOptions } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
@@ -167,7 +167,7 @@ export class Acl implements Authorizer {
       const indexed = decided === undefined ? topic.replace(name, 'x') : topic;
       const why = this.#rules[action].firstOf(indexed, client, ({ permission, username, topicFilter, filter }) => {
         if (typeof filter === 'string' || !topicFilter.includes(`\${${placeholder}}`)) return undefined;
-        if (username !== undefined && username !== client.username) return undefined;
+        if (!appliesToUser(username, client.username)) return undefined;
         const isCause =
           permission === 'allow'
             ? decided === undefined && overlaps(filter.for(literal) ?? '', topic)
@@ -183,7 +183,7 @@ export class Acl implements Authorizer {
   #decidingRule(client: ClientIdentity, action: Action, topic: string, concerns: Concerns): ClientRule | undefined {
     const { names } = this.#cacheOf(client);
     return this.#rules[action].firstOf(topic, client, ({ permission, username, filter }) => {
-      if (username !== undefined && username !== client.username) return undefined;
+      if (!appliesToUser(username, client.username)) return undefined;
       const own = typeof filter === 'string' ? filter : filter.for(names);
       return own !== undefined && concerns(own, permission, topic) ? [permission, own] : undefined;
     });

@@ -4,7 +4,8 @@
 export type { Loss } from '../losses/loss.js';
 export { LossStore } from '../losses/loss-store.js';
 export { AccessStore, type User } from './access-store.js';
-export { allowRuleFor } from './acl-rule.js';
+export { type AclRule, allowRuleFor } from './acl-rule.js';
+export { buildAclRule } from './acl-rule-builder.js';
 export type { AclOptions } from './auth-options.js';
 export { BAN_KINDS, type Ban, type BanKind } from './ban.js';
 export { BanStore } from './ban-store.js';
@@ -17,5 +18,6 @@ export type {
 export type { HttpAuthOptions } from './http-authenticator.js';
 export type { HttpAuthorizerOptions } from './http-authorizer.js';
 export type { JwtOptions } from './jwt-authenticator.js';
-export { readPasswordFile } from './password-file.js';
+export { parsePasswordFile, readPasswordFile } from './password-file.js';
+export { withoutShadowed } from './rule-warnings.js';
 export { USER_ROLES, type UserRole } from './user-role.js';

@@ -32,6 +32,14 @@ export function ruleWarnings(rules: readonly AclRule[], only: readonly AclRule[]
   return warnings.slice(0, WARNINGS_MAX);
 }
 
+/** Returns the rules that can apply. `rules` must be in evaluation order. */
+export function withoutShadowed(rules: readonly AclRule[]): readonly AclRule[] {
+  const ordered = new RuleIndex(rules);
+  const applicable = new Set<AclRule>();
+  for (const rule of rules) if (shadowsOf(rule, ordered, applicable).length === 0) applicable.add(rule);
+  return [...applicable];
+}
+
 /** Returns the earlier rules that completely shadow `rule`, one per action, or an empty list if `rule` can apply. */
 function shadowsOf(rule: AclRule, ordered: RuleIndex, earlier: ReadonlySet<AclRule>): readonly AclRule[] {
   const names = { clientid: nameOf(rule.clientId, 'clientid'), username: nameOf(rule.username, 'username') };

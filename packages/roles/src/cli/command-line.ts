@@ -28,6 +28,7 @@ import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, START_FLAGS } from './config
 import { dashboardCommand, printLoginUrl } from './dashboard-command.js';
 import { diagnosticCommands } from './diagnostic-commands.js';
 import { loadWithIdentity } from './directory-identity.js';
+import { importCommand } from './import-command-line.js';
 import { JOURNAL_GROUP, journalCommands } from './journal-commands.js';
 import { watchCommands } from './live-traffic-commands.js';
 import { localNode } from './local-cluster.js';
@@ -82,6 +83,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
       ...brokerCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...bridgeCommands({ load, running, terminal }),
       ...retryCommands(load, terminal),
+      importCommand(app, { load, print }),
       ...accessCommands((work) => async (flags) => work(await running(flags), flags, terminal)),
       tryRulesCommand(async (flags) => tryRules(load(flags), flags, terminal)),
       ...journalCommands((work) => async (flags) => work(await running(flags), flags, print)),

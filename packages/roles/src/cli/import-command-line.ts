@@ -1,0 +1,30 @@
+// Defines the `import` command.
+
+import type { ExitCode } from '@robustmq/node-runtime';
+import { type Command, command } from '../cli-parser/program.js';
+import type { ImportDeps } from '../import/import-command.js';
+import type { AppIdentity } from '../node/node.js';
+import { CONFIG_FLAGS } from './config-flags.js';
+
+export function importCommand(app: AppIdentity, deps: Omit<ImportDeps, 'check'>): Command<Promise<ExitCode>> {
+  return command({
+    typed: 'import <file>',
+    about: 'import the settings, users, sessions and messages of a Mosquitto',
+    args: { file: { type: 'string', demandOption: true, describe: 'mosquitto.conf' } },
+    flags: {
+      config: { ...CONFIG_FLAGS.config, describe: 'the settings file to write (default: robust-server.toml)' },
+      'data-path': { type: 'string', describe: 'the empty data directory to fill (data_path)' },
+      map: { type: 'string', array: true, nargs: 1, describe: 'where a container path is on this machine, as FROM=TO' },
+      'dry-run': { type: 'boolean', describe: 'print the report and change nothing' },
+    },
+    examples: [
+      { typed: 'import /etc/mosquitto/mosquitto.conf --dry-run', does: 'shows what would differ' },
+      { typed: 'import mosquitto.conf --map /mosquitto/data=./volume', does: 'for a Mosquitto in a container' },
+    ],
+    run: async (flags) => {
+      const { checkConfig } = await import('./config-check.js');
+      const { importMosquitto } = await import('../import/import-command.js');
+      return importMosquitto(flags, { ...deps, check: (loaded, warn) => checkConfig({ app, loaded }, warn) });
+    },
+  });
+}

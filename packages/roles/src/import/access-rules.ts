@@ -1,0 +1,69 @@
+// Turns translated permissions into access rules. If the rule syntax cannot express a permission, an allow is omitted
+// and a deny is widened.
+
+import { type AclRule, buildAclRule, withoutShadowed } from '@robustmq/mqtt-broker/access';
+import type { Report, Source } from './report.js';
+
+/** The placeholders in the topic of a permission. Mosquitto's files cannot contain U+0000. */
+export const CLIENT_ID = '\0c';
+export const USERNAME = '\0u';
+
+export interface Permission {
+  readonly permission: AclRule['permission'];
+  readonly action: AclRule['action'];
+  /** Undefined for all clients, and empty for anonymous clients. */
+  readonly username: string | undefined;
+  readonly clientId?: string | undefined;
+  readonly topic: string;
+  readonly source: Source | undefined;
+}
+
+/** Without a rule, RobustMQ lets each client publish its bridge state. Mosquitto requires a permission for that. */
+const DENY_STATE: Permission = {
+  permission: 'deny',
+  action: 'publish',
+  username: undefined,
+  topic: '$SYS/#',
+  source: undefined,
+};
+
+/** `permissions` must be in evaluation order. */
+export function accessRules(permissions: readonly Permission[], report: Report): string[] {
+  // In Mosquitto, only a filter that starts with $ matches a topic that does. Here `deny #` matches it too, so the
+  // rules for $ topics come first.
+  const ordered = [
+    ...permissions.filter(({ topic }) => topic.startsWith('$')),
+    ...permissions.filter(({ topic }) => !topic.startsWith('$')),
+    DENY_STATE,
+  ];
+  return withoutShadowed(ordered.flatMap((one) => ruleFor(one, report) ?? [])).map(({ line }) => line);
+}
+
+export function isTopicFilter(topic: string): boolean {
+  const levels = topic.split('/');
+  const isLevel = (level: string, index: number): boolean =>
+    !/[+#]/.test(level) || level === '+' || (level === '#' && index === levels.length - 1);
+  return topic !== '' && Buffer.byteLength(topic) <= 65_535 && levels.every(isLevel);
+}
+
+function ruleFor(given: Permission, report: Report): AclRule | undefined {
+  const exact = build(given);
+  if (exact !== undefined) return exact;
+  const cause = 'an access rule cannot express this name or topic';
+  if (given.permission === 'allow') {
+    report.add('skipped', `${cause}, so nothing is allowed by it`, given.source);
+    return undefined;
+  }
+  const wide = given.topic.replace(/[^/]+/g, (level) => (/^(?:[\w.-]+|#|\$SYS)$/.test(level) ? level : '+'));
+  const everyone = { ...given, username: undefined, clientId: undefined };
+  const rule = build({ ...given, topic: wide }) ?? build(everyone) ?? build({ ...everyone, topic: wide });
+  const widened = rule ?? build({ ...everyone, topic: '#' });
+  report.add('differs', `${cause}, so more is denied: ${widened?.line}`, given.source);
+  return widened;
+}
+
+function build({ permission, action, username, clientId, topic }: Permission): AclRule | undefined {
+  if (topic.includes('${')) return undefined; // it would become a placeholder
+  const topicFilter = topic.replaceAll(CLIENT_ID, `\${clientid}`).replaceAll(USERNAME, `\${username}`);
+  return buildAclRule({ permission, action, username, clientId, topicFilter });
+}

@@ -1,0 +1,88 @@
+// Writes the settings of the selected listeners.
+
+import { formatAddress } from '@robustmq/node-runtime';
+import type { Conversion } from './conversion.js';
+import { type Candidate, LISTENER_KINDS, type Selection } from './listener-policy.js';
+import { isTrue, numberOf, wordOf } from './mosquitto-conf.js';
+import type { Value } from './settings.js';
+import { authorities, tlsFile } from './tls-files.js';
+
+const CONNECTIONS_MAX = 10_000_000;
+const HTTP_PORT = 8080;
+
+export function convertListeners({ primary, listeners }: Selection, conversion: Conversion): void {
+  const { settings, report } = conversion;
+  for (const kind of LISTENER_KINDS) {
+    const listener = listeners.find((one) => one.kind === kind);
+    if (listener !== undefined) convertListener(listener, conversion);
+    else if (kind === 'tcp' || kind === 'ws') settings.set(`mqtt.listeners.${kind}.bind`, 'off'); // open by default
+  }
+  if (listeners.length === 0)
+    report.add(
+      'differs',
+      'no listener is open: to do without a restriction, remove its line from a copy of the file and import that',
+    );
+  else if (primary.line === undefined)
+    report.add('differs', 'no listener is configured, so only this machine can connect, as since Mosquitto 2.0');
+  let httpPort = HTTP_PORT;
+  while (listeners.some(({ port }) => Number(port) === httpPort)) httpPort++;
+  if (httpPort === HTTP_PORT) return;
+  settings.set('http.bind', `127.0.0.1:${httpPort}`);
+  report.add('differs', `the dashboard uses port ${httpPort}, because a listener has ${HTTP_PORT}`);
+}
+
+function convertListener(listener: Candidate, conversion: Conversion): void {
+  const { settings, report } = conversion;
+  const { kind, host = '::', port, options, line } = listener;
+  const bind = formatAddress({ host, port: Number(port) });
+  const connections = numberOf(options.get('max_connections'), report) ?? -1;
+  const values = {
+    bind,
+    max_connections: connections > 0 ? Math.min(connections, CONNECTIONS_MAX) : undefined,
+    ...((kind === 'tls' || kind === 'wss') && tlsSettings(listener, conversion)),
+  };
+  for (const [key, value] of Object.entries(values)) settings.set(`mqtt.listeners.${kind}.${key}`, value);
+  report.add('imported', `${kind} listener on ${bind}`);
+  const remarks = {
+    bind_interface: `the listener is bound to ${host}, the current address of the interface`,
+    accept_protocol_versions: 'accept_protocol_versions: every MQTT version is accepted',
+    ...((kind === 'tcp' || kind === 'ws') && {
+      cafile: 'cafile has no effect without certfile: the listener has no TLS',
+    }),
+  };
+  for (const [option, text] of Object.entries(remarks))
+    if (options.has(option)) report.add('differs', text, options.get(option));
+  if (kind === 'ws' || kind === 'wss') report.add('differs', 'WebSocket clients must use the path / or /mqtt', line);
+}
+
+function tlsSettings(listener: Candidate, conversion: Conversion): Record<string, Value | undefined> {
+  const { options, proof, pskFile, usesIdentity } = listener;
+  const { report } = conversion;
+  const version = wordOf(options.get('tls_version'));
+  if (version === 'tlsv1' || version === 'tlsv1.1')
+    report.add('differs', 'clients need TLS 1.2 or later', options.get('tls_version'));
+  if (usesIdentity)
+    report.add(
+      'differs',
+      'a user name in CONNECT must match the TLS identity',
+      options.get('use_identity_as_username'),
+    );
+  const common = { psk_file: tlsFile(pskFile, conversion), min_version: version === 'tlsv1.3' ? '1.3' : undefined };
+  // With a certificate, the listener would also accept clients that have no key.
+  if (proof === 'psk' && (usesIdentity || isTrue(options.get('require_certificate')))) {
+    if (options.has('certfile'))
+      report.add('skipped', 'certfile: this listener accepts only pre-shared keys', options.get('certfile'));
+    return common;
+  }
+  const [cert, key] = ['certfile', 'keyfile'].map((option) => tlsFile(options.get(option), conversion));
+  const server = { cert: cert && [cert], key: key && [key], ...common };
+  if (proof !== 'certificate') return server;
+  if (options.has('crlfile'))
+    report.add('differs', "crlfile must have a list from every CA in a client's chain", options.get('crlfile'));
+  return {
+    ...server,
+    ca: authorities(options.get('cafile'), options.get('capath'), conversion),
+    crl: tlsFile(options.get('crlfile'), conversion),
+    client_certificate: 'required',
+  };
+}

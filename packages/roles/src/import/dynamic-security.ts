@@ -1,0 +1,202 @@
+// Translates the clients, groups and roles of the dynamic security plugin to users and permissions.
+//
+// The first match decides: the client's roles, then the roles of its groups, then the default. Mosquitto checks
+// reading twice, the filter at SUBSCRIBE and the topic at delivery. RobustMQ has one list of rules for both, so a topic
+// is readable only if both checks allow it.
+
+import { CLIENT_ID, isTopicFilter, type Permission, USERNAME } from './access-rules.js';
+import type { DynamicSecurity } from './dynamic-security-file.js';
+import type { Report, Source } from './report.js';
+import type { User } from './users.js';
+
+type Role = DynamicSecurity['roles'][number];
+type Client = DynamicSecurity['clients'][number];
+type Entry = Pick<Permission, 'permission' | 'topic' | 'source'>;
+
+/** The entries of each check, in evaluation order. */
+interface Checks {
+  readonly send: readonly Entry[];
+  readonly receive: readonly Entry[];
+  readonly subscribe: readonly Entry[];
+  readonly allowsWildcards: boolean;
+}
+
+export interface DynamicAccess {
+  readonly users: readonly User[];
+  readonly permissions: readonly Permission[];
+  /** `whole` if Mosquitto never delivered only a part of a subscription. */
+  readonly subscriptions: 'whole' | 'part';
+}
+
+export function translateDynamicSecurity(file: DynamicSecurity, isVersion21: boolean, report: Report): DynamicAccess {
+  const roles = new Map(
+    firstOfEach(file.roles, 'rolename').map((role) => {
+      const source = file.sourceOf('rolename', role.rolename);
+      return [role.rolename, checksOf(role, { source, isVersion21, report })];
+    }),
+  );
+  const rolesOf = (owner: Pick<Client, 'roles'>): Checks[] =>
+    byPriority(firstOfEach(owner.roles, 'rolename'), 'rolename').flatMap(({ rolename }) => roles.get(rolename) ?? []);
+  const groups = firstOfEach(file.groups, 'groupname');
+  const memberships = new Map<string, ((typeof groups)[number] & { readonly priority: number })[]>();
+  for (const group of groups) {
+    for (const { username, priority } of firstOfEach(group.clients, 'username'))
+      memberships.set(username, [...(memberships.get(username) ?? []), { ...group, priority }]);
+  }
+  const clients = firstOfEach(file.clients, 'username').filter((client) => isEnabled(client, file, report));
+  const subjects = [
+    ...clients.map((client) => ({
+      username: client.username,
+      clientId: client.clientid || undefined,
+      roles: [client, ...byPriority(memberships.get(client.username) ?? [], 'groupname')].flatMap(rolesOf),
+    })),
+    { username: '', roles: groups.filter(({ groupname }) => groupname === file.anonymousgroup).flatMap(rolesOf) },
+  ];
+  const permissions = subjects.flatMap(({ roles: own, ...subject }) =>
+    permissionsOf(own, file.defaultaclaccess, report).map((one) => ({ ...one, ...subject })),
+  );
+  const isWhole =
+    file.defaultaclaccess?.publishclientreceive === true &&
+    !permissions.some(({ permission, action }) => permission === 'deny' && action === 'subscribe');
+  return {
+    users: clients.flatMap((client) => userOf(client, file.sourceOf('username', client.username), report)),
+    permissions,
+    subscriptions: isWhole ? 'whole' : 'part',
+  };
+}
+
+function isEnabled({ username, disabled }: Client, file: DynamicSecurity, report: Report): boolean {
+  if (disabled) report.add('skipped', `client ${username} is disabled`, file.sourceOf('username', username));
+  return !disabled;
+}
+
+function userOf(client: Client, source: Source, report: Report): User[] {
+  const { username, clientid, encoded_password: encoded, password, salt, iterations } = client;
+  const hash = encoded ?? (password && `$7$${iterations}$${salt}$${password}`);
+  if (clientid) report.add('differs', 'with another client id, this user can connect but has no permissions', source);
+  if (hash?.startsWith('$')) return [{ username, hash, source }];
+  report.add('skipped', `client ${username} has no password`, source);
+  return [];
+}
+
+function firstOfEach<Key extends string, Item extends Record<Key, string>>(items: readonly Item[], key: Key): Item[] {
+  const first = new Map<string, Item>();
+  for (const item of items) if (!first.has(item[key])) first.set(item[key], item);
+  return [...first.values()];
+}
+
+const byPriority = <Key extends string, Item extends Record<Key, string> & { readonly priority: number }>(
+  items: readonly Item[],
+  key: Key,
+): Item[] => items.toSorted((a, b) => b.priority - a.priority || Buffer.from(a[key]).compare(Buffer.from(b[key])));
+
+interface RoleContext {
+  readonly source: Source;
+  readonly isVersion21: boolean;
+  readonly report: Report;
+}
+
+function checksOf(role: Role, context: RoleContext): Checks {
+  const entries = (type: string): Entry[] => {
+    const acls = role.acls.filter(({ acltype }) => acltype === type);
+    const first = new Set(firstOfEach(acls, 'topic'));
+    return acls
+      .filter((acl) => first.has(acl) || !acl.allow) // versions differ in which duplicate applies
+      .sort((a, b) => b.priority - a.priority)
+      .flatMap((acl) => entryOf(acl, role.rolename, context));
+  };
+  // A literal entry matches one filter only, so its priority is irrelevant.
+  const literals = entries('subscribeliteral');
+  const denied = new Set(literals.filter(({ permission }) => permission === 'deny').map(({ topic }) => topic));
+  const allowed = literals.filter(({ permission, topic }) => permission === 'allow' && !denied.has(topic));
+  return {
+    send: entries('publishclientsend'),
+    receive: entries('publishclientreceive'),
+    subscribe: [
+      ...literals.filter(({ permission, topic }) => permission === 'deny' && !hasWildcard(topic)),
+      ...allowed,
+      ...literals.filter(({ permission, topic }) => permission === 'deny' && hasWildcard(topic)),
+      ...entries('subscribepattern'),
+    ],
+    allowsWildcards: role.allowwildcardsubs !== false,
+  };
+}
+
+function entryOf({ acltype, allow, topic }: Role['acls'][number], role: string, context: RoleContext): Entry[] {
+  const { source, isVersion21, report } = context;
+  const note = (section: 'skipped' | 'differs', text: string): void =>
+    report.add(section, `role ${role}: ${text}`, source);
+  if (topic.startsWith('$CONTROL')) {
+    note('skipped', 'there are no $CONTROL topics; manage access with "users" and "acl"');
+    return [];
+  }
+  const isSubscription = acltype.startsWith('subscribe');
+  const unshared = isSubscription && !allow ? topic.replace(/^\$share\/(?:[^/#]*\/)?/, '') : topic;
+  if (!isTopicFilter(unshared)) {
+    note(allow ? 'skipped' : 'differs', `${topic} is not a valid filter${allow ? '' : ', so it denies every topic'}`);
+    return allow ? [] : ['$SYS/#', '#'].map((all) => ({ permission: 'deny', topic: all, source }));
+  }
+  if (isSubscription && !allow && (hasWildcard(topic) || unshared !== topic))
+    note('differs', `the denied subscription ${topic} denies its topics under every filter`);
+  const hasPlaceholders = isVersion21 && acltype !== 'subscribeliteral';
+  const filled = unshared.replace(/(?<=^|\/)%([cu])(?=\/|$)/g, (_, key) => (key === 'c' ? CLIENT_ID : USERNAME));
+  const permission = allow ? 'allow' : 'deny';
+  if (hasPlaceholders || filled === unshared)
+    return [{ permission, topic: hasPlaceholders ? filled : unshared, source }];
+  if (!isVersion21) note('differs', `${topic} is taken literally, as in Mosquitto 2.0`);
+  // The file may be from 2.1 after all, so a denial covers both readings.
+  return (allow ? [unshared] : [unshared, filled]).map((one) => ({ permission, topic: one, source }));
+}
+
+const hasWildcard = (topic: string): boolean => /[+#]/.test(topic);
+
+const ALLOW_ALL: readonly Entry[] = ['#', '$SYS/#'].map((topic) => ({ permission: 'allow', topic, source: undefined }));
+
+function permissionsOf(
+  roles: readonly Checks[],
+  defaults: DynamicSecurity['defaultaclaccess'],
+  report: Report,
+): Omit<Permission, 'username'>[] {
+  const send = [...roles.flatMap((role) => role.send), ...(defaults?.publishclientsend ? ALLOW_ALL.slice(0, 1) : [])];
+  const subscribe = subscribeEntries(roles, defaults?.subscribe ? ALLOW_ALL : [], report);
+  const read = [
+    ...roles
+      .flatMap((role) => role.receive)
+      .flatMap((entry) => (entry.permission === 'deny' ? [entry] : subscribe.flatMap((one) => restrict(one, entry)))),
+    ...(defaults?.publishclientreceive ? subscribe : []),
+  ];
+  return [
+    ...send.map((entry) => ({ ...entry, action: 'publish' as const })),
+    ...read.map((entry) => ({ ...entry, action: 'subscribe' as const })),
+  ];
+}
+
+/** From the first role that forbids wildcard subscriptions on, only entries without wildcards can allow. */
+function subscribeEntries(roles: readonly Checks[], defaults: readonly Entry[], report: Report): Entry[] {
+  const first = roles.findIndex(({ allowsWildcards }) => !allowsWildcards);
+  if (first < 0) return [...roles.flatMap((role) => role.subscribe), ...defaults];
+  const restricted = [...roles.slice(first).flatMap((role) => role.subscribe), ...defaults].filter((entry) => {
+    if (entry.permission === 'deny' || !hasWildcard(entry.topic)) return true;
+    report.add('skipped', 'allowwildcardsubs is false, so entries with wildcards allow no subscription', entry.source);
+    return false;
+  });
+  return [...roles.slice(0, first).flatMap((role) => role.subscribe), ...restricted];
+}
+
+/** Restricts an entry to the topics of `scope`. Where that depends on the client, an allow is dropped. */
+function restrict(entry: Entry, scope: Entry): Entry[] {
+  if (entry.topic.startsWith('$') !== scope.topic.startsWith('$')) return [];
+  const [own, other] = [entry.topic.split('/'), scope.topic.split('/')];
+  const levels: string[] = [];
+  for (let index = 0; index < Math.max(own.length, other.length); index++) {
+    const [a, b] = [own[index], other[index]];
+    if (a === '#' || b === '#')
+      return [{ ...entry, topic: [...levels, ...(a === '#' ? other : own).slice(index)].join('/') }];
+    if (a === undefined || b === undefined) return [];
+    const dependsOnClient = [a, b].some((level) => level === CLIENT_ID || level === USERNAME);
+    if (a === '+' || b === '+' || a === b) levels.push(a === '+' ? b : a);
+    else if (dependsOnClient && entry.permission === 'deny') levels.push(a);
+    else return [];
+  }
+  return [{ ...entry, topic: levels.join('/') }];
+}

@@ -1,0 +1,130 @@
+// `import`: converts a Mosquitto installation to a settings file and a data directory. It only reads Mosquitto's files.
+
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { hostname, networkInterfaces, tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { checkBridges } from '../start/bridge-role.js';
+import type { Conversion } from './conversion.js';
+import { type Converted, convert } from './convert.js';
+import { Destination, identityIn } from './destination.js';
+import { labelled, printable, Report } from './report.js';
+import { Settings } from './settings.js';
+import { SourceFiles } from './source-files.js';
+
+export interface ImportFlags {
+  readonly file: string;
+  readonly config?: string | undefined;
+  readonly dataPath?: string | undefined;
+  readonly map?: readonly string[] | undefined;
+  readonly dryRun?: boolean | undefined;
+}
+
+export interface ImportDeps {
+  readonly load: (flags: {
+    readonly config?: string | undefined;
+    readonly dataPath?: string | undefined;
+  }) => LoadedConfig;
+  /** Runs `config check`. */
+  readonly check: (loaded: LoadedConfig, warn: (line: string) => unknown) => Promise<void>;
+  readonly print: (line: string) => unknown;
+}
+
+/** Errors: USAGE; CONFIG_INVALID; those of the data directory. */
+export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Promise<ExitCode> {
+  const { file, config: target = 'robust-server.toml', map = [], dryRun = false } = flags;
+  const identity = identityIn(target);
+  const dataPath = deps.load({ config: identity.size > 0 ? target : undefined, dataPath: flags.dataPath }).config
+    .data_path;
+  const destination = new Destination(target, dataPath);
+  const [settings, report] = [new Settings(), new Report()];
+  for (const [key, value] of [...identity, ['data_path', dataPath] as const]) settings.set(key, value);
+  const host = {
+    name: hostname(),
+    addressesOf: (name: string) => (networkInterfaces()[name] ?? []).map(({ address }) => address),
+    isReadable: (path: string) => destination.isReadable(path),
+  };
+  const conversion = { files: new SourceFiles(file, map, report), host, settings, report };
+  const converted = await convert(conversion);
+  if (converted.database !== undefined && isRunning(converted.pidFile))
+    report.add(
+      dryRun ? 'differs' : 'errors',
+      'Mosquitto is running, so mosquitto.db is out of date: stop it before the import',
+    );
+
+  const staging = mkdtempSync(join(tmpdir(), 'robustmq-import-'));
+  try {
+    const loaded =
+      report.of('errors').length > 0
+        ? undefined
+        : await validate(converted, conversion, { ...deps, staging, dataPath });
+    if (loaded === undefined) {
+      if (dryRun) for (const line of report.lines()) deps.print(line);
+      throw new RuntimeError('CONFIG_INVALID', ['nothing was imported:', ...report.of('errors')].join('\n  '));
+    }
+    // mosquitto.db: open converted.database here, add its report, and write it in `fill`.
+    const fill = async (): Promise<void> => {};
+    const toml = `# Imported from ${printable(resolve(file))}\n\n${settings.toToml(destination.directory)}`;
+    if (!dryRun) await destination.write(settings, toml, fill);
+  } finally {
+    rmSync(staging, { recursive: true, force: true });
+  }
+  const written = [
+    destination.file,
+    ...Array.from(settings.files.keys(), (name) => join(destination.directory, name)),
+    ...(destination.backup === undefined ? [] : [`${destination.backup}, the previous settings file`]),
+    ...(converted.database === undefined ? [] : [dataPath]),
+  ];
+  for (const line of [...report.lines(), ...labelled(dryRun ? 'would write' : 'written', written)]) deps.print(line);
+  deps.print(dryRun ? 'dry run: nothing was changed' : `done: start the server with ${destination.file}`);
+  return EXIT_CODES.ok;
+}
+
+/**
+ * Checks the settings in a temporary directory, and disables the bridges that fail. Returns undefined after reporting
+ * any other problem.
+ */
+async function validate(
+  { bridges }: Converted,
+  { settings, report }: Conversion,
+  { load, check, staging, dataPath }: ImportDeps & { readonly staging: string; readonly dataPath: string },
+): Promise<LoadedConfig | undefined> {
+  const config = join(staging, '.settings.toml');
+  const stage = (tables?: readonly string[]): LoadedConfig => {
+    writeFileSync(config, settings.toToml(staging, tables));
+    return load({ config, dataPath });
+  };
+  const explain = (error: unknown): string =>
+    errorMessage(error)
+      .replaceAll(config, 'generated settings')
+      .replaceAll(`${staging}/`, '')
+      .replace(/\s*\n\s*/g, ' ');
+  for (const [name, content] of settings.files) writeFileSync(join(staging, name), content);
+  for (const { name, line } of bridges) {
+    try {
+      await checkBridges(stage([`bridges.${name}`]).config);
+      report.add('imported', `bridge ${name}`);
+    } catch (error) {
+      settings.table(`bridges.${name}`).disabledBecause = explain(error);
+      report.add('skipped', `bridge ${name} is written as a comment: ${explain(error)}`, line);
+    }
+  }
+  try {
+    const loaded = stage();
+    await check(loaded, (warning) => report.add('differs', explain(warning)));
+    return loaded;
+  } catch (error) {
+    report.add('errors', explain(error));
+    return undefined;
+  }
+}
+
+function isRunning(pidFile: string | undefined): boolean {
+  try {
+    const pid = Number(readFileSync(pidFile ?? '', 'utf8'));
+    return readFileSync(`/proc/${pid}/comm`, 'utf8').startsWith('mosquitto');
+  } catch {
+    return false; // no pid file, no such process, or not Linux
+  }
+}

@@ -1,0 +1,54 @@
+// Collects the outcome of an import, and formats it for the terminal.
+
+/** A line of one of Mosquitto's files. */
+export interface Source {
+  readonly file: string | undefined;
+  readonly number: number;
+}
+
+const LABELS = { imported: 'imported', differs: 'differs', skipped: 'not imported', errors: 'error' } as const;
+const LABEL_WIDTH = 14;
+const LINE_NUMBERS_MAX = 20;
+
+type Section = keyof typeof LABELS;
+
+export class Report {
+  /** The line numbers of each finding, by file and text. A finding that repeats is printed once. */
+  readonly #findings = new Map<
+    string,
+    { section: Section; file?: string | undefined; text: string; numbers: Set<number> }
+  >();
+
+  add(section: Section, text: string, source?: Source): void {
+    const key = JSON.stringify([section, source?.file, text]);
+    const finding = this.#findings.get(key) ?? { section, file: source?.file, text, numbers: new Set() };
+    if (source !== undefined) finding.numbers.add(source.number);
+    this.#findings.set(key, finding);
+  }
+
+  of(section: Section): string[] {
+    return [...this.#findings.values()]
+      .filter((finding) => finding.section === section)
+      .map(({ file, numbers, text }) => printable(file === undefined ? text : `${file}:${listOf(numbers)}: ${text}`));
+  }
+
+  /** Returns all sections except the errors. */
+  lines(): string[] {
+    return (['imported', 'differs', 'skipped'] as const).flatMap((one) => labelled(LABELS[one], this.of(one)));
+  }
+}
+
+export const labelled = (label: string, lines: readonly string[]): string[] =>
+  lines.map((line, index) => (index === 0 ? label : '').padEnd(LABEL_WIDTH) + line);
+
+export const counted = (count: number, noun: string): string =>
+  `${count.toLocaleString('en-US')} ${noun}${count === 1 ? '' : 's'}`;
+
+function listOf(numbers: ReadonlySet<number>): string {
+  const shown = [...numbers].sort((a, b) => a - b).slice(0, LINE_NUMBERS_MAX);
+  return shown.join(',') + (numbers.size > shown.length ? ` and ${numbers.size - shown.length} more` : '');
+}
+
+/** Escapes control characters, so that a name can neither drive the terminal nor end a comment. */
+export const printable = (text: string): string =>
+  text.replace(/\p{Cc}/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);

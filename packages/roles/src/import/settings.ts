@@ -1,0 +1,70 @@
+// The settings file that an import generates, and the files that it refers to.
+
+import { basename, join } from 'node:path';
+import { printable } from './report.js';
+
+/** A file that the import writes to its own directory. */
+interface GeneratedFile {
+  readonly name: string;
+}
+
+export type Value = string | number | boolean | GeneratedFile | readonly Value[];
+
+export interface Table {
+  readonly values: Map<string, Value>;
+  /** If set, the table is written as a comment, under this explanation. */
+  disabledBecause?: string;
+}
+
+export class Settings {
+  /** By name. The top level has the empty name. */
+  readonly tables = new Map<string, Table>([['', { values: new Map() }]]);
+  /** The content of the generated files, by name. */
+  readonly files = new Map<string, Buffer>();
+
+  table(name: string): Table {
+    const table = this.tables.get(name) ?? { values: new Map() };
+    this.tables.set(name, table);
+    return table;
+  }
+
+  /** Sets a dotted key, unless the value is undefined. */
+  set(key: string, value: Value | undefined): void {
+    const dot = key.lastIndexOf('.');
+    if (value !== undefined) this.table(key.slice(0, Math.max(dot, 0))).values.set(key.slice(dot + 1), value);
+  }
+
+  addFile(path: string, content: Buffer): GeneratedFile {
+    for (let count = 1; ; count++) {
+      const name = count === 1 ? basename(path) : `${count}-${basename(path)}`;
+      if (this.files.get(name)?.equals(content) === false) continue;
+      this.files.set(name, content);
+      return { name };
+    }
+  }
+
+  /** `directory` holds the generated files. */
+  toToml(directory: string, tables: Iterable<string> = this.tables.keys()): string {
+    return Array.from(tables, (name) => {
+      const { values, disabledBecause } = this.table(name);
+      const lines = [
+        ...(name === '' ? [] : [`[${name}]`]),
+        ...Array.from(values, ([key, value]) => `${key} = ${format(value, directory)}`),
+      ].join('\n');
+      return disabledBecause === undefined
+        ? `${lines}\n`
+        : `# Disabled: ${printable(disabledBecause)}\n${lines.replace(/(?<=^|\n)/g, '# ')}\n`;
+    }).join('\n');
+  }
+}
+
+function format(value: Value, directory: string): string {
+  if (typeof value === 'string') {
+    // A JSON string is a valid TOML string once DEL is escaped. A literal string keeps quotes readable.
+    return /^[^'\p{Cc}]*$/u.test(value) && /["\\]/.test(value) ? `'${value}'` : printable(JSON.stringify(value));
+  }
+  if (typeof value !== 'object') return String(value);
+  if ('name' in value) return format(join(directory, value.name), directory);
+  const items = value.map((item) => format(item, directory));
+  return items.length < 2 ? `[${items.join('')}]` : `[\n${items.map((item) => `  ${item},\n`).join('')}]`;
+}

@@ -1,0 +1,126 @@
+// Finds and reads Mosquitto's files. If Mosquitto ran in a container, its paths do not exist on this machine.
+
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
+import type { MosquittoFile, MosquittoLine } from '@robustmq/bridges';
+import { RuntimeError } from '@robustmq/node-runtime';
+import { MiB } from '@robustmq/stdx/byte-size';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { decodeText } from '@robustmq/stdx/text-file';
+import type { Report } from './report.js';
+
+const FILE_BYTES_MAX = 256 * MiB;
+/** The directories into which containers mount the directory of mosquitto.conf. */
+const CONFIG_DIRECTORY = /^\/(?:(?:mosquitto|mqtt)\/config|etc\/mosquitto)(?:\/|$)/;
+const CONTAINER_ROOT = /^\/(?:mosquitto|mqtt)\//;
+
+export class SourceFiles {
+  readonly #conf: string;
+  readonly #report: Report;
+  readonly #mappings: readonly (readonly [from: string, to: string])[];
+
+  /** `mappings` are the values of `--map`. Errors: USAGE. */
+  constructor(conf: string, mappings: readonly string[], report: Report) {
+    this.#conf = resolve(conf);
+    this.#report = report;
+    this.#mappings = mappings.map(parseMapping).sort(([a], [b]) => b.length - a.length);
+  }
+
+  /** Reads mosquitto.conf, with the lines of included files at the position of their `include_dir`. Errors: USAGE. */
+  async readConf(): Promise<{ readonly files: MosquittoFile[]; readonly lines: MosquittoLine[] }> {
+    const { mosquittoLines } = await import('@robustmq/bridges');
+    const files: MosquittoFile[] = [];
+    const read = (name: string): MosquittoLine[] => {
+      const file = { name, text: readText(name) };
+      files.push(file);
+      return mosquittoLines(file);
+    };
+    try {
+      // Mosquitto ignores include_dir in an included file.
+      const lines = read(this.#conf).flatMap((line) =>
+        line.option === 'include_dir' ? (this.use(line, confFilesIn) ?? []).flatMap(read) : [line],
+      );
+      return { files, lines };
+    } catch (error) {
+      throw new RuntimeError('USAGE', `${this.#conf} cannot be imported: ${errorMessage(error)}`, { cause: error });
+    }
+  }
+
+  /** Calls `read` with the local path of the file that a line names. Reports an error if that fails. */
+  use<Value>(line: MosquittoLine, read: (path: string) => Value): Value | undefined {
+    try {
+      const path = this.locate(line, line.value);
+      if (path !== undefined) return read(path);
+      this.#report.add('errors', `${line.option}: ${notFound(line.value)}`, line);
+    } catch (error) {
+      this.#report.add('errors', `${line.option}: ${errorMessage(error)}`, line);
+    }
+    return undefined;
+  }
+
+  /** Returns the local path, or undefined if there is none. Throws the system error if access is denied. */
+  locate(line: MosquittoLine, written: string): string | undefined {
+    const path = written === '' ? undefined : this.#candidates(written).find(exists);
+    if (path !== undefined && path !== resolve(written))
+      this.#report.add('differs', `${written} is read from ${path}`, line);
+    return path;
+  }
+
+  #candidates(written: string): string[] {
+    const path = written.replace(/^"(.*)"$/, '$1');
+    const slashed = path.replaceAll('\\', '/');
+    const mapping = this.#mappings.find(([from]) => `${slashed}/`.startsWith(`${from}/`));
+    if (mapping !== undefined) return [join(mapping[1], slashed.slice(mapping[0].length))];
+    const directory = dirname(this.#conf);
+    const local = [resolve(path)];
+    if (!isAbsolute(path)) return [...local, resolve(directory, slashed), resolve(directory, '..', slashed)];
+    if (CONFIG_DIRECTORY.test(path)) return [...local, join(directory, path.replace(CONFIG_DIRECTORY, ''))];
+    if (!CONTAINER_ROOT.test(path)) return local;
+    const rest = path.replace(CONTAINER_ROOT, '');
+    const isConfigDirectory = /^conf(?:ig)?$/.test(basename(directory));
+    return [...local, ...(isConfigDirectory ? [join(directory, '..', rest)] : []), join(directory, rest)];
+  }
+}
+
+export const notFound = (path: string): string =>
+  `${path} does not exist. If it is a path in a container, add --map CONTAINER_PATH=LOCAL_PATH`;
+
+function parseMapping(mapping: string): readonly [string, string] {
+  const [, from, to] = /^([^=]+)=(.+)$/.exec(mapping) ?? [];
+  if (from === undefined || to === undefined)
+    throw new RuntimeError('USAGE', `--map ${mapping} must have the form /mosquitto/data=/srv/mosquitto/data`);
+  return [from.replaceAll('\\', '/').replace(/\/+$/, ''), resolve(to)];
+}
+
+function exists(path: string): boolean {
+  try {
+    return statSync(path, { throwIfNoEntry: false }) !== undefined;
+  } catch (error) {
+    if (error instanceof Object && 'code' in error && error.code === 'ENOTDIR') return false;
+    throw error;
+  }
+}
+
+/** Mosquitto compares names character by character, ignoring case first: A, a, B, b. */
+function confFilesIn(directory: string): string[] {
+  const keyOf = (name: string): Buffer => Buffer.from(name.replace(/./g, (one) => one.toUpperCase() + one));
+  return readdirSync(directory)
+    .filter((name) => /.\.conf$/.test(name))
+    .sort((a, b) => keyOf(a).compare(keyOf(b)))
+    .map((name) => join(directory, name));
+}
+
+export function readBytes(path: string): Buffer {
+  const stats = statSync(path);
+  if (!stats.isFile()) throw new RuntimeError('CONFIG_INVALID', `${path} is not a file`);
+  if (stats.size > FILE_BYTES_MAX)
+    throw new RuntimeError('CONFIG_INVALID', `${path} is larger than ${FILE_BYTES_MAX / MiB} MiB`);
+  return readFileSync(path);
+}
+
+/** Reads a text file. As in Mosquitto, comments may be in any encoding. */
+export function readText(path: string): string {
+  const bytes = readBytes(path);
+  if (bytes.includes(0)) return decodeText(bytes, path); // UTF-16
+  return decodeText(Buffer.from(bytes.toString('latin1').replace(/^[ \t]*#.*/gm, '#'), 'latin1'), path);
+}
