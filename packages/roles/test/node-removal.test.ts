@@ -9,7 +9,7 @@ import { META_SERVICES, type MetaService, startMeta } from '@robustmq/meta-raft'
 import { Health, type LoadedConfig, loadConfig, startRpcServer } from '@robustmq/node-runtime';
 import type { NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
 import { removeNode } from '../src/cli/recovery/remove-node.js';
-import { awaitSafeStop } from '../src/cli/safe-stop.js';
+import { whenSafe } from '../src/cli/safe-stop.js';
 
 const opened: (() => unknown)[] = [];
 let meta: MetaService;
@@ -32,7 +32,7 @@ beforeAll(async () => {
   opened.push(() => meta.close());
 }, 60_000);
 beforeEach(async () => {
-  for (const prefix of ['journal/', 'nodes/']) await meta.client.delete({ prefix });
+  for (const prefix of ['journal/', 'nodes/', 'stopping-node']) await meta.client.delete({ prefix });
 });
 afterAll(async () => {
   for (const close of opened.reverse()) await close();
@@ -59,11 +59,30 @@ const interruptAt = (waiting: RegExp) => (line: string) => {
 };
 
 describe('stop --when-safe', () => {
-  const stop = () => awaitSafeStop(loaded, interruptAt(/^waiting/));
+  const stop = () => whenSafe(loaded, interruptAt(/^waiting/), async () => 'stopped');
 
   it('proceeds when every shard has all of its replicas', async () => {
     await journal({ live: [1, 2, 3], shards: [[1], [1, 2, 3]] });
-    await expect(stop()).resolves.toBeUndefined();
+    await expect(stop()).resolves.toBe('stopped');
+  });
+
+  it('lets only one of three nodes that ask at the same time stop', async () => {
+    await journal({ live: [1, 2, 3], shards: [[1, 2, 3]] });
+    const outcomes = await Promise.all([1, 2, 3].map(() => stop().catch((error: Error) => error.message)));
+    const waiting = expect.stringContaining('waiting: another node is stopping');
+    expect(outcomes.sort()).toEqual(['stopped', waiting, waiting]);
+  });
+
+  it('lets the next node stop only after the lease of the previous one has expired', async () => {
+    await journal({ live: [1, 2, 3], shards: [[1, 2, 3]] });
+    await stop();
+    await expect(stop()).rejects.toThrow('another node is stopping');
+    await meta.client.revokeLease((await meta.client.get('stopping-node'))?.lease ?? '');
+    await expect(stop()).resolves.toBe('stopped');
+  });
+
+  it('takes no lock on a single node', async () => {
+    expect([await stop(), await stop()]).toEqual(['stopped', 'stopped']);
   });
 
   it('waits while a replica is on a node that is offline', async () => {

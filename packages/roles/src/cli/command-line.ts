@@ -155,8 +155,8 @@ function serverCommands(
       ],
       run: async (flags) => {
         const loaded = loadToFind(app, context, flags);
-        if (flags.whenSafe) await (await import('./safe-stop.js')).awaitSafeStop(loaded, print);
-        return stopNode(loaded, print);
+        const stop = () => stopNode(loaded, print);
+        return flags.whenSafe ? (await import('./safe-stop.js')).whenSafe(loaded, print, stop) : stop();
       },
     }),
     command({
