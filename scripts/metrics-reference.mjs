@@ -154,7 +154,7 @@ const sectionOf = (name) =>
 function metricsIn(source) {
   const named = [...source.matchAll(REGISTERED)].map((match) => {
     const name = match[1].replace(/^.*\}/, 'meta_wal');
-    const isHistogram = /\bhistogram\((\{\s*name: )?$/.test(source.slice(0, match.index));
+    const isHistogram = /\bhistogram\(\s*(\{\s*name: )?$/.test(source.slice(0, match.index));
     const type = name.endsWith('_total') ? 'counter' : isHistogram ? 'histogram' : 'gauge';
     return { name, type, help: match[2] };
   });
