@@ -48,11 +48,12 @@ export interface BrokerEvent extends EventFields {
   readonly count: number;
 }
 
+/** Its times count from the start of the log, because V8 stores small integers without a heap allocation. */
 type MutableEvent = { -readonly [Field in keyof BrokerEvent]: BrokerEvent[Field] };
 
 interface Ring {
-  /** Oldest first, starting at `head`. */
-  events: MutableEvent[];
+  /** Oldest first, starting at `head`. The slots of evicted events are cleared. */
+  events: (MutableEvent | undefined)[];
   head: number;
   bytes: number;
   /** The latest `lastMs` of any evicted event. */
@@ -97,7 +98,7 @@ export class EventLog {
   add(kind: EventKind, fields: EventFields, count = 1): void {
     if (this.traces.isOn) this.#trace(kind, fields);
     const ring = this.#ringOf(kind);
-    const nowMs = this.#time.now();
+    const nowMs = Math.round(this.#time.now() - this.#startMs);
     const client = truncate(fields.client);
     const latest = ring.latest.get(client);
     const known = latest === undefined || isAlike(latest, fields) ? latest : replaceLatest(ring, latest, fields);
@@ -134,7 +135,7 @@ export class EventLog {
    */
   completeSinceMs(kind?: EventKind): number {
     const discarded = Array.from(this.#rings, ([one, ring]) => ((kind ?? one) === one ? ring.discardedMs : 0));
-    return Math.max(this.#startMs, ...discarded) - this.#time.behindMs();
+    return this.#originMs() + Math.max(0, ...discarded);
   }
 
   #largest(first: Ring): Ring {
@@ -152,16 +153,22 @@ export class EventLog {
   /** Returns the matching events, newest first. */
   find({ client, topic, kind, limit, beforeMs = Number.POSITIVE_INFINITY, sinceMs = 0 }: EventQuery): BrokerEvent[] {
     const found = new TopK<BrokerEvent>(limit, newestFirst);
-    const behindMs = this.#time.behindMs();
+    const originMs = this.#originMs();
     for (const [one, ring] of this.#rings) {
       if (kind !== undefined && one !== kind) continue;
       for (const event of ring.events.slice(ring.head).reverse()) {
-        const isMeant = (client === undefined || event.client === client) && matchesTopic(event, topic);
-        const lastMs = event.lastMs - behindMs;
-        if (isMeant && lastMs < beforeMs && lastMs >= sinceMs) found.offer(event);
+        assert(event, 'only slots before the head are cleared');
+        const matches = (client === undefined || event.client === client) && matchesTopic(event, topic);
+        const lastMs = originMs + event.lastMs;
+        if (matches && lastMs < beforeMs && lastMs >= sinceMs) found.offer(event);
       }
     }
-    return found.items.map((event) => ({ ...event, lastMs: event.lastMs - behindMs, atMs: event.atMs - behindMs }));
+    return found.items.map((event) => ({ ...event, lastMs: originMs + event.lastMs, atMs: originMs + event.atMs }));
+  }
+
+  /** Returns the start of the log by the current wall clock. */
+  #originMs(): number {
+    return this.#startMs - this.#time.behindMs();
   }
 
   #ringOf(kind: EventKind): Ring {
@@ -176,7 +183,7 @@ export class EventLog {
   #evictOldest(ring: Ring): void {
     const oldest = ring.events[ring.head];
     assert(oldest, 'a ring that is too full has an event');
-    ring.head++;
+    ring.events[ring.head++] = undefined;
     ring.bytes -= bytesOf(oldest);
     ring.discardedMs = Math.max(ring.discardedMs, oldest.lastMs);
     this.#bytes -= bytesOf(oldest);

@@ -114,5 +114,6 @@ export function scopeOf(address: string): PeerAddress['scope'] {
 
 /** Formats the address with its port, which distinguishes connections from the same machine. */
 export function addressOf({ address, port }: Pick<PeerAddress, 'address' | 'port'>): string {
-  return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
+  // The event log retains the result. join() creates one string, where a template creates a tree of four.
+  return [address.includes(':') ? `[${address}]` : address, port].join(':');
 }
