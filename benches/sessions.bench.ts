@@ -32,7 +32,7 @@ interface Trial {
   readonly sizes: typeof FULL;
   readonly record: (row: keyof typeof ROWS, value: number) => void;
   idleSinceMs: number;
-  baselineMib: number;
+  emptyMib: number;
 }
 
 export async function run({ quick, rounds }: BenchContext): Promise<Report> {
@@ -44,9 +44,9 @@ export async function run({ quick, rounds }: BenchContext): Promise<Report> {
     const broker = await attempt(`${kind.name}, startup`, () => Broker.start(kind));
     if (broker === undefined) continue;
     const record = samples.recorder(kind.name, round);
-    trials.add({ name: kind.name, broker, sizes, record, idleSinceMs: performance.now(), baselineMib: 0 });
+    trials.add({ name: kind.name, broker, sizes, record, idleSinceMs: performance.now(), emptyMib: 0 });
   }
-  for (const phase of [measureIdle, warmUp, measureCreation, measureSessionMemory, measureReturn])
+  for (const phase of [measureIdle, measureCreation, measureSessionMemory, measureReturn])
     for (const trial of trials) {
       const succeeded = await attempt(`${trial.name}, ${phase.name}`, () => phase(trial).then(() => true));
       if (succeeded) continue;
@@ -67,23 +67,24 @@ async function createSessions(trial: Trial, prefix: string, count: number): Prom
 }
 
 async function measureIdle(trial: Trial): Promise<void> {
-  trial.record('idle', await idleMib(trial));
-}
-
-/** Keeps compiled code and other one-time allocations out of the memory per session. */
-function warmUp(trial: Trial): Promise<void> {
-  return createSessions(trial, 'warmup', trial.sizes.warmupSessions);
+  trial.emptyMib = await idleMib(trial);
+  trial.record('idle', trial.emptyMib);
 }
 
 async function measureCreation(trial: Trial): Promise<void> {
   const { broker, sizes, record } = trial;
-  trial.baselineMib = await idleMib(trial);
+  await createSessions(trial, 'warmup', sizes.warmupSessions); // keeps the compiler's work out of the figure
   const cpuUs = await cpuMicroseconds(broker.process, () => createSessions(trial, 'session', sizes.sessions));
   record('create', cpuUs / sizes.sessions);
 }
 
+/**
+ * The baseline is the empty server, so the figure includes one-time allocations. A baseline taken after the warm-up
+ * contains 0 to 10 MiB of uncollected garbage, and more garbage would give a better figure.
+ */
 async function measureSessionMemory(trial: Trial): Promise<void> {
-  trial.record('memory', (((await idleMib(trial)) - trial.baselineMib) * 1024) / trial.sizes.sessions);
+  const { warmupSessions, sessions } = trial.sizes;
+  trial.record('memory', (((await idleMib(trial)) - trial.emptyMib) * 1024) / (warmupSessions + sessions));
 }
 
 async function measureReturn(trial: Trial): Promise<void> {
