@@ -38,56 +38,61 @@ const SECTIONS = [
 /** What a reader needs to know beyond the sentence that `/metrics` itself has: it stands in the place of that sentence. */
 const EXPLAINED = {
   mqtt_connections_rejected_total:
-    'Connections that were closed before CONNECT: too many, or too fast ([limits](limits.md)).',
+    'Connections closed before CONNECT because of the connection limit or the connection rate limit ' +
+    '([limits](limits.md)).',
   mqtt_protocol_faults_total:
-    'How often clients broke a [rule that may only warn](limits.md#rules-that-may-only-warn), by `check` and `outcome` (`served`, `refused`).',
-  mqtt_connect_refused_total:
-    'CONNECT packets refused, by `reason_code` of MQTT 5 (`0x87`), also for clients of MQTT 3.',
+    'Violations of [rules that may only warn](limits.md#rules-that-may-only-warn), by `check` and `outcome` ' +
+    '(`served`, `refused`).',
+  mqtt_connect_refused_total: 'CONNECT packets refused, by MQTT 5 `reason_code` (`0x87`), including MQTT 3 clients.',
   mqtt_disconnects_total:
-    'Connections that ended, by `kind`: `disconnect` (the client said so), `client-lost` (it vanished), `client-fault` (it broke the ' +
-    'protocol or was silent too long), `refused`, `server` (takeover, shut-down, a client that does not read).',
-  mqtt_sessions: 'Sessions that this node knows, with and without a connection.',
+    'Closed connections, by `kind`: `disconnect` (the client sent DISCONNECT), `client-lost` (the connection was ' +
+    'lost), `client-fault` (protocol violation or timeout), `refused`, `server` (takeover, shutdown, slow ' +
+    'consumer).',
+  mqtt_sessions: 'Sessions on this node, online and offline.',
   mqtt_retained_bytes: 'Topics and payloads of retained messages.',
   mqtt_waiting_bytes:
-    'Memory for messages on their way, by `place`: `sockets` (unread by clients, beyond what the kernel holds), `queues` (equal to ' +
-    '`mqtt_queued_bytes`), `packets` (room for packets above 1 MiB that are being read).',
+    'Memory used by messages in transit, by `place`: `sockets` (unsent output beyond the kernel buffers), `queues` ' +
+    '(equal to `mqtt_queued_bytes`), `packets` (reserved for incoming packets above 1 MiB).',
   mqtt_reads_postponed_total:
-    'Times a client had sent more than its part of a turn of the event loop, and waited for the next turn.',
-  mqtt_queued_bytes:
-    'Messages that wait in memory for clients without a persistent session, in all queues of the node.',
+    'Times a client exceeded its read quota for one event-loop iteration and had to wait for the next one.',
+  mqtt_queued_bytes: 'Bytes queued in memory on this node for clients without a persistent session.',
   mqtt_publishers_held_total:
-    'Times the server read nothing from a publisher for a while, by `reason`: `storage` (too much waits to be stored), `queues` (too much ' +
-    'waits for all subscribers together), `subscriber` (the queue of one subscriber is nearly full), `elsewhere` (the queue of a subscriber ' +
-    'at another node is), `brokers` (another node takes less than comes).',
+    'Times a publisher was paused by backpressure, by `reason`: `storage` (too many pending writes), `queues` (the ' +
+    'node queue limit is nearly reached), `subscriber` (one subscriber queue is nearly full), `elsewhere` (a ' +
+    'subscriber queue on another node is nearly full), `brokers` (a peer broker is lagging).',
   mqtt_losses_unconfirmed:
-    'Damaged ranges of messages, and sessions that cannot be read, until `robust-server losses confirm`.',
-  mqtt_messages_replayed_total: 'Messages sent because of a replay: history, and what followed.',
-  mqtt_delayed_messages: 'Messages to `$delayed/` that wait for their time.',
-  mqtt_delayed_bytes: 'Storage that delayed messages take.',
+    'Damaged message ranges and unreadable sessions that have not been confirmed with `robust-server losses ' +
+    'confirm`.',
+  mqtt_messages_replayed_total: 'Messages sent by replay subscriptions, both historical and live.',
+  mqtt_delayed_messages: 'Pending `$delayed/` messages.',
+  mqtt_delayed_bytes: 'Stored bytes of pending delayed messages.',
   mqtt_messages_stored_total:
-    'Messages appended to storage: only those that a persistent session, a stream or a retained topic wants.',
+    'Messages appended to storage. A message is stored only for a persistent session, a stream or a retained topic.',
   mqtt_messages_dropped_total:
-    'Messages that did not reach a session they matched, by `reason`: `congested` (QoS 0, beyond what is queued for a burst), ' +
-    "`queueFull`, `tooLarge` (for the client's maximum packet size), `expired`, `hook` (an embedding program said so), `revoked` (the " +
-    'client lost the right to read them, or to publish a will or a delayed message).',
+    'Messages that did not reach a matching session, by `reason`: `congested` (QoS 0 beyond the burst queue), ' +
+    '`queueFull`, `tooLarge` (above the maximum packet size of the client), `expired`, `hook` (dropped by an ' +
+    'application hook), `revoked` (the client lost permission to read them, or to publish a will or a delayed ' +
+    'message).',
   mqtt_limits_reached_total: 'How often a [limit](limits.md) was reached, by `limit`.',
   mqtt_enhanced_logins_total:
-    'Conversations of enhanced authentication, by `outcome`: `accepted`, `refused`, `renewed` (on an open connection).',
-  mqtt_redirects_total: 'Clients sent to another server, by `kind`: `now` (0x9C), `always` (0x9D).',
-  mqtt_bans: 'Bans that this node knows, also those that are over and not yet removed.',
+    'Enhanced authentication exchanges, by `outcome`: `accepted`, `refused`, `renewed` (re-authentication).',
+  mqtt_redirects_total: 'Clients redirected to another server, by `kind`: `now` (0x9C), `always` (0x9D).',
+  mqtt_bans: 'Bans known to this node, including expired bans that are not yet removed.',
   mqtt_banned_total: 'Clients refused or disconnected because of a ban, by `kind`: `client`, `user`, `address`.',
-  mqtt_flapping_bans_total: 'Client ids banned because their connections ended too often (`mqtt.flapping`).',
+  mqtt_flapping_bans_total: 'Client ids banned for disconnecting too often (`mqtt.flapping`).',
   mqtt_http_authorizer_answers_total:
-    'Questions to `mqtt.acl.http.url`, by `outcome`: `allow`, `deny`, `failed` (no answer, or another form), `busy` (too many waited).',
-  mqtt_cluster_heard:
-    'By `peer`: 1 while this broker hears the other one, 0 when the other one has been silent for 2 seconds.',
+    'Requests to `mqtt.acl.http.url`, by `outcome`: `allow`, `deny`, `failed` (no response, or an invalid one), ' +
+    '`busy` (the queue was full).',
+  mqtt_cluster_heard: 'By `peer`: 1 while the peer is reachable, 0 after it has not responded for 2 seconds.',
   mqtt_cluster_unconfirmed_bytes:
     'By `peer`: bytes sent and not confirmed yet, at most `mqtt.cluster.max_unconfirmed_bytes`.',
-  mqtt_cluster_messages_sent_total: 'Messages sent to other brokers, counted once for each broker.',
+  mqtt_cluster_messages_sent_total: 'Messages sent to peer brokers, counted once per peer.',
   mqtt_cluster_sessions_total:
-    'Sessions that changed their broker, by `how`: `given` and `taken` where a client connected elsewhere, `adopted` from a broker that had ended.',
+    'Sessions migrated between brokers, by `how`: `given` and `taken` when a client connects to another node, ' +
+    '`adopted` from a stopped broker.',
   mqtt_cluster_waiting:
-    'Answers to clients that wait for other brokers now, by `for`: `messages` (PUBACK and PUBREC), `filters` (SUBACK), `sessions` (CONNACK).',
+    'Responses to clients that are waiting for peer brokers, by `for`: `messages` (PUBACK and PUBREC), `filters` ' +
+    '(SUBACK), `sessions` (CONNACK).',
   meta_raft_dropped_messages_total:
     'Incoming peer messages that were dropped: too many at once, or entries for a full disk.',
   meta_proposals_total: 'Writes, by `outcome`: `applied`, `rejected`, `failed`.',

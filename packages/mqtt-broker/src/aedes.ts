@@ -90,7 +90,7 @@ export class Aedes extends BrokerAedes<Broker> {
   }
 
   #onRemoved(error: unknown): void {
-    const text = 'the cluster has removed this program because it did not respond, so it closes: start it again';
+    const text = 'the cluster removed this broker because it did not respond, so it is closing: restart it';
     this.#logger.error({ error: errorMessage(error) }, text);
     this.close();
   }

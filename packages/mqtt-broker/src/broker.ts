@@ -221,7 +221,7 @@ export class Broker implements AsyncDisposable {
   }
 
   get connectionCount(): number {
-    assert(this.#refusing <= this.#connections.size, 'who is turned away is connected until it has heard so');
+    assert(this.#refusing <= this.#connections.size, 'refused clients must be counted as connections');
     return this.#connections.size - this.#refusing;
   }
 
@@ -270,7 +270,7 @@ export class Broker implements AsyncDisposable {
    */
   attachWebSocket(server: WebServer, options: AttachOptions = {}): () => void {
     if (this.#state === 'closing' || this.#state === 'closed')
-      throw new MqttError('ENGINE_CLOSED', 'attachWebSocket() after close(): this broker has ended');
+      throw new MqttError('ENGINE_CLOSED', 'attachWebSocket() after close(): this broker is closed');
     const { reached, clock } = this.#connectionDeps;
     const refusals = refusalLog(this.#connectionDeps.refusals, reached);
     const accept = (transport: ClientTransport) => this.accept(transport);
@@ -302,7 +302,7 @@ export class Broker implements AsyncDisposable {
       return;
     }
     if (load !== undefined) load.open++;
-    assert(load === undefined || load.open <= load.connectionsMax, 'a listener has no more clients than it may');
+    assert(load === undefined || load.open <= load.connectionsMax, 'a listener must stay within its connection limit');
     this.#start(new Connection(transport, this.#connectionDeps, { onClosed }));
   }
 
@@ -324,7 +324,7 @@ export class Broker implements AsyncDisposable {
       if (!isRedirect(redirect))
         throw new MqttError(
           'INVALID_OPTION',
-          `redirectClients() was told to send ${connection.clientId} to what is no server: undefined lets it stay, and { kind: 'now', serverReference: 'broker-2:8883' } sends it there`,
+          `redirectClients() got an invalid redirect for ${connection.clientId}: return undefined to keep the client, or { kind: 'now', serverReference: 'broker-2:8883' } to redirect it`,
         );
       connection.redirect(redirect);
       sent++;
@@ -371,7 +371,7 @@ export class Broker implements AsyncDisposable {
 
   async #reopenListeners(): Promise<void> {
     const opened = new Map<number, Listener>();
-    assert(this.#listeners.length === this.#options.listeners.length, 'listeners stand in the order of the options');
+    assert(this.#listeners.length === this.#options.listeners.length, 'each listener option must have one listener');
     try {
       for (const [i, listener] of this.#options.listeners.entries()) {
         const before = this.#listeners[i];
@@ -503,7 +503,7 @@ export class Broker implements AsyncDisposable {
     const { logger } = this.#connectionDeps;
     const onAbort = (): void => {
       this.close().catch((error: unknown) => {
-        logger.error({ error: errorMessage(error) }, 'the broker could not close in order');
+        logger.error({ error: errorMessage(error) }, 'the broker could not shut down gracefully');
       });
     };
     if (signal.aborted) {
@@ -533,8 +533,8 @@ export class Broker implements AsyncDisposable {
     this.#sockets.close();
     await Promise.all(listeners);
     this.#aedes?.onBrokerClosed();
-    assert(this.#connections.size === 0, 'a broker that has closed serves nobody');
-    assert(this.#refusing === 0, 'who was turned away has gone with the others');
+    assert(this.#connections.size === 0, 'a closed broker must have no connections');
+    assert(this.#refusing === 0, 'a closed broker must have no refused clients');
     this.#connectionDeps.wheel.close();
     this.#connectionDeps.turn.waiting.close();
     this.#connectionDeps.packets.close();
@@ -550,7 +550,7 @@ export class Broker implements AsyncDisposable {
     };
     const onClosed = (connection: Connection): void => {
       load.open--;
-      assert(load.open >= 0, 'a connection closes once');
+      assert(load.open >= 0, 'the connection count must not be negative');
       this.#forget(connection);
     };
     const { clock, logger, refusals, limits, reached } = this.#connectionDeps;
@@ -586,7 +586,7 @@ export class Broker implements AsyncDisposable {
     this.#refusing++;
     const onClosed = (connection: Connection): void => {
       this.#refusing--;
-      assert(this.#refusing >= 0, 'who is turned away leaves once');
+      assert(this.#refusing >= 0, 'the refusal count must not be negative');
       this.#forget(connection);
     };
     this.#start(new Connection(transport, this.#connectionDeps, { onClosed, limitRefusal: turnedAway }));

@@ -55,7 +55,7 @@ function checkStorages(given: NonNullable<BrokerOptions['engine']>, storages: re
   ];
   const unknown = named.find((name) => !storages.includes(name));
   if (unknown === undefined) return;
-  const known = storages.length === 0 ? 'there is none beside the default one' : `there are ${storages.join(', ')}`;
+  const known = storages.length === 0 ? 'only the default storage exists' : `there are ${storages.join(', ')}`;
   throw new MqttError('INVALID_OPTION', `a stream or a storage rule names the storage "${unknown}": ${known}`);
 }
 

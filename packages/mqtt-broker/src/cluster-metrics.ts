@@ -16,31 +16,31 @@ export function registerClusterMetrics(metrics: MetricsRegistry, numbers: () => 
     samples((found) => Object.entries(read(found)).map(([name, value]) => ({ labels: { [label]: name }, value })));
 
   metrics.gauge(
-    { name: 'mqtt_cluster_brokers', help: 'Brokers that serve together, this one included.' },
+    { name: 'mqtt_cluster_brokers', help: 'Brokers in the cluster, including this one.' },
     alone(({ peers }) => peers.length + 1),
   );
   metrics.gauge(
-    { name: 'mqtt_cluster_heard', help: 'By peer, whether this broker hears the other one.' },
+    { name: 'mqtt_cluster_heard', help: 'Whether the peer is reachable from this broker, by peer.' },
     byPeer(({ isHeard }) => (isHeard ? 1 : 0)),
   );
   metrics.gauge(
-    { name: 'mqtt_cluster_unconfirmed_bytes', help: 'By peer, what was sent and not confirmed yet.' },
+    { name: 'mqtt_cluster_unconfirmed_bytes', help: 'Bytes sent and not yet confirmed, by peer.' },
     byPeer(({ unconfirmedBytes }) => unconfirmedBytes),
   );
   metrics.counter(
-    { name: 'mqtt_cluster_messages_sent_total', help: 'Messages sent to other brokers.' },
+    { name: 'mqtt_cluster_messages_sent_total', help: 'Messages sent to peer brokers.' },
     alone(({ messagesSent }) => messagesSent),
   );
   metrics.counter(
-    { name: 'mqtt_cluster_messages_received_total', help: 'Messages that came from other brokers.' },
+    { name: 'mqtt_cluster_messages_received_total', help: 'Messages received from peer brokers.' },
     alone(({ messagesReceived }) => messagesReceived),
   );
   metrics.counter(
-    { name: 'mqtt_cluster_sessions_total', help: 'Sessions that went from one broker to another, by how.' },
+    { name: 'mqtt_cluster_sessions_total', help: 'Sessions migrated between brokers, by kind of migration.' },
     by('how', ({ sessions }) => sessions),
   );
   metrics.gauge(
-    { name: 'mqtt_cluster_waiting', help: 'Answers to clients that wait for other brokers, by what for.' },
+    { name: 'mqtt_cluster_waiting', help: 'Responses to clients that are waiting for peer brokers, by cause.' },
     by('for', ({ waiting }) => waiting),
   );
 }

@@ -32,7 +32,7 @@ export async function createBroker(given: CreateBrokerOptions = {}): Promise<Bro
   if (directory !== undefined && (typeof directory !== 'string' || directory === ''))
     throw new MqttError(
       'INVALID_OPTION',
-      `directory is ${JSON.stringify(directory)}: a path such as ./mqtt-data is legal`,
+      `directory is ${JSON.stringify(directory)}: expected a path such as ./mqtt-data`,
     );
   const { listeners: named } = resolveBrokerOptions(others); // validate before opening anything
   if (host !== undefined && port === undefined)

@@ -42,7 +42,7 @@ const STEP_MS = 50;
  * because peers briefly appear unreachable after this process stalls, however long the stall was.
  */
 const UNREACHABLE_STEPS_MAX = 50;
-assert(PER_SECOND_MIN * STEP_MS >= 1000, 'in each step at least one client goes');
+assert(PER_SECOND_MIN * STEP_MS >= 1000, 'each step must disconnect at least one client');
 
 /** The next step: disconnect clients, pause, or stop. */
 type Step = 'go' | 'wait' | 'end';

@@ -57,7 +57,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
     this.#logger = deps.logger;
     this.#durability = deps.durability;
     this.#refusals = new CountingLog(deps.clock, (call, fields) =>
-      deps.logger.warn(fields, `${call} was called with what no client could send, so nobody hears of it`),
+      deps.logger.warn(fields, `${call} was called with an invalid argument and has no effect`),
     );
   }
 
@@ -85,7 +85,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
       const isClosed = error instanceof StorageError && error.code === 'CLOSED';
       if (isClosed && this.#durability === 'memory') return; // in-memory state ended with the broker
       const place = `publish() to ${shown(message.topicName)} after close()`;
-      throw new MqttError('ENGINE_CLOSED', `${place}: the message is not kept: ${errorMessage(error)}`, {
+      throw new MqttError('ENGINE_CLOSED', `${place}: the message is not stored: ${errorMessage(error)}`, {
         cause: error,
       });
     }
@@ -94,9 +94,15 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
   subscribe(topicFilter: string, listener: MessageListener, from?: ListenedTo): () => void {
     if (this.#state !== 'open') this.#warnClosed('subscribe()');
     if (typeof listener !== 'function')
-      throw new MqttError('INVALID_OPTION', 'subscribe() takes a topic filter and a function that gets the messages');
+      throw new MqttError(
+        'INVALID_OPTION',
+        'subscribe() takes a topic filter and a function that receives the messages',
+      );
     if (typeof topicFilter !== 'string')
-      throw new MqttError('TOPIC_FILTER_INVALID', `subscribe(${shown(topicFilter)}): a topic filter is text`);
+      throw new MqttError(
+        'TOPIC_FILTER_INVALID',
+        `subscribe(${shown(topicFilter)}): the topic filter must be a string`,
+      );
     const why = whyInvalidFilter(topicFilter, this.#limits);
     if (why === undefined) return this.#engine.subscribe(topicFilter, listener, from);
     this.#refusals.count('subscribe()', { error: `subscribe(${shown(topicFilter)}): ${why}` });
@@ -113,7 +119,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
     if (this.#state === 'closed and said') return;
     this.#state = 'closed and said';
     this.#logger.warn(
-      `${call} was called after close(): no client is connected, and a message is kept only where storage is still open. Stop what calls it before the broker`,
+      `${call} was called after close(): no client is connected, and a message is stored only if storage is still open. Stop the caller before closing the broker`,
     );
   }
 }
@@ -139,18 +145,19 @@ function checkedMessage(message: ProgramMessage, limits: TopicLimits): LocalMess
   const why = whyInvalidName(topicName, limits);
   if (why !== undefined) throw new MqttError('TOPIC_NAME_INVALID', `publish() to ${shown(topicName)}: ${why}`);
   const refused = (text: string) => new MqttError('INVALID_OPTION', `publish() to ${shown(topicName)}: ${text}`);
-  if (qos !== 0 && qos !== 1 && qos !== 2) throw refused(`qos is ${shown(qos)}: 0, 1 or 2 is legal`);
-  if (typeof retain !== 'boolean') throw refused(`retain is ${shown(retain)}: true or false is legal`);
+  if (qos !== 0 && qos !== 1 && qos !== 2) throw refused(`qos is ${shown(qos)}: expected 0, 1 or 2`);
+  if (typeof retain !== 'boolean') throw refused(`retain is ${shown(retain)}: expected true or false`);
   const payload = bytesOf(given);
   if (payload === undefined)
-    throw refused(`payload is ${given === null ? 'null' : typeof given}: text, a Buffer or a Uint8Array is legal`);
+    throw refused(`payload is ${given === null ? 'null' : typeof given}: expected a string, a Buffer or a Uint8Array`);
   if (payload.length > PAYLOAD_BYTES_MAX)
-    throw new MqttError('PACKET_TOO_LARGE', `publish() to ${shown(topicName)}: ${payload.length} bytes fit no packet`);
-  if (seconds !== undefined && !(Number.isSafeInteger(seconds) && seconds >= 0 && seconds <= EXPIRY_SECONDS_MAX))
-    throw refused(
-      `messageExpiryInterval is ${shown(seconds)}: whole seconds from 0 to ${EXPIRY_SECONDS_MAX} are legal`,
+    throw new MqttError(
+      'PACKET_TOO_LARGE',
+      `publish() to ${shown(topicName)}: ${payload.length} bytes exceed the maximum packet size`,
     );
-  if (!canBeSent(properties)) throw refused('properties hold what no client could send');
+  if (seconds !== undefined && !(Number.isSafeInteger(seconds) && seconds >= 0 && seconds <= EXPIRY_SECONDS_MAX))
+    throw refused(`messageExpiryInterval is ${shown(seconds)}: expected whole seconds from 0 to ${EXPIRY_SECONDS_MAX}`);
+  if (!canBeSent(properties)) throw refused('properties contain a value that is invalid in MQTT');
   return { topicName, payload, qos, retain, properties, messageExpiryInterval: seconds };
 }
 
@@ -162,7 +169,7 @@ function bytesOf(payload: unknown): Buffer | undefined {
 }
 
 function whyInvalidName(topicName: unknown, limits: TopicLimits): string | undefined {
-  if (typeof topicName !== 'string') return 'a topic name is text';
+  if (typeof topicName !== 'string') return 'the topic name must be a string';
   return checkTopicName(topicName, limits)?.why ?? whyUnwanted(topicName);
 }
 
@@ -174,7 +181,7 @@ function whyInvalidFilter(topicFilter: string, limits: TopicLimits): string | un
 }
 
 const whyUnwanted = (text: string): string | undefined =>
-  UNWANTED.test(text) ? 'it holds a control character, or half of a character' : undefined;
+  UNWANTED.test(text) ? 'it contains a control character or an unpaired surrogate' : undefined;
 
 /** Formats a value for an error message, truncated to 100 characters. */
 function shown(value: unknown): string {

@@ -12,32 +12,38 @@ export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerN
   metrics.gauge({ name: 'mqtt_sessions_online', help: 'Sessions with a connection.' }, () => engine().sessionsOnline);
   metrics.gauge({ name: 'mqtt_subscriptions', help: 'Subscriptions of all sessions.' }, () => engine().subscriptions);
   metrics.gauge({ name: 'mqtt_retained_messages', help: 'Retained messages.' }, () => engine().retainedMessages);
-  metrics.gauge({ name: 'mqtt_retained_bytes', help: 'Their topics and payloads.' }, () => engine().retainedBytes);
   metrics.gauge(
-    { name: 'mqtt_queued_bytes', help: 'What waits in memory for clients without a durable session.' },
+    { name: 'mqtt_retained_bytes', help: 'Bytes of retained messages, including topics.' },
+    () => engine().retainedBytes,
+  );
+  metrics.gauge(
+    { name: 'mqtt_queued_bytes', help: 'Bytes queued in memory for clients without a persistent session.' },
     () => engine().queuedBytes,
   );
-  metrics.gauge({ name: 'mqtt_waiting_bytes', help: 'Memory for messages on their way, by where it is.' }, () => [
+  metrics.gauge({ name: 'mqtt_waiting_bytes', help: 'Memory used by messages in transit, by location.' }, () => [
     { labels: { place: 'sockets' }, value: numbers.turn.waiting.bytes },
     { labels: { place: 'queues' }, value: engine().queuedBytes },
     { labels: { place: 'packets' }, value: numbers.packets.bytes },
   ]);
   metrics.counter(
-    { name: 'mqtt_reads_postponed_total', help: 'Times a client had sent more than its part of a turn.' },
+    {
+      name: 'mqtt_reads_postponed_total',
+      help: 'Times a client exceeded its read quota for one event-loop iteration.',
+    },
     () => numbers.reads.postponed,
   );
   metrics.gauge(
-    { name: 'mqtt_clients_behind', help: 'Clients whose sockets take nothing more at the moment.' },
+    { name: 'mqtt_clients_behind', help: 'Clients whose socket buffers are currently full.' },
     () => numbers.turn.waiting.blockedClients,
   );
   metrics.counter(
-    { name: 'mqtt_publishers_held_total', help: 'Times a publisher was not read from for a while, by why.' },
+    { name: 'mqtt_publishers_held_total', help: 'Times a publisher was paused by backpressure, by cause.' },
     () => Object.entries(engine().publishersHeld).map(([reason, value]) => ({ labels: { reason }, value })),
   );
   metrics.gauge(
     {
       name: 'mqtt_losses_unconfirmed',
-      help: 'Damaged ranges of messages, and sessions that cannot be read, until somebody confirms them.',
+      help: 'Damaged message ranges and unreadable sessions that no operator has confirmed yet.',
     },
     () => engine().lossesUnconfirmed,
   );
@@ -46,11 +52,11 @@ export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerN
     { name: 'mqtt_messages_replayed_total', help: 'Messages sent because of a replay.' },
     () => engine().messagesReplayed,
   );
+  metrics.gauge({ name: 'mqtt_delayed_messages', help: 'Pending delayed messages.' }, () => engine().delayedMessages);
   metrics.gauge(
-    { name: 'mqtt_delayed_messages', help: 'Messages that wait for their time.' },
-    () => engine().delayedMessages,
+    { name: 'mqtt_delayed_bytes', help: 'Stored bytes of pending delayed messages.' },
+    () => engine().delayedBytes,
   );
-  metrics.gauge({ name: 'mqtt_delayed_bytes', help: 'What they take in storage.' }, () => engine().delayedBytes);
   metrics.counter(
     { name: 'mqtt_delayed_fired_total', help: 'Delayed messages that came due and were published.' },
     () => engine().delayedFired,
@@ -70,7 +76,7 @@ export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerN
   metrics.counter(
     {
       name: 'mqtt_messages_dropped_total',
-      help: 'Messages that did not reach a matching session, by reason; revoked counts wills as well.',
+      help: 'Messages that did not reach a matching session, by reason; revoked includes wills.',
     },
     () => Object.entries(engine().messagesDropped).map(([reason, value]) => ({ labels: { reason }, value })),
   );
@@ -80,14 +86,17 @@ function registerConnectionMetrics(metrics: MetricsRegistry, numbers: BrokerNumb
   const { counters, turn } = numbers;
   metrics.gauge({ name: 'mqtt_connections', help: 'Open connections.' }, numbers.connections);
   metrics.counter(
-    { name: 'mqtt_connections_rejected_total', help: 'Clients turned away at the door: too many, or too fast.' },
+    {
+      name: 'mqtt_connections_rejected_total',
+      help: 'Clients refused because of the connection limit or the connection rate limit.',
+    },
     numbers.connectionsRejected,
   );
   metrics.counter({ name: 'mqtt_limits_reached_total', help: 'How often a limit was reached, by limit.' }, () =>
     LIMIT_NAMES.map((limit) => ({ labels: { limit }, value: numbers.limits.countOf(limit) })),
   );
   metrics.counter(
-    { name: 'mqtt_protocol_faults_total', help: 'How often clients broke a rule, by check and by what followed.' },
+    { name: 'mqtt_protocol_faults_total', help: 'Protocol violations by clients, by check and outcome.' },
     () =>
       PROTOCOL_CHECKS.flatMap((check) =>
         (['served', 'refused'] as const).map((outcome) => ({
@@ -103,18 +112,17 @@ function registerConnectionMetrics(metrics: MetricsRegistry, numbers: BrokerNumb
   metrics.counter({ name: 'mqtt_connect_refused_total', help: 'CONNECT packets refused, by MQTT 5 reason code.' }, () =>
     labelled(counters.connectRefused, (code) => ({ reason_code: `0x${code.toString(16).padStart(2, '0')}` })),
   );
-  metrics.counter(
-    { name: 'mqtt_enhanced_logins_total', help: 'Conversations of enhanced authentication, by what came of them.' },
-    () => labelled(counters.enhancedLogins, (outcome) => ({ outcome })),
+  metrics.counter({ name: 'mqtt_enhanced_logins_total', help: 'Enhanced authentication exchanges, by outcome.' }, () =>
+    labelled(counters.enhancedLogins, (outcome) => ({ outcome })),
   );
-  metrics.counter({ name: 'mqtt_redirects_total', help: 'Clients sent to another server, by kind.' }, () =>
+  metrics.counter({ name: 'mqtt_redirects_total', help: 'Clients redirected to another server, by kind.' }, () =>
     labelled(counters.redirected, (kind) => ({ kind })),
   );
-  metrics.counter({ name: 'mqtt_disconnects_total', help: 'Connections that ended, by how.' }, () =>
+  metrics.counter({ name: 'mqtt_disconnects_total', help: 'Closed connections, by cause.' }, () =>
     labelled(counters.disconnected, (kind) => ({ kind })),
   );
   metrics.counter({ name: 'mqtt_bytes_received_total', help: 'Bytes from clients.' }, () => counters.bytesReceived);
-  metrics.counter({ name: 'mqtt_bytes_sent_total', help: 'Bytes handed to sockets.' }, () => turn.bytesWritten);
+  metrics.counter({ name: 'mqtt_bytes_sent_total', help: 'Bytes written to sockets.' }, () => turn.bytesWritten);
   metrics.counter(
     { name: 'mqtt_packets_received_total', help: 'Packets from clients.' },
     () => counters.packetsReceived,

@@ -34,7 +34,7 @@ const TEXT: Kind = { isLegal: (value) => typeof value === 'string', legal: 'text
 const LIST: Kind = { isLegal: Array.isArray, legal: 'a list' };
 const TEXTS: Kind = {
   isLegal: (value) => Array.isArray(value) && value.every((one) => typeof one === 'string'),
-  legal: 'a list of texts',
+  legal: 'a list of strings',
 };
 /** An object with named options. A Map or an array is rejected because its entries would be ignored. */
 const OBJECT: Kind = {
@@ -54,7 +54,7 @@ const having = (...methods: readonly string[]): Kind => ({
 });
 const listOf = ({ isLegal, legal }: Kind): Kind => ({
   isLegal: (value) => Array.isArray(value) && value.every(isLegal),
-  legal: `a list, each ${legal},`,
+  legal: `a list, each ${legal}`,
 });
 const oneOf = (...words: readonly string[]): Kind => ({
   isLegal: (value) => words.some((word) => word === value),
@@ -68,7 +68,7 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   directory: ANY,
   logger: {
     isLegal: (value) => typeof value === 'object' && value !== null,
-    legal: 'console, or a logger of pino,',
+    legal: 'console or a pino logger',
   },
   listeners: LIST,
   auth: OBJECT,
@@ -216,7 +216,7 @@ function checkGroup(group: unknown, { place, kinds, warnings, foreign }: Checked
   if (group === undefined) return {};
   const holder = place === '' ? 'createBroker()' : place;
   if (!OBJECT.isLegal(group))
-    throw new MqttError('INVALID_OPTION', `${holder} has ${describe(group)}: an object with options is legal`);
+    throw new MqttError('INVALID_OPTION', `${holder} has ${describe(group)}: expected an object with options`);
   const values = group as Group; // checked above
   const known = Object.keys(kinds).filter((name) => kinds[name]?.isInternal !== true);
   for (const name in values) {
@@ -226,7 +226,7 @@ function checkGroup(group: unknown, { place, kinds, warnings, foreign }: Checked
     const path = place === '' ? name : `${place}.${name}`;
     if (kind?.isLegal(value)) continue;
     if (kind !== undefined && kind.isInternal !== true)
-      throw new MqttError('INVALID_OPTION', `${path} is ${describe(value)}: ${kind.legal} is legal`);
+      throw new MqttError('INVALID_OPTION', `${path} is ${describe(value)}: expected ${kind.legal}`);
     if (kind !== undefined) foreign.push(path);
     const nearest = nearestKey(name, known);
     const unknown = `${holder} has no option ${name}`;

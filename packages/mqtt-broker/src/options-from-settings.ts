@@ -49,7 +49,7 @@ function optionsOf<Table extends OptionTable>(table: Table, settings: BrokerSett
   for (const [option, { setting }] of Object.entries(table)) {
     if (setting === undefined) continue;
     options[option] = setting.split('.').reduce((at: unknown, name) => Object(at)[name], settings);
-    assert(options[option] !== undefined, 'the configuration has a value for each setting', setting);
+    assert(options[option] !== undefined, 'the configuration must have a value for each setting', setting);
   }
   return options as OptionsOf<Table>; // BrokerSettings guarantees these types
 }

@@ -72,7 +72,7 @@ export function resolveLimits(given: LimitOptions = {}): ResolvedLimits {
   if (bytesPerSecond > 0 && bytesPerSecond < KiB)
     throw new MqttError(
       'INVALID_OPTION',
-      `limits.bytesPerSecond is ${bytesPerSecond}; 0, or a whole number from ${KiB} is needed`,
+      `limits.bytesPerSecond is ${bytesPerSecond}: expected 0, or an integer of at least ${KiB}`,
     );
   return limits;
 }
@@ -85,7 +85,7 @@ export function resolveBrokerOptions(given: BrokerOptions): ResolvedBrokerOption
   const limits = resolveLimits(given.limits);
   const sysIntervalMs = given.sysIntervalMs ?? 10_000;
   if (typeof sysIntervalMs !== 'number' || !(sysIntervalMs >= 0))
-    throw new MqttError('INVALID_OPTION', `sysIntervalMs is ${sysIntervalMs}: 0 or more is legal`);
+    throw new MqttError('INVALID_OPTION', `sysIntervalMs is ${sysIntervalMs}: expected 0 or more`);
   return {
     listeners: (given.listeners ?? []).map((listener, i) => resolveListener(listener, `listeners[${i}]`)),
     auth: {

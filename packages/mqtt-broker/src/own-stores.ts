@@ -40,8 +40,8 @@ export async function openStores(given: GivenStores, logger: Logger): Promise<St
         ? await LevelShardStorage.open({ directory: join(directory, 'messages') }, { clock: systemClock, logger })
         : undefined;
     const stores = { storage: storage ?? ownStorage, meta: meta ?? ownMeta?.client };
-    assert(stores.storage !== undefined, 'storage was given or opened');
-    assert(stores.meta !== undefined, 'metadata was given or opened');
+    assert(stores.storage !== undefined, 'storage must be provided or opened');
+    assert(stores.meta !== undefined, 'metadata must be provided or opened');
     return {
       storage: stores.storage,
       meta: stores.meta,
@@ -63,7 +63,7 @@ async function prepareDirectory(directory: string): Promise<void> {
   } catch (cause) {
     const isFile = Reflect.get(Object(cause), 'code') === 'EEXIST';
     const why = isFile ? 'is a file' : `cannot be created or written (${errorMessage(cause)})`;
-    const message = `directory is ${JSON.stringify(directory)}, which ${why}: name a directory that this process may write`;
+    const message = `directory is ${JSON.stringify(directory)}, which ${why}: use a directory that this process can write to`;
     throw new MqttError('INVALID_OPTION', message, { cause });
   }
 }
@@ -83,14 +83,16 @@ function inMemory({ storage, meta }: GivenStores, logger: Logger): Stores {
   if (meta !== undefined || keeps)
     throw new MqttError(
       'INVALID_OPTION',
-      `createBroker() has ${keeps ? 'storage and no meta' : 'meta and no storage'}: messages and sessions are kept both or not at all. ` +
-        'Give it the other one too, or a directory for it',
+      `createBroker() has ${keeps ? 'storage and no meta' : 'meta and no storage'}: messages and sessions must be persisted together. ` +
+        'Provide the other one too, or a directory for it',
     );
-  logger.warn('messages and sessions are kept in memory, and end with this process: the option directory keeps them');
+  logger.warn(
+    'messages and sessions are in memory only and are lost when this process exits: set the option directory to persist them',
+  );
   const ownMeta = createMemoryMeta();
   const ownStorage = storage === undefined ? new MemoryShardStorage({ clock: systemClock }) : undefined;
   const messages = storage ?? ownStorage;
-  assert(messages !== undefined, 'storage was given or made');
+  assert(messages !== undefined, 'storage must be provided or created');
   return {
     storage: messages,
     meta: ownMeta,

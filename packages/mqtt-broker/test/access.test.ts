@@ -94,7 +94,7 @@ describe('A password file', () => {
 
   it.each([
     ['a password in plain text', 'ann:secret', /`mosquitto_passwd -U \S+`, or add each user with `users add`$/],
-    ['a hash of another form', 'ann:PBKDF2$sha512$100000$c2FsdA==$a2V5', /another form .* `users add`$/],
+    ['a hash of another form', 'ann:PBKDF2$sha512$100000$c2FsdA==$a2V5', /not supported: .* `users add`$/],
   ])('with %s is refused with what to do', async (_name, content, wanted) => {
     const path = await newFile('passwords', content);
     await expect(PasswordFile.open(path, { clock, logger: nullLogger })).rejects.toThrow(wanted);
@@ -443,7 +443,7 @@ describe('A client certificate', () => {
     expect(byCommonName.authenticate({ ...shown('sensor-7'), username: 'sensor-7' })).toEqual(accepted('sensor-7'));
     expect(byCommonName.authenticate({ ...shown('sensor-7'), username: 'sensor-8' })).toEqual({
       kind: 'unknown',
-      why: 'its certificate is for "sensor-7": it is to send that user name, or none',
+      why: 'its certificate is for "sensor-7": it must send that user name or none',
     });
     expect(byCommonName.authenticate(shown(undefined))).toMatchObject(unknown);
     expect(byCommonName.authenticate(credentials({}))).toEqual(unknown);

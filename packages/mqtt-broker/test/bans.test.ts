@@ -182,7 +182,7 @@ describe('A ban', () => {
     await meta.put('mqtt/default/bans/address/everywhere', Buffer.from('{}'));
     await broker.idle();
     expect((await connect('bad')).reasonCode).toBe(ReasonCode.banned);
-    expect(lines).toContain('a ban in the metadata names nobody who could be found: ignored');
+    expect(lines).toContain('a ban in the metadata has an invalid subject; ignored');
   });
 
   it('that could find nobody, or is over, is not taken', async () => {
@@ -220,7 +220,7 @@ describe('A client that flaps', () => {
     await flap('restless', 4);
     expect((await connect('restless')).reasonCode).toBe(ReasonCode.banned);
     expect((await connect('other')).reasonCode).toBe(0);
-    expect(lines).toContain('a client connects and disconnects too often: banned');
+    expect(lines).toContain('a client reconnects too often and is banned');
     expect(await store.list()).toEqual([
       expect.objectContaining({ kind: 'client', value: 'restless', reason: expect.stringContaining('flapping') }),
     ]);
@@ -245,7 +245,7 @@ describe('A client that flaps', () => {
       await broker.idle();
     }
     expect(await store.list()).toEqual([]);
-    expect(lines).toContain('a ban holds on this node only: the metadata did not take it');
+    expect(lines).toContain('a ban applies on this node only: the metadata write failed');
     meta.grantLease = grantLease;
     await store.add({ kind: 'client', value: 'c7', untilMs: undefined, reason: 'sold' });
     await broker.advance('6s');

@@ -285,12 +285,12 @@ describe('Anonymous clients', () => {
     }
     expect(lines.at(-1)).toBe(
       'a client was refused: it is anonymous, and only clients on this machine may be anonymous; to add a user: ' +
-        "new AccessStore(meta).setUser(name, password); to let in everybody: the option auth: { anonymous: 'everywhere' }",
+        "new AccessStore(meta).setUser(name, password); to allow all clients: the option auth: { anonymous: 'everywhere' }",
     );
     await broker.open({ peer: remote }).connect({ username: 'ann', password: 'secret' });
-    expect(lines.at(-1)).toMatch(/: there is no user yet, so nobody can check "ann", and only .*; to add a user: new/);
+    expect(lines.at(-1)).toMatch(/: no users exist yet, so "ann", and only .*; to add a user: new/);
     await broker.open({ peer: { ...remote, through: 'an HTTP proxy' } }).connect();
-    expect(lines.at(-1)).toMatch(/anonymous, and it came through an HTTP proxy; to add a user/);
+    expect(lines.at(-1)).toMatch(/anonymous, and it connected through an HTTP proxy; to add a user/);
     lines.length = 0;
     for (let i = 0; i < 100; i++) await broker.open({ peer: remote }).connect();
     expect(lines.length).toBeLessThan(25); // a flood of refusals is no flood of lines
@@ -302,7 +302,7 @@ describe('Anonymous clients', () => {
     await using broker = await start({ logger, auth: { anonymous: 'nowhere', advice } });
     expect((await broker.open().connect()).reasonCode).toBe(ReasonCode.notAuthorized);
     expect(lines.at(-1)).toBe(
-      'a client was refused: it is anonymous, and nobody may be anonymous; to add a user: users add NAME',
+      'a client was refused: it is anonymous, and anonymous clients are not allowed; to add a user: users add NAME',
     );
   });
 

@@ -58,7 +58,7 @@ describe('The log says', () => {
     await at.broker.advance('58s');
     expect(at.broker.broker.connectionCount).toBe(1);
     await at.broker.advance('5s');
-    const text = 'a client left: closed by the client, and what it had sent could not be served in 60 s';
+    const text = 'a client left: closed by the client, and its last packets could not be processed within 60 s';
     expect(at.lines.at(-1)).toMatchObject({ clientId: 'pump', text });
     expect(at.broker.broker.connectionCount).toBe(0);
   });
@@ -68,7 +68,7 @@ describe('The log says', () => {
     const client = await at.broker.connect({ clientId: 'pump', username: 'ann', password: 'x' });
     expect((await client.subscribe('plant/#')).reasonCodes).toEqual([ReasonCode.notAuthorized]);
     const text = expect.stringMatching(
-      /^a subscription was refused: an access rule allows it to "ann", and nobody can/,
+      /^a subscription was refused: an access rule allows it for "ann", but that name is unverified/,
     );
     expect(at.lines.at(-1)).toMatchObject({ clientId: 'pump', text });
   });
@@ -111,7 +111,7 @@ describe('The log says', () => {
     expect(Object.fromEntries(closed.map(({ clientId, text }) => [clientId, text]))).toEqual({
       gateway: expect.stringMatching(/wildcard: "lamp #2\/\\u\{202e\}x{100,200}… /),
       camera: expect.stringContaining('"a\\tb\\u{9b}"'),
-      pump: expect.stringContaining('the will topic holds a wildcard: "gone/#"'),
+      pump: expect.stringContaining('the will topic contains a wildcard: "gone/#"'),
       valve: expect.not.stringContaining('a-token'),
     });
   });
@@ -133,7 +133,7 @@ describe('The log says', () => {
     expect(at.lines.slice(1).map(({ text }) => text)).toEqual([
       'a message was refused: an access rule denies secret/#',
       'a message was refused: no access rule allows it',
-      'a message was refused: topics below $SYS are the broker’s own',
+      'a message was refused: topics below $SYS are reserved for the broker',
     ]);
   });
 
@@ -146,13 +146,14 @@ describe('The log says', () => {
         for (const topicName of topics) (await at.broker.connect({ version })).publish({ topicName, qos });
       void (await at.broker.connect({ version })).subscribe('a');
       await at.broker.idle();
-      const delayed = 'a message was refused: a delayed topic is $delayed/<seconds>/<topic>, within the longest delay';
-      const rewritten = 'a message was refused: the rewrite rule for it makes no valid topic name for this client';
+      const delayed =
+        'a message was refused: a delayed topic must be $delayed/<seconds>/<topic>, within the maximum delay';
+      const rewritten = 'a message was refused: the rewrite rule produces no valid topic name for this client';
       const texts = [delayed, rewritten, rewritten, rewritten];
       const said = at.lines.filter(({ action }) => action !== undefined);
       expect(said.map(({ text, topic }) => [topic, text])).toEqual([
         ...[...topics, ...topics].map((topic, i) => [topic, texts[i % 4]]),
-        ['a', 'a subscription was refused: the rewrite rule for it makes no valid topic filter for this client'],
+        ['a', 'a subscription was refused: the rewrite rule produces no valid topic filter for this client'],
       ]);
       const closed = at.lines.filter(({ text }) => text.startsWith('a client was closed')).map(({ text }) => text);
       const why = 'a client was closed: the topic name is not valid, too long, or has too many levels';
@@ -167,8 +168,8 @@ describe('The log says', () => {
       expect(await at.broker.open().connect({ will })).toMatchObject({ reasonCode: ReasonCode.topicNameInvalid });
     }
     expect(at.lines.map(({ text }) => text)).toEqual([
-      expect.stringContaining('the will cannot be used: a delayed topic is $delayed/<seconds>/<topic>'),
-      expect.stringContaining('the will cannot be used: the rewrite rule for it makes no valid topic name'),
+      expect.stringContaining('the will topic is invalid: a delayed topic must be $delayed/<seconds>/<topic>'),
+      expect.stringContaining('the will topic is invalid: the rewrite rule produces no valid topic name'),
     ]);
   });
 

@@ -156,13 +156,13 @@ it('of which nobody knows whether it was stored is not called lost, and so many 
   };
   const said = (text: string) => cluster.logged.filter((line) => line.includes(text)).length;
   for (const [before, clientId] of ['p', 'q', 'r'].entries()) {
-    expect(said('the oldest is forgotten')).toBe(0);
-    expect(said('nobody knows whether a delayed message was stored: its client is to send it again')).toBe(before);
+    expect(said('the oldest is dropped')).toBe(0);
+    expect(said('it is unknown whether a delayed message was stored: its client must send it again')).toBe(before);
     const publisher = await cluster.connect(b, durable(clientId));
     publisher.publish('t/x', 'x', { qos: 2, terms: in5s });
     await cluster.pass(100);
   }
-  expect(said('the oldest is forgotten')).toBe(1);
+  expect(said('the oldest is dropped')).toBe(1);
   failure = 'DISK_FULL';
   const publisher = await cluster.connect(b, { clientId: 's' });
   publisher.publish('t/x', 'x', { qos: 0, terms: in5s });

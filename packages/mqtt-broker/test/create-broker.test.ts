@@ -115,15 +115,15 @@ describe('options', () => {
     [{ listeners: [{ kind: 'tcp', port: 0, host: '' }] }, /listeners\[0\]\.host is ""/],
     [{ listeners: { kind: 'tcp', port: 0 } }, /listeners is an object: a list is legal/],
     [{ port: 70_000 }, /port is 70000/],
-    [{ port: 'http' }, /^port is the text "http": a whole number from 0/],
+    [{ port: 'http' }, /^port is the text "http": expected an integer from 0/],
     [{ directory: process.execPath }, /^directory is ".*", which is a file/],
     [{ directory: `${process.execPath}/data` }, /^directory is ".*", which cannot be created or written/],
     [{ directory: 5 }, /directory is 5/],
-    [{ port: 1, host: 'mqtt://localhost' }, /^host is "mqtt:\/\/localhost": a name or an address alone/],
+    [{ port: 1, host: 'mqtt://localhost' }, /^host is "mqtt:\/\/localhost": expected only a name or an address/],
     [{ port: 1, listeners: [{ kind: 'tcp', port: -1 }] }, /^listeners\[0\]\.port is -1/],
     [{ limits: { connectionsMax: '5' } }, /^limits\.connectionsMax is the text "5".*write Number/],
     [{ limits: 5 }, /^limits is 5: an object is legal/],
-    [{ logger: true }, /^logger is true: console, or a logger of pino, is legal/],
+    [{ logger: true }, /^logger is true: console or a pino logger is legal/],
     [{ hooks: { onPublish: 'x' } }, /^hooks\.onPublish is "x": a function is legal/],
     [{ auth: { acl: { rules: 'allow all #' } } }, /^auth\.acl\.rules is "allow all #": a list of texts is legal/],
     [{ auth: { acl: { default: 'Deny' } } }, /^auth\.acl\.default is "Deny": one of allow, deny/],
@@ -132,7 +132,7 @@ describe('options', () => {
     [{ auth: { anonymous: true } }, /^auth\.anonymous is true: one of loopback, everywhere, nowhere is legal/],
     [{ auth: { users: new Map() } }, /^auth\.users is a Map: an object such as/],
     [{ auth: { users: { ann: 5 } } }, /^auth\.users is an object: an object such as/],
-    [{ auth: { jwt: { keyFile: 'x' } } }, /^jwt\.algorithms must name one or more/],
+    [{ auth: { jwt: { keyFile: 'x' } } }, /^jwt\.algorithms must list at least one/],
     [
       { hooks: { authorizer: {} } },
       /^hooks\.authorizer is an object: an object with mayPublish\(\) and maySubscribe\(\)/,
@@ -201,7 +201,7 @@ describe('options', () => {
     const warn = jest.fn();
     const users = { ann: await hashPassword('secret', randomBytes(16)) };
     await using _broker = await createBroker({ auth: { users, order: [] }, logger: { warn } });
-    expect(warn).toHaveBeenCalledWith(expect.stringMatching(/^auth\.order does not name password/), { order: [] });
+    expect(warn).toHaveBeenCalledWith(expect.stringMatching(/^auth\.order does not include password/), { order: [] });
   });
 
   it('that are named and undefined have their defaults', async () => {

@@ -10,7 +10,7 @@ it('serves clients from inside a program', async () => {
   const warned = jest.spyOn(console, 'error').mockImplementation(() => {});
   await import('./printed/program.js');
   const printed = log.mock.calls.map(([line]) => line);
-  expect(warned.mock.calls.flat()).toEqual([expect.stringContaining('kept in memory')]);
+  expect(warned.mock.calls.flat()).toEqual([expect.stringContaining('in memory only')]);
   log.mockRestore();
   warned.mockRestore();
   expect(printed).toEqual(['readings/1 21.5', 'readings/2 19.0', '0: readings/1', '1: readings/2']);

@@ -138,7 +138,7 @@ describe('An HTTP authorizer', () => {
     await using served = await serve(() => clockOf.clock?.advance(2001));
     const { authorizer, clock, count } = open(served);
     clockOf.clock = clock;
-    await expect(authorizer.mayPublish(newClient(), 'a')).rejects.toThrow('nothing within 2000 ms');
+    await expect(authorizer.mayPublish(newClient(), 'a')).rejects.toThrow('no response within 2000 ms');
     expect(count('failed')).toBe(1);
   });
 
@@ -154,7 +154,8 @@ describe('An HTTP authorizer', () => {
     const { authorizer, clock, count } = open(served, { atOnceMax: 2 });
     const verdicts: (Verdict | Promise<Verdict>)[] = [];
     for (let i = 0; i < 2 + 4096 + 3; i++) verdicts.push(authorizer.mayPublish(newClient(`c${i}`), 'a'));
-    for (const verdict of verdicts.splice(-3)) await expect(verdict).rejects.toThrow('more than 4096 questions wait');
+    for (const verdict of verdicts.splice(-3))
+      await expect(verdict).rejects.toThrow('more than 4096 requests are queued');
     expect(count('busy')).toBe(3);
     while (held.length < 2) await new Promise((resolve) => setImmediate(resolve));
     expect(most).toBe(2);

@@ -77,7 +77,7 @@ async function listening() {
     const { closed, heard } = await server.client();
     server.kill();
     await closed;
-    expect(heard).toEqual([expect.stringContaining('listener process that held the connection has ended')]);
+    expect(heard).toEqual([expect.stringContaining('listener process of this connection has exited')]);
     const replaced = once(server.events, 'replaced');
     server.clock.advance(ALIVE_EVERY_MS);
     await replaced;

@@ -101,7 +101,7 @@ describe('TLS', () => {
         await new Promise((closed) => socket.once('close', closed));
       })();
     });
-    expect(await line).toMatch(/^a client was refused: it speaks without TLS, and this port is for TLS/);
+    expect(await line).toMatch(/^a client was refused: it does not use TLS, and this port is for TLS/);
   });
 
   it.each(['tcp', 'ws'] as const)(

@@ -64,7 +64,7 @@ describe('attachWebSocket()', () => {
     const other = new WebSocket(`ws://127.0.0.1:${port}/other`, 'mqtt');
     const [, answer] = await once(other, 'unexpected-response');
     expect(answer.statusCode).toBe(404);
-    expect(await text(answer)).toBe('MQTT is spoken at /mqtt and /ws, and not at the path of this URL\n');
+    expect(await text(answer)).toBe('MQTT is served at /mqtt and /ws, not at the path of this URL\n');
     for (const path of ['mqtt', 'ws'])
       await (await mqtt.connectAsync(`ws://127.0.0.1:${port}/${path}`, once0)).endAsync();
     await broker.close();
@@ -85,7 +85,7 @@ describe('attachWebSocket()', () => {
   it('says what it takes', () => {
     const express = Object.assign(() => {}, { on: () => {} });
     for (const wrong of [express, {}, undefined])
-      expect(() => broker.attachWebSocket(wrong as never)).toThrow(/app\.server of Fastify/);
+      expect(() => broker.attachWebSocket(wrong as never)).toThrow(/app\.server in Fastify/);
   });
 });
 

@@ -44,7 +44,7 @@ it.each(['', 'a/#/b', 'a+', 'nul\0', '$share/group/a'])(
     expect(heard).not.toHaveBeenCalled();
     stop();
     const [fields, line] = warn.mock.calls.at(-1) ?? [];
-    expect(line).toMatch(/^subscribe\(\) was called with what no client could send/);
+    expect(line).toMatch(/^subscribe\(\) was called with an invalid argument/);
     expect(fields).toMatchObject({ error: expect.stringContaining(`subscribe(${JSON.stringify(topicFilter)}): `) });
   },
 );

@@ -99,7 +99,7 @@ describe('Clients that are connected', () => {
   it('stay where the program names no server', async () => {
     await using broker = await start();
     const client = await broker.connect();
-    expect(() => broker.broker.redirectClients(() => false as never)).toThrow(/undefined lets it stay/);
+    expect(() => broker.broker.redirectClients(() => false as never)).toThrow(/return undefined to keep the client/);
     expect(client.isOpen).toBe(true);
   });
 });

@@ -111,13 +111,13 @@ describe.each(['required', 'optional'] as const)(
         name: 'intermediate',
       });
       expect(await knock(rig.port, good)).toBe('refused');
-      await rig.said(/the revocation list of the authority that signed .* is over/);
+      await rig.said(/the revocation list of the CA that signed .* has expired/);
     });
 
     it('of which one is missing are said to lack it', async () => {
       await writeLists(inDays(9), ['intermediate']);
       await using rig = await start();
-      expect((await rig.said(/has none of an authority/)).fields).toMatchObject({ authority: 'root' });
+      expect((await rig.said(/has no revocation list for a CA:/)).fields).toMatchObject({ authority: 'root' });
       expect(await knock(rig.port, good)).toBe('refused');
       await rig.said(/crl has no revocation list/);
     });

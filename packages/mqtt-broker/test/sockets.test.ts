@@ -268,7 +268,7 @@ describe('WebSocket', () => {
   });
 
   it.each([
-    ['/other', ['mqtt'], 'MQTT is spoken at /mqtt'],
+    ['/other', ['mqtt'], 'MQTT is served at /mqtt'],
     ['/mqtt', [], 'subprotocol "mqtt"'],
   ])('that is refused is told why, and so is the log: %s %j', async (path, protocols, why) => {
     const lines: string[] = [];

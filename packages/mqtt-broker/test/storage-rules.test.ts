@@ -63,7 +63,7 @@ async function messagesIn(storage: ShardStorage | undefined): Promise<number> {
 describe('storage rules', () => {
   it.each([
     [['redis'], /it is "<storage> <topic filter>"/],
-    [['re/dis a/#'], /the name of a storage is/],
+    [['re/dis a/#'], /a storage name must be/],
     [['redis a#'], /does not fill a level/],
     [['redis $share/g/a'], /without \$share/],
   ])('%j are refused', (storageRules, why) => {
@@ -99,7 +99,7 @@ describe('storage rules', () => {
     const options = parts(['other far/#']);
     await (await TestBroker.start(options)).close();
     const without = { ...withRules(options, []), storages: {} };
-    await expect(TestBroker.start(without)).rejects.toThrow(/messages of topics lie in the storage "other"/);
+    await expect(TestBroker.start(without)).rejects.toThrow(/messages of topics are in the storage "other"/);
     await expect(TestBroker.start(parts(['redis far/#']))).rejects.toThrow(/names the storage "redis"; given: other/);
     await (await TestBroker.start(withRules(options, []))).close(); // without a rule it need only be there
   });

@@ -36,7 +36,7 @@ describe('A stream policy', () => {
   it.each([
     [['a x/#', 'b x/+'], /overlap/],
     [['a x', 'a y'], /two streams are named a/],
-    [['a/b x'], /a name is/],
+    [['a/b x'], /a name must be/],
     [['a x#'], /does not fill a level/],
     [['a keep=1w x'], /fill a level|cannot be read|keep/],
     [['a store=t/pe x'], /the name of a storage/],
@@ -156,7 +156,7 @@ describe('A replay', () => {
       '$replay/earliest/logs/1',
     ]);
     expect(suback.reasonCodes).toEqual([0x83, 0x83, 0]);
-    expect(suback.properties?.reasonString).toContain('no stream keeps');
+    expect(suback.properties?.reasonString).toContain('no single stream covers');
     const old = await broker.connect({ version: 4 });
     expect((await old.subscribe('$replay/earliest/elsewhere')).reasonCodes).toEqual([0x80]);
     const wrong = [

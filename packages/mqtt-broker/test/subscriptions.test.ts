@@ -88,8 +88,8 @@ describe('Subscriptions of one client', () => {
     await client.unsubscribe('t');
     const fields = { clientId: 'x', error: 'a test said so' };
     expect(error.mock.calls).toEqual([
-      [fields, 'a subscription could not be kept'],
-      [fields, 'the end of a subscription could not be kept'],
+      [fields, 'a subscription could not be stored'],
+      [fields, 'the end of a subscription could not be stored'],
     ]);
   });
 

@@ -18,8 +18,8 @@ const { ca, cert, key } = await toFiles({ ca: authority.cert, cert: server.cert,
 
 describe.each(['tls', 'wss'] as const)('Over %s the log names', (kind) => {
   it.each<[string, ConnectionOptions, RegExp]>([
-    ['a certificate that is not trusted', { ...forged, ca: authority.cert }, /no authority/],
-    ['a client without a certificate', { ca: authority.cert }, /it showed no TLS certificate/],
+    ['a certificate that is not trusted', { ...forged, ca: authority.cert }, /not signed by a trusted CA/],
+    ['a client without a certificate', { ca: authority.cert }, /it presented no TLS certificate/],
     ['a client that does not trust the server', { ...device, ca: stranger.cert }, /not trust the certificate of this/],
   ])('the address of %s', async (_name, options, wanted) => {
     let said: (line: { readonly fields: object; readonly text: string }) => void = () => {};
@@ -76,7 +76,10 @@ it('A ca without its root is named at the start, and for each client that it kee
   socket.on('error', () => {}).resume();
   await at.nextLine();
   socket.destroy();
-  expect(at.lines).toEqual([expect.stringMatching(/^ca lacks the root/), expect.stringMatching(/not the root above/)]);
+  expect(at.lines).toEqual([
+    expect.stringMatching(/^ca lacks the root/),
+    expect.stringMatching(/not the root certificate/),
+  ]);
 });
 
 it.each<[ListenerOptions, string, RegExp]>([

@@ -74,7 +74,7 @@ describe.each(BEGINNINGS)('A broker that loses its power for an hour, and whose 
     const late = await broker.connect();
     await late.subscribe('state');
     expect(payloads(late)).toEqual([]);
-    expect(logged).toContainEqual(expect.stringContaining('the clock of this machine is not set'));
+    expect(logged).toContainEqual(expect.stringContaining('the system clock is not set'));
   });
 
   it('publishes wills and delayed messages neither years early nor years late', async () => {
@@ -120,7 +120,7 @@ it('A broker says when its clock is before the newest session that it has', asyn
   await broker.advance('2s');
   setClock(broker, broker.clock.wallTime() - 86_400_000);
   await broker.restart();
-  expect(logged).toEqual([expect.stringContaining('the clock of this machine is behind')]);
+  expect(logged).toEqual([expect.stringContaining('the system clock is behind')]);
   expect((await broker.connect(device('device'))).connack.sessionPresent).toBe(true);
 });
 
@@ -153,7 +153,7 @@ describe('After a clock that was ahead', () => {
   it('by years, bans hold for their time all the same', async () => {
     await using started = await startAfter(700 * DAY_MS);
     const { broker, logged } = started;
-    expect(logged).toEqual([expect.stringContaining('the clock of this machine is not set')]);
+    expect(logged).toEqual([expect.stringContaining('the system clock is not set')]);
     await expect(broker.connect({ clientId: 'banned' })).rejects.toThrow('0x8a');
     await broker.advance('61m');
     await broker.connect({ clientId: 'banned' });
@@ -162,7 +162,7 @@ describe('After a clock that was ahead', () => {
 
   it.each([DAY_MS / 2, 20_000 * DAY_MS])('by %d ms, the clock counts', async (aheadMs) => {
     await using started = await startAfter(aheadMs);
-    expect(started.logged).toEqual([expect.stringContaining('the clock of this machine is behind')]);
+    expect(started.logged).toEqual([expect.stringContaining('the system clock is behind')]);
   });
 
   it('of another machine of the cluster, the own one counts', async () => {

@@ -111,7 +111,7 @@ it('says all that is wrong, each once', async () => {
     expect.stringMatching(/the TLS file \/nowhere\/cert.pem/),
     expect.stringMatching(/"x"/),
     expect.stringMatching(/"y"/),
-    expect.stringMatching(/users:1: not name:hash/),
+    expect.stringMatching(/users:1: expected name:hash/),
   ]);
 });
 

@@ -20,7 +20,7 @@ it('a trace has each packet of a client, at whichever node, and where its messag
   expect(body.items.map(({ way, say }: { way: string; say: string }) => `${way}: ${say}`)).toEqual([
     'in: CONNECT, version 5, clean start true, keep alive 60 s',
     'out: CONNACK',
-    'broker: connected: its session begins',
+    'broker: connected: its session is new',
     'in: SUBSCRIBE, packet 1, orders at QoS 1',
     'out: SUBACK',
     'in: PUBLISH garden/valve, QoS 1, 4 bytes',

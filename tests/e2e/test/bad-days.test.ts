@@ -105,7 +105,7 @@ it('a clock that is an hour ahead', async () => {
   const cluster = await prepare();
   await Promise.all(NODES.map((node) => cluster.run(node, {}, node === 3 ? { env } : {})));
   const feed = await SteadyFeed.start(cluster.addresses);
-  const differs = 'the clock of another node is not that of this one';
+  const differs = 'the clock of a peer differs from that of this node';
   await said(cluster, [1, 2], new RegExp(`"otherNode":3,"secondsAhead":3[56]\\d\\d,.*${differs}`));
   for (const other of [1, 2])
     await said(cluster, [3], new RegExp(`"otherNode":${other},"secondsAhead":-3[56]\\d\\d,.*${differs}`));
@@ -121,7 +121,7 @@ it('a node that stands still, and goes on when the others have taken over', asyn
   await Promise.all(NODES.map((node) => cluster.run(node)));
   const feed = await SteadyFeed.start(cluster.addresses);
   cluster.serverOf(3).signal('SIGSTOP');
-  await saidByOne(cluster, [1, 2], /a broker has ended, or is cut off: its sessions are taken over/);
+  await saidByOne(cluster, [1, 2], /a broker has stopped or is partitioned: its sessions are taken over/);
   await feed.goesOn();
   cluster.serverOf(3).signal('SIGCONT');
   await said(cluster, [3], /its peers have taken over from this broker/);

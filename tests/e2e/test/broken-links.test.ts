@@ -15,7 +15,7 @@ import { ServingTogether } from '../src/serving-together.js';
 import type { WireState } from '../src/tcp-proxy.js';
 
 const NODES = [1, 2, 3];
-const TAKEN_OVER = /a broker has ended, or is cut off: its sessions are taken over/;
+const TAKEN_OVER = /a broker has stopped or is partitioned: its sessions are taken over/;
 const GIVES_UP = /its peers have taken over from this broker, or may have/;
 const SERVES_AGAIN = /this node serves clients again/;
 /** For a client that comes again while it is connected. */

@@ -60,7 +60,7 @@ onNode24(
 
     await load.goesOn();
     for (const pid of listeners) process.kill(pid, 'SIGKILL');
-    const again = listeners.map((_, at) => `listener process ${at + 1} takes clients again`);
+    const again = listeners.map((_, at) => `listener process ${at + 1} accepts clients again`);
     await Promise.all(again.map((text) => server.waitFor(({ msg }) => msg === text)));
     await load.allGoOn();
     expect(Math.max(...load.reconnects.values())).toBeGreaterThan(0);

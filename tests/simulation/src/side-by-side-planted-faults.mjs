@@ -149,7 +149,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     changes: [
       ['this.#confirm(applied);\n    this.#acknowledged', 'void applied;\n    this.#acknowledged'],
       [
-        "throw new MqttError('PROTOCOL_ERROR', 'the other broker has more in force than it was sent');",
+        "throw new MqttError('PROTOCOL_ERROR', 'the peer acknowledged more frames than were sent');",
         'applied = this.#applied + this.records;',
         `${CLUSTER}/unconfirmed-frames.ts`,
       ],

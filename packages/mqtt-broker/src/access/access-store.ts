@@ -28,7 +28,7 @@ const NAME_BYTES_MAX = 1024;
 const CACHED_PASSWORDS_MAX = 1000;
 /** Queue for HTTP logins. Each login occupies one of the 64 connections, and health probes need some of them. */
 const httpLogins = new HashQueue(32);
-assert(2 * NAME_BYTES_MAX < DEFAULT_REQUEST_LIMITS.keyBytesMax, 'a key has room for a name and its prefix');
+assert(2 * NAME_BYTES_MAX < DEFAULT_REQUEST_LIMITS.keyBytesMax, 'a key must fit a name and its prefix');
 
 export interface SetUserOptions {
   /** Whether to store a SCRAM-SHA-256 verifier. Default: `kept`. */
@@ -229,13 +229,13 @@ async function readRules(value: Buffer, { name, before, clock, logger }: ReadDep
   const rules: AclRule[] = [];
   try {
     const lines = rulesIn(value);
-    if (lines === undefined) throw new MqttError('INVALID_OPTION', 'the record is no list of rules');
+    if (lines === undefined) throw new MqttError('INVALID_OPTION', 'the record is not a list of rules');
     await inPortions(clock, lines, (line) => rules.push(known.get(line) ?? parseStoredRule(line)));
     return rules;
   } catch (error) {
     logger.error(
       { name, error: errorMessage(error) },
-      'access rules in the metadata cannot be read: they deny everything',
+      'access rules in the metadata cannot be read: all access is denied',
     );
     return [DENY_ALL]; // fail closed
   }
@@ -266,6 +266,6 @@ function fieldOf(value: Buffer, name: string): unknown {
 
 function checkName(name: string): void {
   if (name === '' || Buffer.byteLength(name) > NAME_BYTES_MAX || /\p{Cc}/u.test(name)) {
-    throw new MqttError('INVALID_OPTION', `a name has 1 to ${NAME_BYTES_MAX} bytes, and no control characters`);
+    throw new MqttError('INVALID_OPTION', `a name must have 1 to ${NAME_BYTES_MAX} bytes and no control characters`);
   }
 }

@@ -79,7 +79,7 @@ function withTimeout<Http extends Pick<HttpAuthOptions, 'timeoutMs'>>(
   if (timeoutMs <= timeoutMsMax || timeoutMs > TIMEOUT_MS_MAX) return http;
   logger.warn(
     { timeoutMs, used: timeoutMsMax },
-    `${setting}.timeout_ms is longer than a client waits for an answer: set it to what is used`,
+    `${setting}.timeout_ms exceeds the time that a client waits for a response: set it to the effective value`,
   );
   return { ...http, timeoutMs: timeoutMsMax };
 }
@@ -159,7 +159,7 @@ export function warnOfUncheckedUsers({ order, users = {}, passwordFile }: AuthOp
   if (hasUsers && order !== undefined && !order.includes('password'))
     logger.warn(
       { order },
-      'auth.order does not name password, so no user gets in with one, neither of auth.users nor of a password file: add it, or remove them',
+      'auth.order does not include password, so users from auth.users or a password file cannot authenticate: add it, or remove the users',
     );
 }
 
@@ -177,7 +177,7 @@ export function orderOf(order: readonly AuthMethod[] = AUTH_METHODS, options: Au
   const left = AUTH_METHODS.find((method) => configured[method] && !order.includes(method));
   if (left !== undefined && left !== 'password') {
     const [name, method] = left === 'certificate' && options.certificate === undefined ? ['psk', left] : [left, 'it'];
-    throw new MqttError('INVALID_OPTION', `auth.${name} is configured, and auth.order does not name ${method}`);
+    throw new MqttError('INVALID_OPTION', `auth.${name} is configured, but auth.order does not include ${method}`);
   }
   return [...new Set(order)].filter((method) => configured[method]);
 }

@@ -40,7 +40,7 @@ export class RuleIndex {
       for (const key of new Set(keys)) for (const place of level.ruleIndexes.get(key) ?? []) ruleIndexes.push(place);
     for (const place of ruleIndexes.sort((a, b) => a - b)) {
       const rule = this.#all[place];
-      assert(rule !== undefined, 'a rule stands at its place in the order');
+      assert(rule !== undefined, 'the rule index must be in range');
       const answer = ask(rule);
       if (answer !== undefined) return answer;
     }

@@ -115,7 +115,7 @@ const RULE: EntrySyntax<RuleFields & { readonly slip: string | undefined }> = {
     const [user] = tokens.word(/^user=("[^"]*"|'[^']*'|[^\s"']\S*)/) ?? [];
     const [client] = tokens.word(/^client=("[^"]+"|'[^']+'|[^\s"']\S*)/) ?? [];
     if (permission === undefined || action === undefined || !/^(?!user=|client=)\S.*$/.test(tokens.rest))
-      return 'a rule is "allow|deny publish|subscribe|all [user=NAME] [client=ID] <topic filter>", with names that have a blank in quotes';
+      return 'a rule is "allow|deny publish|subscribe|all [user=NAME] [client=ID] <topic filter>", with quotes around names that contain a space';
     const written = { permission, action, user, client, filter: tokens.rest };
     const slip = findTypo(written);
     const ambiguity = signInName('user', user) ?? signInName('client', client) ?? slip;
@@ -134,9 +134,9 @@ function unquoted(text: string): string {
 
 /** Patterns that are mistakenly used instead of a single name, each with advice. */
 const NOT_A_PLAIN_NAME: readonly (readonly [RegExp, string])[] = [
-  [/[*?]/, 'names have no wildcards: write a rule for each name'],
-  [/,/, 'a rule is for one name: write a rule for each name'],
-  [/\$\{|^%[cu]$/, 'placeholders stand in topics: leave the name out'],
+  [/[*?]/, 'names cannot contain wildcards: write a rule for each name'],
+  [/,/, 'a rule applies to one name: write a rule for each name'],
+  [/\$\{|^%[cu]$/, 'placeholders are only valid in topics: omit the name'],
 ];
 
 /** Punctuation, a negation, or a placeholder such as `<name>` or `$username`. */
@@ -145,7 +145,7 @@ const STRAY_SIGN = /["'`;:]$|^[`=!]|^[<[{]+[a-z_]+[>\]}]+$|^\$(?:client|user)/i;
 /** Returns why an unquoted name may be a mistake, or undefined. */
 function signInName(key: 'user' | 'client', name: string | undefined): string | undefined {
   if (name === undefined || QUOTED.test(name)) return undefined;
-  const sign = oddCharacterIn(name) ?? (STRAY_SIGN.test(name) ? 'a stray sign at its start or end' : undefined);
+  const sign = oddCharacterIn(name) ?? (STRAY_SIGN.test(name) ? 'a stray character at its start or end' : undefined);
   const exactly = `${key}="${name}" for exactly this name`;
   if (sign !== undefined) return `the name ${name} contains ${sign}. Correct it, or write ${exactly}`;
   const more = NOT_A_PLAIN_NAME.find(([pattern]) => pattern.test(name));
@@ -158,26 +158,25 @@ function findTypo({ permission, user, client, filter }: WrittenRule): string | u
   const key = client === undefined ? 'user' : 'client';
   const [first = ''] = filter.split('/', 1);
   if (name !== undefined && !QUOTED.test(name)) {
-    if (/%20|\\$/.test(name)) return `a name with a blank stands in quotes, such as ${key}="living room"`;
+    if (/%20|\\$/.test(name)) return `a name with a space must be quoted, such as ${key}="living room"`;
     if (NOT_A_PLAIN_NAME.some(([pattern]) => pattern.test(name))) return signInName(key, name);
     if (/\s/.test(first) && !QUOTED.test(filter)) {
       const [more = ''] = first.split(/\s/, 1);
       return (
-        `where does the name end? Write ${key}="${name} ${more}" for a name with a blank, ` +
-        `or ${key}="${name}" for ${name} and a topic with a blank`
+        `the end of the name is ambiguous. Write ${key}="${name} ${more}" for a name with a space, ` +
+        `or ${key}="${name}" for ${name} and a topic with a space`
       );
     }
   }
   if (QUOTED.test(filter)) return undefined;
   if (/^(?:user|client)(?:name|_?id)?\s*[=:]/i.test(filter))
-    return 'who it is for is written user=NAME or client=ID, without blanks beside the =';
+    return 'write the subject as user=NAME or client=ID, without spaces around the =';
   if (/(?:^|\/)%[cu](?:\/|$)/.test(filter)) return `%c and %u of Mosquitto are written \${clientid} and \${username}`;
   if (/(?:^|\/)\*+(?:\/|$)/.test(filter))
-    return `* is no wildcard: + stands for one level, and # for all below. In quotes * stands for itself`;
+    return `* is not a wildcard: + matches one level, and # all levels below. A quoted * is literal`;
   // `allow publish $delayed/#` has no effect, but is accepted because existing configurations contain it.
   const [prefix] = /^\$(?:delayed|queue)\//.exec(filter) ?? [];
-  if (prefix !== undefined && permission === 'deny')
-    return `rules judge the topic that stands behind ${prefix}…: leave ${prefix} out`;
+  if (prefix !== undefined && permission === 'deny') return `rules apply to the topic after ${prefix}…: omit ${prefix}`;
   return undefined;
 }
 
@@ -220,7 +219,7 @@ function partsOf(filter: string): readonly Part[] {
     at = end + 1;
   }
   parts.push({ text: filter.slice(at) });
-  assert(parts.length % 2 === 1, 'text stands before and behind each placeholder');
+  assert(parts.length % 2 === 1, 'literal text must surround each placeholder');
   return parts;
 }
 

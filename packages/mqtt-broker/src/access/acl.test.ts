@@ -117,7 +117,9 @@ describe('Acl', () => {
   it('says why a rule for a name does not hold that nobody could check', () => {
     const cause = new DenialCause(acl(['allow all user=ann plant/#']));
     const asked = { action: 'subscribe', topic: 'plant/#' } as const;
-    expect(cause.of({ ...client('a'), claimedName: 'ann' }, asked)).toMatch(/allows it to "ann", and nobody can check/);
+    expect(cause.of({ ...client('a'), claimedName: 'ann' }, asked)).toMatch(
+      /allows it for "ann", but that name is unverified/,
+    );
     expect(cause.of({ ...client('a'), claimedName: 'bob' }, asked)).toBe('no access rule allows it');
     expect(cause.of(client('a', 'bob'), asked)).toBe('no access rule allows it');
     const token = ['eyJh', 'eyJz', 'c2ln'].join('.');
@@ -136,7 +138,7 @@ describe('Acl', () => {
   });
 
   it.each([
-    ['deny all user=living room secret/#', /user="living room" for a name with a blank, or user="living"/],
+    ['deny all user=living room secret/#', /user="living room" for a name with a space, or user="living"/],
     ['deny all client=living room secret/#', /client="living room"/],
     ['deny all user=living\\ room secret/#', /in quotes/],
     ['deny all user=living%20room secret/#', /user="living room"/],
@@ -144,11 +146,11 @@ describe('Acl', () => {
     ['deny all username=ann secret/#', /user=NAME/],
     ['deny all user = ann secret/#', /user=NAME/],
     ['deny all client_id: a secret/#', /client=ID/],
-    ['deny all client=sensor-* secret/#', /no wildcards: .* client="sensor-\*" for exactly this name/],
+    ['deny all client=sensor-* secret/#', /cannot contain wildcards: .* client="sensor-\*" for exactly this name/],
     ['deny all user=ann,bob secret/#', /a rule for each name, or user="ann,bob"/],
-    ['allow all client=${clientid} devices/#', /placeholders stand in topics/],
-    ['deny all secret/*', /\+ stands for one level/],
-    ['deny publish $delayed/#', /the topic that stands behind \$delayed/],
+    ['allow all client=${clientid} devices/#', /placeholders are only valid in topics/],
+    ['deny all secret/*', /\+ matches one level/],
+    ['deny publish $delayed/#', /the topic after \$delayed/],
     ['deny subscribe $replay/earliest/secret/#', /cannot be read/],
     ['deny subscribe $queue/secret/#', /leave \$queue\/ out/],
     ['allow all devices/%c/#', /\$\{clientid\}/],

@@ -104,7 +104,7 @@ export class Acl implements Authorizer {
     if (topicName.length > CACHED_NAME_CHARACTERS_MAX) return verdict;
     if (verdicts.size >= CACHED_VERDICTS_MAX) verdicts.clear();
     verdicts.set(topicName, verdict);
-    assert(verdicts.size <= CACHED_VERDICTS_MAX, 'so many verdicts are kept of a client');
+    assert(verdicts.size <= CACHED_VERDICTS_MAX, 'the verdict cache must stay bounded');
     return verdict;
   }
 

@@ -32,10 +32,10 @@ export class AuthHttpClient {
     const { setting, url, timeoutMs } = options;
     const { protocol } = URL.canParse(url) ? new URL(url) : { protocol: '' };
     if (protocol !== 'http:' && protocol !== 'https:') {
-      throw new MqttError('INVALID_OPTION', `${setting}.url must be an URL with http or https, not "${maskUrl(url)}"`);
+      throw new MqttError('INVALID_OPTION', `${setting}.url must be an http or https URL, not "${maskUrl(url)}"`);
     }
     if (!(timeoutMs >= 1 && timeoutMs <= TIMEOUT_MS_MAX)) {
-      throw new MqttError('INVALID_OPTION', `${setting}: 1 to 60,000 ms are legal for an answer, not ${timeoutMs}`);
+      throw new MqttError('INVALID_OPTION', `${setting}: the timeout must be 1 to 60,000 ms, not ${timeoutMs}`);
     }
     this.#service = withBasicAuth(new URL(url));
     this.#timeoutMs = timeoutMs;
@@ -59,7 +59,7 @@ export class AuthHttpClient {
       return parse(await textOf(response));
     } catch (error) {
       if (error instanceof MqttError) throw error;
-      throw unavailable(abort.signal.aborted ? `nothing within ${this.#timeoutMs} ms` : errorMessage(error), error);
+      throw unavailable(abort.signal.aborted ? `no response within ${this.#timeoutMs} ms` : errorMessage(error), error);
     } finally {
       timer.cancel();
     }
@@ -84,7 +84,7 @@ function parse(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    throw new MqttError('NOT_AUTHORIZED', 'an answer that is not JSON', { cause });
+    throw new MqttError('NOT_AUTHORIZED', 'a response that is not JSON', { cause });
   }
 }
 

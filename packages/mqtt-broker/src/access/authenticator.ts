@@ -106,12 +106,12 @@ function acceptAnonymous({ peer, username }: Credentials, { anonymous, advice }:
     return { kind: 'accepted', username: undefined };
   }
   const name =
-    username === undefined ? 'it is anonymous' : `there is no user yet, so nobody can check ${claimedInLog(username)}`;
-  const through = peer.through === undefined ? '' : `, and it came through ${peer.through}`;
+    username === undefined ? 'it is anonymous' : `no users exist yet, so ${claimedInLog(username)} cannot be verified`;
+  const through = peer.through === undefined ? '' : `, and it connected through ${peer.through}`;
   const why =
     anonymous === 'nowhere'
-      ? `${name}, and nobody may be anonymous; to add a user: ${advice.addUser}`
+      ? `${name}, and anonymous clients are not allowed; to add a user: ${advice.addUser}`
       : `${name}, and only clients on this machine may be anonymous${through}; ` +
-        `to add a user: ${advice.addUser}; to let in everybody: ${advice.allowAnonymous}`;
+        `to add a user: ${advice.addUser}; to allow all clients: ${advice.allowAnonymous}`;
   return { kind: 'refused', reasonCode: ReasonCode.notAuthorized, why };
 }

@@ -51,7 +51,7 @@ export class BanList {
       }
       const record = decodeBan(key, value);
       if (record === undefined) {
-        this.#logger.error({ key }, 'a ban in the metadata names nobody who could be found: ignored');
+        this.#logger.error({ key }, 'a ban in the metadata has an invalid subject; ignored');
         continue;
       }
       const ban: Ban = { ...record, untilMs: this.#endOf(record, from) };
@@ -75,7 +75,7 @@ export class BanList {
     const { done, value: oldest } = this.#own.keys().next();
     if (this.#own.size >= OWN_MAX && done !== true) this.#own.delete(oldest);
     this.#own.set(banKey(ban), ban);
-    assert(this.#own.size <= OWN_MAX, 'so many bans of its own are kept');
+    assert(this.#own.size <= OWN_MAX, 'local bans must stay bounded');
   }
 
   /** Returns whether the metadata holds this ban with the same or a later expiry time. */

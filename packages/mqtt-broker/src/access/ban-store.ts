@@ -31,7 +31,7 @@ export class BanStore {
       return;
     }
     const forMs = ban.untilMs - this.#clock.wallTime();
-    if (!(forMs > 0)) throw new MqttError('INVALID_OPTION', 'the ban would be over before it begins');
+    if (!(forMs > 0)) throw new MqttError('INVALID_OPTION', 'the ban would expire before it starts');
     const { id } = await this.#meta.grantLease(forMs + RETAIN_EXPIRED_MS);
     await this.#meta.put(key, encodeBan({ ...ban, forMs }), { lease: id });
   }

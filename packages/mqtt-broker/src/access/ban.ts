@@ -60,20 +60,23 @@ export function decodeBan(key: string, bytes: Buffer): BanRecord | undefined {
     value,
     untilMs: finite(until),
     forMs: finite(forMs),
-    reason: typeof reason === 'string' ? reason : 'what the metadata says of this ban cannot be read',
+    reason: typeof reason === 'string' ? reason : 'the metadata record of this ban cannot be read',
   };
 }
 
 /** Errors: INVALID_OPTION if the ban is malformed or cannot match any client. */
 export function checkBan({ kind, value, reason }: Ban): void {
   if (value === '' || Buffer.byteLength(value) > VALUE_BYTES_MAX || /\p{Cc}/u.test(value)) {
-    throw new MqttError('INVALID_OPTION', `a ${kind} has 1 to ${VALUE_BYTES_MAX} bytes, and no control characters`);
+    throw new MqttError(
+      'INVALID_OPTION',
+      `a ${kind} must have 1 to ${VALUE_BYTES_MAX} bytes and no control characters`,
+    );
   }
   if (kind === 'address' && !isAddress(value)) {
-    throw new MqttError('INVALID_OPTION', `"${value}" is no address or network, such as 192.0.2.7 or 10.0.0.0/8`);
+    throw new MqttError('INVALID_OPTION', `"${value}" is not an address or network, such as 192.0.2.7 or 10.0.0.0/8`);
   }
   if (reason.length > REASON_CHARACTERS_MAX || /\p{Cc}/u.test(reason)) {
-    throw new MqttError('INVALID_OPTION', `a reason has at most ${REASON_CHARACTERS_MAX} characters, on one line`);
+    throw new MqttError('INVALID_OPTION', `a reason must be one line of at most ${REASON_CHARACTERS_MAX} characters`);
   }
 }
 

@@ -87,7 +87,7 @@ export class Bans {
     const ban: Ban = { kind: 'client', value: clientId, untilMs: clock.wallTime() + banMs, reason };
     this.#flapped++;
     this.#list.addOwn(ban);
-    logger.warn({ clientId, banMs, disconnectsMax, windowMs }, 'a client connects and disconnects too often: banned');
+    logger.warn({ clientId, banMs, disconnectsMax, windowMs }, 'a client reconnects too often and is banned');
     this.#persist(ban);
     this.#listener();
   }
@@ -106,7 +106,7 @@ export class Bans {
 
   async #writeAll(): Promise<void> {
     this.#writes++;
-    assert(this.#writes <= WRITE_CONCURRENCY, 'more bans wait');
+    assert(this.#writes <= WRITE_CONCURRENCY, 'ban writes must stay bounded');
     for (let ban = this.#unwritten.shift(); ban && !this.#closing.signal.aborted; ban = this.#unwritten.shift())
       await this.#write(ban);
     this.#writes--;
@@ -120,7 +120,7 @@ export class Bans {
     if (leftMs <= 0) return;
     const isRetryable = (error: unknown) => {
       const fields = { clientId: ban.value, error: errorMessage(error) };
-      this.#failures.say(fields, 'a ban holds on this node only: the metadata did not take it');
+      this.#failures.say(fields, 'a ban applies on this node only: the metadata write failed');
       return !(error instanceof MqttError); // invalid ban: do not retry
     };
     const delays = { nextDelayMs: () => RETRY_MS };
@@ -132,14 +132,11 @@ export class Bans {
 
   #registerMetrics(): void {
     const { metrics } = this.#deps;
-    metrics.gauge({ name: 'mqtt_bans', help: 'Bans this node knows.' }, () => this.#list.size);
+    metrics.gauge({ name: 'mqtt_bans', help: 'Bans known to this node.' }, () => this.#list.size);
     metrics.counter(
-      { name: 'mqtt_banned_total', help: 'Clients refused or sent away because of a ban, by kind.' },
+      { name: 'mqtt_banned_total', help: 'Clients refused or disconnected because of a ban, by kind.' },
       () => BAN_KINDS.map((kind) => ({ labels: { kind }, value: this.#list.refused[kind] })),
     );
-    metrics.counter(
-      { name: 'mqtt_flapping_bans_total', help: 'Client ids banned because they came and went too often.' },
-      () => this.#flapped,
-    );
+    metrics.counter({ name: 'mqtt_flapping_bans_total', help: 'Client ids banned for flapping.' }, () => this.#flapped);
   }
 }

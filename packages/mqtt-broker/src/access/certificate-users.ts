@@ -31,5 +31,5 @@ export class CertificateUsers implements Authenticator {
 
 function acceptAs(name: string, claimed: string | undefined, proof: string): Authentication {
   if (claimed === undefined || claimed === name) return { kind: 'accepted', username: name };
-  return { kind: 'unknown', why: `its ${proof} is for ${quoted(name)}: it is to send that user name, or none` };
+  return { kind: 'unknown', why: `its ${proof} is for ${quoted(name)}: it must send that user name or none` };
 }

@@ -22,15 +22,15 @@ export class DenialCause {
   of(client: ClientIdentity, { action, topic }: DeniedRequest): string {
     const isOurs = action === 'publish' && isReserved(topic);
     if (isOurs && reservedTopicsAuthorizer.mayPublish(client, topic, NO_PACKET) === 'deny')
-      return `topics below ${topic.split('/', 1)[0]} are the broker’s own`;
+      return `topics below ${topic.split('/', 1)[0]} are reserved for the broker`;
     const why = this.#acl?.whyDenied(client, action, topic);
-    if (why === undefined) return 'a hook, an authorizer of the program, or the service over HTTP denies it';
+    if (why === undefined) return 'a hook, an application authorizer or the HTTP authorizer denies it';
     const { clientId, peer, version, claimedName: username } = client;
     const isForName =
       username !== undefined &&
       this.#acl?.whyDenied({ clientId, username, peer, version }, action, topic) === undefined;
     return isForName
-      ? `an access rule allows it to ${claimedInLog(username)}, and nobody can check that name: add the user with a password`
+      ? `an access rule allows it for ${claimedInLog(username)}, but that name is unverified: add the user with a password`
       : why;
   }
 }

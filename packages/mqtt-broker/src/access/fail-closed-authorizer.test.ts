@@ -32,7 +32,7 @@ describe('permission from an authorizer that fails', () => {
     expect(permission.maySubscribe(CLIENT, REQUEST)).toBe('undecided');
     expect(lines.slice(20)).toEqual([
       expect.stringContaining('lines were suppressed'),
-      expect.stringContaining('did not answer'),
+      expect.stringContaining('did not respond'),
     ]);
   });
 

@@ -17,8 +17,8 @@ export interface PermissionDeps {
 }
 
 const TIMED_OUT =
-  'the authorizer did not answer: clients keep what they publish at QoS 1 and 2, are disconnected and send it again; ' +
-  'QoS 0 is dropped, and subscriptions are refused. See that it runs and can be reached';
+  'the authorizer did not respond: publishers at QoS 1 and 2 are disconnected and send the message again; ' +
+  'QoS 0 is dropped, and subscriptions are refused. Check that it is running and reachable';
 
 /**
  * Calls the authorizer and fails closed:
@@ -59,7 +59,7 @@ export class Permission {
     const read = (verdict: unknown) =>
       verdict === 'allow' || verdict === 'deny'
         ? verdict
-        : this.#failed(`it answered neither 'allow' nor 'deny'`, client);
+        : this.#failed(`it returned neither 'allow' nor 'deny'`, client);
     const failed = (error: unknown) => this.#timedOut(error, client);
     return isThenable(answer) ? settleWithTimeout<Decision>(answer, this.#deps, { read, failed }) : read(answer);
   }

@@ -48,7 +48,7 @@ function startNext(): void {
   const [jobs] = rotation;
   if (jobs === undefined || running === HASH_CONCURRENCY) return;
   const job = jobs.shift();
-  assert(job !== undefined, 'a queue has a turn only while it has a job');
+  assert(job !== undefined, 'a scheduled queue must have a job');
   rotation.delete(jobs);
   if (jobs.length > 0) rotation.add(jobs);
   running++;

@@ -30,7 +30,7 @@ export interface HttpAuthOptions {
 }
 
 const TIMEOUT_MS = 5000;
-assert(TIMEOUT_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard, 'a client hears that the service is away');
+assert(TIMEOUT_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard, 'the request must time out before admission does');
 /** Maximum concurrent requests. Further clients are refused with "server busy". */
 const CONCURRENCY_MAX = 256;
 const CACHE_ENTRIES_MAX = 10_000;
@@ -47,7 +47,7 @@ export class HttpAuthenticator implements Authenticator {
   constructor({ url, timeoutMs = TIMEOUT_MS, cacheMs = 0 }: HttpAuthOptions, clock: Clock) {
     this.#http = new AuthHttpClient({ setting: 'http', url, timeoutMs }, clock);
     if (!(cacheMs >= 0 && cacheMs <= 3_600_000)) {
-      throw new MqttError('INVALID_OPTION', 'http: up to an hour is legal for the cache');
+      throw new MqttError('INVALID_OPTION', 'http: the cache duration must be at most one hour');
     }
     this.#cacheMs = cacheMs;
     this.#clock = clock;
@@ -59,7 +59,7 @@ export class HttpAuthenticator implements Authenticator {
     const known = this.#cache.get(key);
     if (known !== undefined && known.untilMs > this.#clock.now()) return known.result;
     if (this.#inFlight >= CONCURRENCY_MAX) {
-      return unavailable(ReasonCode.serverBusy, 'too many questions to the HTTP authenticator');
+      return unavailable(ReasonCode.serverBusy, 'too many requests to the HTTP authenticator');
     }
     this.#inFlight++;
     try {
@@ -68,14 +68,14 @@ export class HttpAuthenticator implements Authenticator {
       return result;
     } catch (error) {
       if (error instanceof DeniedByStatus) {
-        const why = `the HTTP authenticator answered with ${error.message}`;
+        const why = `the HTTP authenticator responded with ${error.message}`;
         return { kind: 'refused', reasonCode: error.reasonCode, why, decision: 'fallback' };
       }
-      const why = `the HTTP authenticator did not answer: ${errorMessage(error)}`;
+      const why = `the HTTP authenticator did not respond: ${errorMessage(error)}`;
       return unavailable(ReasonCode.serverUnavailable, why);
     } finally {
       this.#inFlight--;
-      assert(this.#inFlight >= 0, 'a question ends once');
+      assert(this.#inFlight >= 0, 'the in-flight count must not be negative');
     }
   }
 
@@ -84,7 +84,7 @@ export class HttpAuthenticator implements Authenticator {
     const { done, value: oldest } = this.#cache.keys().next();
     if (this.#cache.size >= CACHE_ENTRIES_MAX && done !== true) this.#cache.delete(oldest);
     this.#cache.set(key, { result, untilMs: this.#clock.now() + this.#cacheMs });
-    assert(this.#cache.size <= CACHE_ENTRIES_MAX, 'so many answers are remembered');
+    assert(this.#cache.size <= CACHE_ENTRIES_MAX, 'the cache must stay bounded');
   }
 }
 
@@ -109,9 +109,9 @@ function read(answer: unknown, { username }: Credentials): Authentication {
   const given = fieldOf(answer, 'username') ?? undefined; // null means absent, as in the request
   if (result === 'ignore') return { kind: 'unknown' };
   if (result === 'deny') {
-    return { kind: 'refused', reasonCode: ReasonCode.notAuthorized, why: 'the HTTP authenticator says deny' };
+    return { kind: 'refused', reasonCode: ReasonCode.notAuthorized, why: 'denied by the HTTP authenticator' };
   }
   if (result === 'allow' && given === undefined) return { kind: 'accepted', username };
   if (result === 'allow' && typeof given === 'string' && given !== '') return { kind: 'accepted', username: given };
-  throw new MqttError('NOT_AUTHORIZED', 'an answer of another form');
+  throw new MqttError('NOT_AUTHORIZED', 'a response in an unknown format');
 }

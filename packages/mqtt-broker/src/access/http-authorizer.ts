@@ -60,7 +60,7 @@ interface CachedVerdict {
 const TIMEOUT_MS = 2000;
 /** Retry delays that cover a brief restart of the service. Retries start only within `timeoutMs`. */
 const RETRY_PAUSES_MS = [100, 400];
-assert(2 * TIMEOUT_MS < CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'the last question is answered in time');
+assert(2 * TIMEOUT_MS < CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'a retry must fit in the permission timeout');
 /** Maximum queued requests. Further requests are undecided. */
 const WAITING_MAX = 4096;
 /** Maximum cached verdicts per connection and action. Most publishers use few topics. */
@@ -85,14 +85,17 @@ export class HttpAuthorizer implements Authorizer {
     const { url, timeoutMs = TIMEOUT_MS, cacheMs = 10_000, atOnceMax = 64 } = options;
     this.#http = new AuthHttpClient({ setting: 'acl.http', url, timeoutMs }, deps.clock);
     if (!(cacheMs >= 0 && cacheMs <= 3_600_000) || !(atOnceMax >= 1 && atOnceMax <= 4096)) {
-      throw new MqttError('INVALID_OPTION', 'acl.http: up to an hour is legal for the cache, 1 to 4,096 at once');
+      throw new MqttError(
+        'INVALID_OPTION',
+        'acl.http: the cache duration must be at most one hour, and the concurrency 1 to 4,096',
+      );
     }
     this.#timeoutMs = timeoutMs;
     this.#cacheMs = cacheMs;
     this.#concurrencyMax = atOnceMax;
     this.#deps = deps;
     deps.metrics.counter(
-      { name: 'mqtt_http_authorizer_answers_total', help: 'Questions to the HTTP authorizer, by what came of them.' },
+      { name: 'mqtt_http_authorizer_answers_total', help: 'Requests to the HTTP authorizer, by outcome.' },
       () => Object.entries(this.#outcomes).map(([outcome, value]) => ({ labels: { outcome }, value })),
     );
   }
@@ -114,7 +117,7 @@ export class HttpAuthorizer implements Authorizer {
     const verdict = this.#decide(client, { action, topic, verdicts });
     if (verdicts.size >= CACHED_VERDICTS_MAX) verdicts.clear();
     verdicts.set(topic, { verdict, untilMs: Number.POSITIVE_INFINITY });
-    assert(verdicts.size <= CACHED_VERDICTS_MAX, 'so many verdicts are kept of a client');
+    assert(verdicts.size <= CACHED_VERDICTS_MAX, 'the verdict cache must stay bounded');
     return verdict;
   }
 
@@ -147,7 +150,7 @@ export class HttpAuthorizer implements Authorizer {
       if (busy || isUnavailable(error)) throw new MqttError('NOT_AUTHORIZED', `acl.http: ${why}`, { cause: error });
       this.#deps.refusals.say(
         { clientId, action, topic, error: why },
-        'the HTTP authorizer answered in another form: denied',
+        'the HTTP authorizer responded in an unknown format: denied',
       );
       return 'deny';
     }
@@ -169,7 +172,7 @@ export class HttpAuthorizer implements Authorizer {
   async #limited(query: string): Promise<Verdict> {
     if (this.#inFlight < this.#concurrencyMax) this.#inFlight++;
     else await this.#wait(); // a finished request hands over its slot
-    assert(this.#inFlight > 0 && this.#inFlight <= this.#concurrencyMax, 'who asks has a place, and there are so many');
+    assert(this.#inFlight > 0 && this.#inFlight <= this.#concurrencyMax, 'in-flight requests must be within the limit');
     try {
       return read(await this.#http.request(query));
     } finally {
@@ -182,7 +185,7 @@ export class HttpAuthorizer implements Authorizer {
   #wait(): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#waiting.push(resolve)) return;
-      reject(new MqttError('QUOTA_EXCEEDED', `more than ${WAITING_MAX} questions wait for the HTTP authorizer`));
+      reject(new MqttError('QUOTA_EXCEEDED', `more than ${WAITING_MAX} requests are queued for the HTTP authorizer`));
     });
   }
 }
@@ -191,5 +194,5 @@ function read(answer: unknown): Verdict {
   const result = fieldOf(answer, 'result');
   if (result === 'allow' || result === 'ignore') return 'allow';
   if (result === 'deny') return 'deny';
-  throw new MqttError('NOT_AUTHORIZED', 'an answer of another form');
+  throw new MqttError('NOT_AUTHORIZED', 'a response in an unknown format');
 }

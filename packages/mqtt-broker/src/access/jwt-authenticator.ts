@@ -47,12 +47,15 @@ const TOKEN = /^[\w-]+\.[\w-]+\.[\w-]*$/;
 /** A token with many claims is about 4 KiB. */
 const TOKEN_BYTES_MAX = 16 * 1024;
 const JWKS_TIMEOUT_MS = 5000;
-assert(JWKS_TIMEOUT_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard, 'a client hears that there are no keys');
+assert(
+  JWKS_TIMEOUT_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard,
+  'the JWKS fetch must time out before admission does',
+);
 /** Key cache lifetime. Tokens signed with a removed key are accepted for at most this long. */
 const JWKS_AGE_MS_MAX = 600_000;
 /** Minimum interval between fetches for an unknown key, so that forged key ids cannot flood the issuer. */
 const JWKS_PAUSE_MS = 2000;
-assert(JWKS_PAUSE_MS < JWKS_AGE_MS_MAX, 'a new key is found before the old ones are let go');
+assert(JWKS_PAUSE_MS < JWKS_AGE_MS_MAX, 'a JWKS refresh must be possible before the keys expire');
 /** Allows for clock skew between the issuer and the broker. */
 const CLOCK_TOLERANCE_SECONDS = 5;
 
@@ -73,7 +76,7 @@ export class JwtAuthenticator implements Authenticator {
     const wrong = algorithms.find((one) => !ALGORITHMS.test(one));
     if (wrong !== undefined || algorithms.length === 0) {
       throw invalid(
-        `jwt.algorithms must name one or more, such as RS256 or ES256${wrong === undefined ? '' : `, not "${wrong}"`}`,
+        `jwt.algorithms must list at least one algorithm, such as RS256 or ES256${wrong === undefined ? '' : `, not "${wrong}"`}`,
       );
     }
     if ((jwksUrl === undefined) === (keyFile === undefined)) throw invalid('jwt needs either a jwks_url or a key_file');
@@ -101,7 +104,7 @@ export class JwtAuthenticator implements Authenticator {
         ...(audience === undefined ? {} : { audience }),
       });
     } catch (error) {
-      if (error instanceof errors.JOSEError) return refused(`its token does not hold: ${errorMessage(error)}`);
+      if (error instanceof errors.JOSEError) return refused(`its token is invalid: ${errorMessage(error)}`);
       return { kind: 'refused', reasonCode: ReasonCode.serverUnavailable, why: errorMessage(error) };
     }
     const name = payload[usernameClaim];
@@ -126,7 +129,7 @@ function remoteKeys(text: string): JWTVerifyGetKey {
   const isLocal = url?.hostname === 'localhost' || url?.hostname === '127.0.0.1' || url?.hostname === '[::1]';
   if (url === undefined || !(url.protocol === 'https:' || (url.protocol === 'http:' && isLocal))) {
     throw invalid(
-      `jwt.jwks_url must begin with https://, not "${maskUrl(text)}": who can change the keys can be anybody`,
+      `jwt.jwks_url must begin with https://, not "${maskUrl(text)}": an attacker who can replace the keys can impersonate any user`,
     );
   }
   let answers = 0;
@@ -152,8 +155,8 @@ function remoteKeys(text: string): JWTVerifyGetKey {
       if (error instanceof errors.JWKSMultipleMatchingKeys || error instanceof errors.JOSENotSupported) throw error;
       const isUnknown = error instanceof errors.JWKSNoMatchingKey;
       if (isUnknown && answers > before) throw error;
-      const why = isUnknown ? 'its key is not among those of a moment ago' : errorMessage(error);
-      throw new MqttError('NOT_AUTHORIZED', `the keys of its token cannot be had from jwt.jwks_url: ${why}`, {
+      const why = isUnknown ? 'its key is not in the recently fetched key set' : errorMessage(error);
+      throw new MqttError('NOT_AUTHORIZED', `the keys for its token cannot be fetched from jwt.jwks_url: ${why}`, {
         cause: error,
       });
     }

@@ -24,22 +24,21 @@ export async function readKeyFile(file: string, algorithms: readonly string[]): 
     const raw = bytes.at(-1) === 0x0a ? bytes.subarray(0, -1) : bytes;
     const secret = text === undefined ? raw : Buffer.from(text.replace(/[\r\n]+$/, ''));
     if (secret.length < SECRET_BYTES_MIN)
-      throw invalid(`has ${secret.length} bytes: a secret has at least ${SECRET_BYTES_MIN}`);
+      throw invalid(`has ${secret.length} bytes: a secret needs at least ${SECRET_BYTES_MIN}`);
     const readings = [secret, Buffer.from(text?.trim() ?? ''), raw].filter(({ length }) => length >= SECRET_BYTES_MIN);
     return readings.filter((key, at) => at === 0 || !key.equals(secret)).map((key) => async () => key);
   }
   const isJson = !isPem && text?.trimStart().startsWith('{') === true;
-  if (!isPem && !isJson)
-    throw invalid('is a secret, which jwt.algorithms do not fit: they need a public key in PEM, or a JWKS in JSON');
+  if (!isPem && !isJson) throw invalid('is a secret, but jwt.algorithms require a public key in PEM or a JWKS in JSON');
   // A public key must not be used as an HMAC secret, because anyone could then sign tokens.
-  if (symmetric.length > 0) throw invalid('is a public key, which jwt.algorithms do not fit');
+  if (symmetric.length > 0) throw invalid('is a public key that does not match jwt.algorithms');
   try {
     if (isJson) return [keySetOf(text)];
     const key = createPublicKey(pem);
     return [async () => key];
   } catch (error) {
     // A JSON syntax error quotes the file, so its message is omitted.
-    throw invalid(`is no public key: ${error instanceof SyntaxError ? 'its JSON is invalid' : errorMessage(error)}`);
+    throw invalid(`is not a public key: ${error instanceof SyntaxError ? 'its JSON is invalid' : errorMessage(error)}`);
   }
 }
 
@@ -47,7 +46,7 @@ function keySetOf(text: string): JWTVerifyGetKey {
   const json = JSON.parse(text);
   const keys = json.keys ?? [json];
   const isUsable = Array.isArray(keys) && keys.some((key) => /^(RSA|EC|OKP)$/.test(key?.kty) && key.d === undefined);
-  if (!isUsable) throw new MqttError('INVALID_OPTION', 'its JSON is no JWKS with a public key');
+  if (!isUsable) throw new MqttError('INVALID_OPTION', 'its JSON is not a JWKS with a public key');
   return createLocalJWKSet({ keys });
 }
 

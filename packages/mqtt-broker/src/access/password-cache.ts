@@ -38,7 +38,7 @@ export class PasswordCache {
     this.#digests.set(username, this.#digestOf(password, hash).toString('latin1'));
     const [oldest = username] = this.#digests.keys();
     if (this.#digests.size > this.#digestsMax) this.#digests.delete(oldest);
-    assert(this.#digests.size <= this.#digestsMax, 'so many proofs are kept');
+    assert(this.#digests.size <= this.#digestsMax, 'the password cache must stay bounded');
   }
 
   forget(username: string): void {

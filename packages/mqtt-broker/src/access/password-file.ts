@@ -66,12 +66,15 @@ export class PasswordFile implements UserSource {
       this.hasHadUsers ||= before.size > 0;
       this.#text = text;
       this.#refused = undefined;
-      logger.info({ file: this.#path, users: this.#hashes.size }, 'a new password file is in force');
+      logger.info({ file: this.#path, users: this.#hashes.size }, 'the password file was reloaded');
       this.onRemoved?.([...before.keys()].filter((username) => !this.#hashes.has(username)));
     } catch (error) {
       const problem = text ?? 'unreadable';
       if (problem !== this.#refused) {
-        logger.error({ error: errorMessage(error) }, 'the password file cannot be read: the users from before stay');
+        logger.error(
+          { error: errorMessage(error) },
+          'the password file cannot be read: the previous users remain in effect',
+        );
       }
       this.#refused = problem;
     }
@@ -113,11 +116,11 @@ const JOINED_LINES = /(:\$[67]\$[^:\s=]+(?:=+\$[^:\s=]+)?==)(?=[^\s=$])/g;
 
 function remedyFor(path: string, line: string, text: string): string {
   if (HAS_HASH.test(line))
-    return 'a hash of another form cannot be used: give the user the password anew, with `mosquitto_passwd` or `users add`';
+    return 'the hash format is not supported: set the password again with `mosquitto_passwd` or `users add`';
   // Do not suggest -U here, because it would also hash the lines that are already hashed.
   if (HAS_HASH.test(text))
     return `remove the line, and add the user with \`mosquitto_passwd ${path} NAME\` or \`users add\``;
-  return `passwords in plain text become hashes with \`mosquitto_passwd -U ${path}\`, or add each user with \`users add\``;
+  return `hash plain-text passwords with \`mosquitto_passwd -U ${path}\`, or add each user with \`users add\``;
 }
 
 /** Errors: INVALID_OPTION, with the line number but never the line's content. */
@@ -133,7 +136,7 @@ export function parsePasswordFile(path: string, text: string): ReadonlyMap<strin
       if (hash === undefined) {
         throw new MqttError(
           'INVALID_OPTION',
-          `${path}:${index + 1}: not name:hash, with a hash as mosquitto_passwd or hashPassword() makes it; ${remedyFor(path, line, text)}`,
+          `${path}:${index + 1}: expected name:hash, with a hash from mosquitto_passwd or hashPassword(); ${remedyFor(path, line, text)}`,
         );
       }
       hashes.set(line.slice(0, colon).trimEnd(), hash);

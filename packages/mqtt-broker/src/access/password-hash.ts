@@ -59,7 +59,10 @@ const KEY_BYTES = 32;
 const SHA512_BYTES = 64;
 const SALT_BYTES_MAX = 1024;
 const KEY_BYTES_MAX = 1024;
-assert(COST.cost <= COST_MAX && COST.cost * COST.blockSize <= BLOCKS_MAX, 'what is made here can be read back');
+assert(
+  COST.cost <= COST_MAX && COST.cost * COST.blockSize <= BLOCKS_MAX,
+  'the default parameters must be within the parser limits',
+);
 
 /** A dummy hash that no password matches. It makes the check of an unknown user take the usual time. */
 export const DUMMY_HASH: PasswordHash = {
@@ -124,7 +127,7 @@ const sha512 = (password: Buffer, salt: Buffer): Buffer => createHash('sha512').
 /** Must be called from a HashQueue job. */
 export async function verifyPassword(password: Buffer, hash: PasswordHash): Promise<'equal' | 'different'> {
   const key = await derive(password, hash);
-  assert(key.length === hash.key.length, 'what is derived is as long as what it is compared with');
+  assert(key.length === hash.key.length, 'the derived key must be as long as the stored key');
   return timingSafeEqual(key, hash.key) ? 'equal' : 'different';
 }
 

@@ -14,7 +14,7 @@ const WAITING_MAX = 128;
 const CHECK_MS = 200;
 assert(
   (WAITING_MAX / HASH_CONCURRENCY) * CHECK_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard,
-  'the last login that waits is served in time',
+  'a full queue must drain within the admission timeout',
 );
 
 /** A source of users and their hashes: the configuration, a file or the metadata. */
@@ -81,7 +81,7 @@ export class PasswordUsers implements Authenticator {
     if (this.#queue.isFull) {
       this.#passwordCache.forget(username);
       if (known !== undefined) this.#guessed.add(username);
-      return { kind: 'refused', reasonCode: ReasonCode.serverBusy, why: 'too many logins at once' };
+      return { kind: 'refused', reasonCode: ReasonCode.serverBusy, why: 'too many concurrent authentications' };
     }
     const scram = source?.scramOf?.(username);
     const isRight = await this.#queue.run(() => matchesEither(given, known, scram));

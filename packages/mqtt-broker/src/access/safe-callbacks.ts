@@ -24,7 +24,7 @@ export function settleWithTimeout<Outcome>(
   { read, failed }: Judgement<Outcome>,
 ): Promise<Outcome> {
   return new Promise((resolve) => {
-    const timer = clock.setTimer(timeoutMs, () => resolve(failed(`no answer within ${timeoutMs} ms`)));
+    const timer = clock.setTimer(timeoutMs, () => resolve(failed(`no response within ${timeoutMs} ms`)));
     const settle = (outcome: Outcome) => {
       timer.cancel();
       resolve(outcome);

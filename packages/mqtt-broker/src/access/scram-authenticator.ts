@@ -62,7 +62,7 @@ interface ScramUser {
 }
 
 const NO_VERIFIER =
-  'nothing is kept for a user of this name; one whose password is older than SCRAM must log in with it once, or be given one anew (users add)';
+  'no SCRAM verifier is stored for this user name; a user whose password predates SCRAM must log in with it once, or get a new one (users add)';
 
 interface FirstStep extends ScramUser {
   readonly username: string;
@@ -92,8 +92,9 @@ class ScramExchange implements EnhancedExchange {
     const [, header = '', authzid, bare = '', name = '', clientNonce = ''] =
       /^([ny],(?:a=([^,]*))?,)(n=([^,]+),r=([^,]+)(?:,[a-zA-Z]=[^,]*)*)$/su.exec(text) ?? [];
     const username = decodeName(name);
-    if (username === undefined || !PRINTABLE.test(clientNonce)) return refused('the first message is not of the form');
-    if (authzid !== undefined && decodeName(authzid) !== username) return refused('nobody may act for another');
+    if (username === undefined || !PRINTABLE.test(clientNonce)) return refused('the first message is malformed');
+    if (authzid !== undefined && decodeName(authzid) !== username)
+      return refused('acting as another user is not supported');
     const user = this.#userOf(username);
     const { verifier } = user;
     const nonce = clientNonce + this.#newNonce();
@@ -107,12 +108,12 @@ class ScramExchange implements EnhancedExchange {
     const [, withoutProof = '', binding = '', answeredNonce, proofText = ''] =
       /^(c=([\w+/=]+),r=([^,]+)(?:,[a-zA-Z]=[^,]*)*),p=([\w+/=]+)$/su.exec(text) ?? [];
     if (binding !== Buffer.from(header).toString('base64') || answeredNonce !== nonce) {
-      return refused('the last message is not of the form, or of another conversation');
+      return refused('the last message is malformed or belongs to another exchange');
     }
     const authMessage = `${clientFirstBare},${serverFirst},${withoutProof}`;
     const signature = hmac(verifier.storedKey, authMessage);
     const proof = Buffer.from(proofText, 'base64');
-    if (proof.length !== signature.length) return refused('the proof has another length');
+    if (proof.length !== signature.length) return refused('the proof has the wrong length');
     const clientKey = Buffer.from(proof.map((byte, i) => byte ^ (signature[i] ?? 0)));
     if (!timingSafeEqual(sha256(clientKey), verifier.storedKey)) return refused(ifRefused);
     const data = Buffer.from(`v=${hmac(verifier.serverKey, authMessage).toString('base64')}`);

@@ -23,7 +23,10 @@ export interface ScramVerifier {
 export const SCRAM_ITERATIONS = 15_000;
 const ITERATIONS_MIN = 4096;
 const ITERATIONS_MAX = 10_000_000;
-assert(SCRAM_ITERATIONS >= ITERATIONS_MIN && SCRAM_ITERATIONS <= ITERATIONS_MAX, 'what is made here can be read back');
+assert(
+  SCRAM_ITERATIONS >= ITERATIONS_MIN && SCRAM_ITERATIONS <= ITERATIONS_MAX,
+  'the default parameters must be within the parser limits',
+);
 const KEY_BYTES = 32;
 /**
  * Unauthenticated clients supply the password and SASLprep is costly, so a longer password is checked only against the
@@ -49,10 +52,7 @@ export async function scramVerifierOf(
 ): Promise<ScramVerifier> {
   const prepared = saslPrep(password);
   if (prepared === undefined) {
-    throw new MqttError(
-      'INVALID_OPTION',
-      'the password holds characters that cannot be typed alike everywhere (RFC 4013)',
-    );
+    throw new MqttError('INVALID_OPTION', 'the password contains characters that SASLprep prohibits (RFC 4013)');
   }
   const salted = await derive(prepared, salt, iterations, KEY_BYTES, 'sha256');
   return { iterations, salt, storedKey: sha256(hmac(salted, 'Client Key')), serverKey: hmac(salted, 'Server Key') };

@@ -73,12 +73,12 @@ export class StoredUsers implements UserSource, ScramSource {
     const text = password.toString('utf8');
     if (this.needsPassword(username)) {
       const value = await withScram(record, text).catch(() => undefined); // retried at next login
-      if (value !== undefined) void this.#replace(username, { record, value, what: 'what SCRAM-SHA-256 needs' });
+      if (value !== undefined) void this.#replace(username, { record, value, what: 'a SCRAM-SHA-256 verifier' });
     } else if (this.#renewing === 'no' && isOutdated(this.hashOf(username) ?? IMPOSSIBLE)) {
       // Rehash one user at a time, so that a reconnecting fleet is not delayed. Skipped users are rehashed later.
       this.#renewing = 'yes';
       void withNewHash(record, text)
-        .then((value) => this.#replace(username, { record, value, what: "a hash of today's cost" }))
+        .then((value) => this.#replace(username, { record, value, what: 'a hash with the current cost' }))
         .catch(() => {}) // retried at next login
         .finally(() => {
           this.#renewing = 'no';
@@ -96,9 +96,12 @@ export class StoredUsers implements UserSource, ScramSource {
     const unchanged = { key, target: 'value', is: 'equal', than: record } as const;
     try {
       await meta.transact({ when: [unchanged], then: [{ put: { key, value } }] });
-      logger.info({ username, what }, 'a user whose password is older has more kept from now on');
+      logger.info({ username, what }, 'the stored credentials of a user were upgraded');
     } catch (error) {
-      logger.warn({ username, what, error: errorMessage(error) }, 'more of a password could not be kept: next time');
+      logger.warn(
+        { username, what, error: errorMessage(error) },
+        'the stored credentials could not be upgraded; retrying at the next login',
+      );
     }
   }
 
@@ -114,10 +117,10 @@ export class StoredUsers implements UserSource, ScramSource {
         removed.push(username);
       if (hasScram(this.#records.get(username))) this.scramSize--;
       if (hasScram(record)) this.scramSize++;
-      assert(this.scramSize >= 0, 'a user leaves the count once');
+      assert(this.scramSize >= 0, 'the SCRAM user count must not be negative');
       if (record === undefined) this.#records.delete(username);
       else this.#records.set(username, ownCopy(record)); // the source buffer may be much larger
-      assert(this.scramSize <= this.#records.size, 'who can log in by SCRAM is a user');
+      assert(this.scramSize <= this.#records.size, 'SCRAM users must be a subset of all users');
     }
     this.hasHadUsers ||= this.#records.size > 0;
     this.onRemoved?.(removed);

@@ -99,7 +99,7 @@ export class BridgeSessionQueries implements BridgeSessions {
       return { topicFilter, filter, state: qos > 0 ? 'active' : retired, replay: undefined };
     }
     await replay.positioned?.catch(() => replay.findPosition?.());
-    if (replay.position === undefined) throw new StorageError('UNAVAILABLE', 'the cursor of a replay is not known');
+    if (replay.position === undefined) throw new StorageError('UNAVAILABLE', 'the replay cursor is unknown');
     const { shard, until } = replay;
     const [cursor, end] = [at(replay.cursors(), shard), until ?? this.#deps.knownEndOf(shard)];
     const retired = cursor < end ? 'draining' : 'drained';

@@ -329,6 +329,6 @@ export class EngineQueries {
     await this.portions.visit(pages(), (values) => {
       for (const bytes of values) live.addRetained(new StoredMessage(bytes));
     });
-    assert(left <= RETAINED_MAX, 'each page gets further');
+    assert(left <= RETAINED_MAX, 'each page must make progress');
   }
 }

@@ -62,7 +62,7 @@ export class RetainedReports {
         }),
       );
       removed += topics.length;
-      assert(removed <= max, 'no more is removed than was asked for');
+      assert(removed <= max, 'removals must not exceed the requested maximum');
       if (state === 'done' || removed === max) return removed;
       await nextTurn(clock);
     }

@@ -207,7 +207,8 @@ export class Client extends EventEmitter implements ClientObserver {
       act(this.#link);
       done();
     } else if (this.#waiting.length < WAITING_MAX) this.#waiting.push(waiting);
-    else setImmediate(done, new Error(`more than ${WAITING_MAX} calls wait for a client that is not connected yet`));
+    else
+      setImmediate(done, new Error(`more than ${WAITING_MAX} calls are queued for a client that is not connected yet`));
   }
 
   /** Delays the client's next message until `handled` is settled. */

@@ -72,8 +72,8 @@ export const FRAME_BYTES_MAX = 264 * MiB;
 /** Maximum frame size until the peer is authenticated. */
 export const HELLO_BYTES_MAX = 1024;
 
-assert(FRAME_BYTES_MAX > CONNECTION_OPTIONS.packetBytesMax.high, 'the largest message fits a frame');
-assert(new Set(Object.values(FrameType)).size === Object.keys(FrameType).length, 'each frame has a type of its own');
+assert(FRAME_BYTES_MAX > CONNECTION_OPTIONS.packetBytesMax.high, 'the largest message must fit in a frame');
+assert(new Set(Object.values(FrameType)).size === Object.keys(FrameType).length, 'frame types must be unique');
 
 export interface BrokerFrame {
   readonly type: number;
@@ -124,12 +124,12 @@ export class BrokerFrameReader {
     }
     this.#length = bytes.length - at;
     this.#chunks = this.#length === 0 ? [] : [bytes.subarray(at)];
-    assert(this.#length < this.#neededBytes, 'a frame that is whole was handed over');
+    assert(this.#length < this.#neededBytes, 'a complete frame must have been delivered');
   }
 
   #lengthAt(bytes: Buffer, at: number): number {
     const length = bytes.readUInt32BE(at);
     if (length >= 1 && length <= this.bytesMax) return length;
-    throw new MqttError('MALFORMED_PACKET', `a frame of ${length} bytes between brokers, at most ${this.bytesMax}`);
+    throw new MqttError('MALFORMED_PACKET', `a peer frame of ${length} bytes exceeds the limit of ${this.bytesMax}`);
   }
 }

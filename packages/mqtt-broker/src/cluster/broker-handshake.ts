@@ -100,7 +100,7 @@ export async function probeInstance(
       const { found } = await handshakeWith(handshake, peer, deps);
       return { peer: found, ...agreed({ inForce: 0 }) };
     });
-    frames.close('it was only to be known whether that broker runs');
+    frames.close('the connection was only a liveness probe');
     return true;
   } catch {
     return false;
@@ -114,7 +114,7 @@ async function handshakeWith(handshake: Handshake, peer: HandshakePeer, { self, 
   const answer = await handshake.receive();
   const found = checkPeer(answer, self);
   if (found.epoch !== peer.epoch || found.node !== peer.node)
-    throw new MqttError('CONNECTION_CLOSED', `node ${found.node} of epoch ${found.epoch} answers there`);
+    throw new MqttError('CONNECTION_CLOSED', `node ${found.node} with epoch ${found.epoch} responds at that address`);
   const nonces = [nonce, textOf(answer.nonce)] as const;
   const epochs = [self.epoch, peer.epoch] as const;
   checkProof(answer, proofOf('answer', { nonces, epochs, secret }));
@@ -146,7 +146,7 @@ export async function acceptHandshake(
     if (inForce === undefined)
       throw new MqttError(
         'CONNECTION_CLOSED',
-        `node ${peer.node} of epoch ${peer.epoch} is not on the list of brokers here`,
+        `node ${peer.node} with epoch ${peer.epoch} is not on the broker list of this node`,
       );
     handshake.send({ inForce, payloads: 'ahead' });
     return { peer, ...agreed(last) };
@@ -172,14 +172,14 @@ class Handshake {
 
   async hold(handshake: () => Promise<Omit<HandshakeResult, 'frames' | 'early'>>): Promise<HandshakeResult> {
     const timer = this.#deps.clock.setTimer(HANDSHAKE_MS_MAX, () =>
-      this.#end(new MqttError('CONNECTION_CLOSED', 'the other broker took too long to say who it is')),
+      this.#end(new MqttError('CONNECTION_CLOSED', 'the peer handshake timed out')),
     );
     try {
       return { ...(await handshake()), frames: this.#frames, early: this.#early ?? [] };
     } catch (error) {
       if (this.#ended === undefined && error instanceof MqttError)
         this.send({ refusal: error.message, again: error.next === 'later' });
-      this.#frames.close('the greeting failed');
+      this.#frames.close('the handshake failed');
       throw error;
     } finally {
       timer.cancel();
@@ -188,7 +188,7 @@ class Handshake {
 
   /** Called when the peer is authenticated. */
   trust(): void {
-    assert(this.#early === undefined, 'the other broker proves itself once');
+    assert(this.#early === undefined, 'the peer must authenticate only once');
     this.#frames.reader.bytesMax = FRAME_BYTES_MAX;
     this.#early = [];
   }
@@ -205,10 +205,10 @@ class Handshake {
       });
     }
     const heard = this.#received.shift();
-    assert(heard !== undefined, 'the wait ends when something was heard');
+    assert(heard !== undefined, 'the wait must end with a message');
     if (heard.refusal === undefined) return heard;
     const code = heard.again === true ? 'CONNECTION_CLOSED' : 'NOT_AUTHORIZED';
-    throw new MqttError(code, `the other broker says: ${textOf(heard.refusal)}`);
+    throw new MqttError(code, `the peer refused the handshake: ${textOf(heard.refusal)}`);
   }
 
   #onFrame(frame: BrokerFrame): void {
@@ -217,10 +217,10 @@ class Handshake {
       this.#early.push(frame); // read together with the last handshake frame
       return;
     }
-    if (type !== FrameType.hello) throw new MqttError('PROTOCOL_ERROR', `a frame of type ${type} before the greeting`);
+    if (type !== FrameType.hello) throw new MqttError('PROTOCOL_ERROR', `a frame of type ${type} before the handshake`);
     const written: unknown = JSON.parse(content.toString('utf8'));
     if (typeof written !== 'object' || written === null)
-      throw new MqttError('PROTOCOL_ERROR', 'a greeting is no object');
+      throw new MqttError('PROTOCOL_ERROR', 'a handshake message is not an object');
     this.#received.push(written); // every field is validated before use
     this.#next?.();
   }
@@ -243,22 +243,22 @@ function checkPeer(
   if (cluster !== self.cluster)
     throw new MqttError(
       'NOT_AUTHORIZED',
-      `this is a broker of the cluster ${self.cluster}, not of ${textOf(cluster)}: cluster_name differs, or the address leads elsewhere`,
+      `this broker belongs to the cluster ${self.cluster}, not ${textOf(cluster)}: cluster_name differs, or the address is wrong`,
     );
   if (protocol !== PROTOCOL)
     throw new MqttError(
       'NOT_AUTHORIZED',
-      `brokers here speak protocol ${PROTOCOL}, not ${String(protocol)}: run one version on all nodes`,
+      `this broker uses protocol ${PROTOCOL}, not ${String(protocol)}: run the same version on all nodes`,
     );
   if (toNode !== undefined && toNode !== self.node)
     throw new MqttError(
       'NOT_AUTHORIZED',
-      `this is node ${self.node}, and not node ${String(toNode)}: its name or address leads to another machine`,
+      `this is node ${self.node}, not node ${String(toNode)}: its name or address points to the wrong machine`,
     );
   if (to !== self.epoch)
     throw new MqttError(
       'CONNECTION_CLOSED',
-      `a broker of epoch ${String(to)} was expected here; this is ${self.epoch}`,
+      `expected a broker with epoch ${String(to)}, but this broker has epoch ${self.epoch}`,
     );
   return { node: countOf(node), epoch: countOf(epoch) };
 }
@@ -285,12 +285,12 @@ function checkProof({ proof }: HandshakeMessage, expected: string): void {
 const newNonce = (): string => randomBytes(NONCE_BYTES).toString('base64');
 
 function textOf(value: unknown): string {
-  if (typeof value !== 'string') throw new MqttError('PROTOCOL_ERROR', 'a greeting lacks a text');
+  if (typeof value !== 'string') throw new MqttError('PROTOCOL_ERROR', 'a handshake message lacks a string field');
   return value;
 }
 
 function countOf(value: unknown): number {
   if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0)
-    throw new MqttError('PROTOCOL_ERROR', 'a greeting lacks a number');
+    throw new MqttError('PROTOCOL_ERROR', 'a handshake message lacks a number field');
   return value;
 }

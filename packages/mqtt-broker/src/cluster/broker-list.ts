@@ -123,7 +123,7 @@ const STATES: readonly BrokerState[] = ['joining', 'serving', 'drained'];
 const UNREACHABILITIES: readonly unknown[] = ['refused', 'silent', 'gone'] satisfies Unreachability[];
 
 function unreachableOf(written: unknown): Unreachability {
-  if (!UNREACHABILITIES.includes(written)) throw new TypeError('unheard is refused, silent or gone');
+  if (!UNREACHABILITIES.includes(written)) throw new TypeError('unheard must be refused, silent or gone');
   return written as Unreachability; // checked above
 }
 

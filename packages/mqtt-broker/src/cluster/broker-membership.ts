@@ -60,7 +60,7 @@ const EVICTION_DELAY_MS = 2_000;
  */
 const LEAVE_MS_MAX = 500;
 
-assert(3 * RENEW_MS < LEASE_MS, 'two renewals may fail before a broker is off the list');
+assert(3 * RENEW_MS < LEASE_MS, 'the lease must survive two failed renewals');
 
 export interface MembershipDeps {
   readonly meta: MetaClient;
@@ -114,7 +114,7 @@ export class BrokerMembership {
     this.#fence = { key: fenceOf(place.node), epoch: drawn.epoch };
     this.#lease = drawn.lease;
     const onFailed = (error: unknown) => {
-      deps.logger.debug({ error: errorMessage(error) }, 'the place on the list of brokers was not renewed');
+      deps.logger.debug({ error: errorMessage(error) }, 'the broker lease was not renewed');
       this.#onFailed(error);
     };
     const onRenewed = () => {
@@ -212,7 +212,7 @@ export class BrokerMembership {
 
   /** Announces to the peers that this broker is serving. Errors: MetaError. */
   async serve(): Promise<void> {
-    assert(this.#state === 'joining', 'a broker joins until the others may count on it');
+    assert(this.#state === 'joining', 'the broker must be joining');
     this.#state = 'serving';
     await this.#write();
   }
@@ -231,7 +231,7 @@ export class BrokerMembership {
    * instance.
    */
   removed(): void {
-    this.#lost(new MetaError('FENCED', 'the others have taken this broker off the list'));
+    this.#lost(new MetaError('FENCED', 'the peers have evicted this broker from the broker list'));
   }
 
   /**
@@ -239,12 +239,12 @@ export class BrokerMembership {
    * broker.
    */
   abandon(): void {
-    this.#lost(new MetaError('UNAVAILABLE', 'neither the metadata nor another broker was heard for 15 s'));
+    this.#lost(new MetaError('UNAVAILABLE', 'the metadata and all peers were unreachable for 15 s'));
   }
 
   /** Publishes the unreachable peers, by epoch, in this broker's list entry. */
   report(unheard: ReadonlyMap<number, Unreachability>): void {
-    assert(!unheard.has(this.epoch), 'a broker hears itself: else it would be a reason for it to leave');
+    assert(!unheard.has(this.epoch), 'a broker must not report itself as unreachable');
     this.#unreachable = unheard;
     if (this.#text() !== this.#written) void this.#write().catch(() => {}); // retried at the next check
     if (isOver(this.leaseValidUntil, this.#deps.clock)) this.probeMeta(); // the timer may be late after a suspend
@@ -253,7 +253,7 @@ export class BrokerMembership {
 
   /** Deletes the epoch key of a stopped broker whose state is no longer needed. */
   async forget(epoch: number): Promise<void> {
-    assert(epoch !== this.epoch, 'what a life has left is needed while it runs');
+    assert(epoch !== this.epoch, 'a running instance must not be forgotten');
     await this.#fenced.delete({ key: BROKER_KEYS.epochs + epoch });
     this.#instances.delete(epoch);
   }
@@ -307,7 +307,7 @@ export class BrokerMembership {
     const watch = await WatchedPrefix.open(prefix, { meta, clock, logger, onChange });
     if (this.#closed === 'yes') watch.close();
     else this.#watches.push(watch);
-    assert(this.#watches.length <= 2, 'the list and the lives are followed, and nothing else');
+    assert(this.#watches.length <= 2, 'only the broker list and the instances are watched');
   }
 
   #changed(): void {
@@ -355,7 +355,7 @@ export class BrokerMembership {
     } catch (error) {
       logger.warn(
         { node: instance.node, error: errorMessage(error) },
-        'a broker that has ended could not be taken off the list: trying again',
+        'a stopped broker could not be evicted from the broker list; retrying',
       );
       clock.setTimer(RETRY_MS, () => {
         this.#ending.delete(instance.epoch);
@@ -367,7 +367,7 @@ export class BrokerMembership {
   }
 
   async #evict({ epoch, node }: BrokerInstance): Promise<void> {
-    assert(epoch !== this.epoch, 'a broker does not take itself off the list');
+    assert(epoch !== this.epoch, 'a broker must not evict itself');
     const { meta, sessions, storages, clock, logger } = this.#deps;
     const next = { key: fenceOf(node), epoch: epoch + 1 };
     const keys = { listed: BROKER_KEYS.brokers + node, life: BROKER_KEYS.epochs + epoch };
@@ -401,7 +401,7 @@ export class BrokerMembership {
       when: [{ key: keys.life, target: 'createRevision', is: 'greater', than: 0 }],
       then: [{ put: { key: keys.life, value: encodeInstance({ ...known, state: 'fenced' }) } }],
     });
-    if (isFirst) logger.info({ node, epoch }, 'a broker has ended, or is cut off: its sessions are taken over');
+    if (isFirst) logger.info({ node, epoch }, 'a broker has stopped or is partitioned: its sessions are taken over');
   }
 
   #text(): string {

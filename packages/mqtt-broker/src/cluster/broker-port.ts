@@ -27,7 +27,7 @@ const DIAL_MS_MAX = 3_000;
  * may be down or the client may not be a broker.
  */
 const CLOSE_MS_MAX = 500;
-assert(3 * DIAL_MS_MAX < SILENCE_MS, 'a broker is dialled several times before others part with it');
+assert(3 * DIAL_MS_MAX < SILENCE_MS, 'a peer must be dialed several times before eviction');
 
 export class BrokerPort implements BrokerNetwork, AsyncDisposable {
   readonly #tls: BrokerPortOptions['tls'];
@@ -90,7 +90,7 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
         if (taken !== undefined && (await stillListens(taken, this.#clock)) === 'no') resolve('refused');
         else reject(error);
       };
-      socket.setTimeout(DIAL_MS_MAX, () => fail(new Error(`${address} does not answer`)));
+      socket.setTimeout(DIAL_MS_MAX, () => fail(new Error(`${address} does not respond`)));
       socket.once('error', fail);
       socket.once(tls === undefined ? 'connect' : 'secureConnect', () => {
         socket.setTimeout(0);

@@ -112,11 +112,8 @@ const ISOLATED_MS = 5_000;
  * state is stale and their frames are still unread. If all brokers stalled together, some resume slightly later.
  */
 const LISTENS_MS = 4_000;
-assert(
-  LEASE_MS + ISOLATED_MS <= SERVE_GRACE_MS,
-  'who is cut off has ended when others publish the wills of its clients',
-);
-assert(LISTENS_MS < ISOLATED_MS, 'who is cut off has listened for long enough when its time is over');
+assert(LEASE_MS + ISOLATED_MS <= SERVE_GRACE_MS, 'a partitioned broker must stop before its wills are published');
+assert(LISTENS_MS < ISOLATED_MS, 'the listening period must fit in the isolation timeout');
 
 export class ClusterView {
   readonly #identity: ClusterPlace;
@@ -168,7 +165,7 @@ export class ClusterView {
    * with undefined if `expected` no longer holds. Errors: MetaError, StorageError.
    */
   async join(expected?: readonly Compare[]): Promise<number | undefined> {
-    assert(this.#membership === undefined, 'a broker joins the others once');
+    assert(this.#membership === undefined, 'join() must be called only once');
     const onLost = (error: unknown) => {
       this.#lose(error);
       this.#identity.onLost(error);
@@ -194,7 +191,7 @@ export class ClusterView {
 
   /** Starts communicating with the peers. */
   start(engine: PeerHandlers): void {
-    assert(this.#peers === undefined, 'a broker begins to hear the others once');
+    assert(this.#peers === undefined, 'start() must be called only once');
     const { clock, logger, reached } = this.#deps;
     const { clusterName, node, secret, network, unconfirmedBytesMax, isImpaired = () => false } = this.#identity;
     const { epoch } = this.#joined;
@@ -261,7 +258,7 @@ export class ClusterView {
   }
 
   get takeover(): SessionTakeover {
-    assert(this.#takeover !== undefined, 'start() comes first');
+    assert(this.#takeover !== undefined, 'start() must be called first');
     return this.#takeover;
   }
 
@@ -432,7 +429,7 @@ export class ClusterView {
   }
 
   get #joined(): Membership {
-    assert(this.#membership !== undefined, 'join() comes first');
+    assert(this.#membership !== undefined, 'join() must be called first');
     return this.#membership;
   }
 
@@ -476,7 +473,7 @@ export class ClusterView {
   }
 
   #onPeerLeft(peer: PeerConnection): void {
-    assert(!this.#departed.has(peer), 'a broker goes off the list once');
+    assert(!this.#departed.has(peer), 'a peer must leave the list only once');
     this.#known.delete(peer);
     this.#retainedBarrier.onPeerLeft(peer);
     this.#departed.set(peer, undefined);

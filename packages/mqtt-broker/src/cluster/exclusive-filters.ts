@@ -50,7 +50,7 @@ interface Holder extends FilterOwner {
 const RELEASE_RETRY_MS = 1_000;
 /** Longer filters are hashed, because metadata keys are limited to 4,096 bytes. */
 const FILTER_BYTES_MAX = 2_048;
-assert(2 * FILTER_BYTES_MAX <= DEFAULT_REQUEST_LIMITS.keyBytesMax, 'a key has room for a filter and its prefix');
+assert(2 * FILTER_BYTES_MAX <= DEFAULT_REQUEST_LIMITS.keyBytesMax, 'a key must fit a filter and its prefix');
 
 export class ExclusiveFilters {
   readonly #deps: ExclusiveFiltersDeps;
@@ -113,10 +113,7 @@ export class ExclusiveFilters {
         await this.#remove(filter, owner);
       } catch (error) {
         const { clock, logger } = this.#deps;
-        logger.debug(
-          { filter, error: errorMessage(error) },
-          'an exclusive filter could not be given back: trying again',
-        );
+        logger.debug({ filter, error: errorMessage(error) }, 'an exclusive filter could not be released; retrying');
         clock.setTimer(RELEASE_RETRY_MS, () => void this.#freeUnlessHeld(filter, owner));
       }
     });

@@ -78,7 +78,7 @@ export class FilterAnnouncer {
     this.announcing++;
     const announcing = Promise.all(told).then(() => {
       this.announcing--;
-      assert(this.announcing >= 0, 'a filter is told once');
+      assert(this.announcing >= 0, 'the announcement count must not be negative');
       if (pending.get(filter) === announcing) pending.delete(filter);
     });
     pending.set(filter, announcing);
@@ -88,7 +88,7 @@ export class FilterAnnouncer {
   /** Removes a subscription. */
   release(filter: string, kind: FilterKind): void {
     const count = this.#counts[kind].get(filter);
-    assert(count !== undefined, 'a filter is taken back after it was told');
+    assert(count !== undefined, 'only an announced filter can be withdrawn');
     if (count > 1) {
       this.#counts[kind].set(filter, count - 1);
       return;
@@ -103,8 +103,8 @@ export class FilterAnnouncer {
    * Call before release().
    */
   leave(filter: string, kind: FilterKind, nowMs: number): void {
-    assert(kind !== 'live', 'what is live ends with its connection, and goes nowhere');
-    assert((this.#migrated.at(-1)?.sinceMs ?? nowMs) <= nowMs, 'the first that was left is the first to be taken back');
+    assert(kind !== 'live', 'live filters must not migrate');
+    assert((this.#migrated.at(-1)?.sinceMs ?? nowMs) <= nowMs, 'migrated filters must be in time order');
     void this.hold(filter, kind);
     this.#migrated.push({ filter, kind, sinceMs: nowMs });
     this.#migratedFilters.set(filter, true);
@@ -162,6 +162,6 @@ export function decodeFilterChange(content: Buffer): FilterChange {
   const kind = KINDS[content[1] ?? 0];
   if (change === 'known') return { change };
   if (change === undefined || kind === undefined)
-    throw new MqttError('PROTOCOL_ERROR', 'another broker tells of a filter what is not understood here');
+    throw new MqttError('PROTOCOL_ERROR', 'a peer sent an unknown filter change');
   return { change, kind, filter: content.toString('utf8', 2) };
 }

@@ -93,6 +93,6 @@ it('a filter is told with its first subscription and taken back with its last; w
   expect(sent).toHaveLength(1);
   told.release('a', 'kept');
   expect(sent[1]).toBe('{"change":"remove","kind":"kept","filter":"a"}');
-  expect(() => decodeFilterChange(Buffer.from([9, 1]))).toThrow('not understood here');
+  expect(() => decodeFilterChange(Buffer.from([9, 1]))).toThrow('unknown filter change');
   expect(decodeFilterChange(encodeFilterChange({ change: 'known' }))).toEqual({ change: 'known' });
 });

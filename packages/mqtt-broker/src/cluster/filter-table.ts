@@ -49,7 +49,7 @@ export class FilterTable {
   }
 
   admit(peer: PeerConnection): void {
-    assert(!this.#slots.includes(peer), 'a broker is admitted once');
+    assert(!this.#slots.includes(peer), 'a peer must be admitted only once');
     const free = this.#slots.indexOf(undefined);
     this.#slots[free < 0 ? this.#slots.length : free] = peer;
   }
@@ -87,14 +87,14 @@ export class FilterTable {
       this.#deleteUnwanted(filter, wanted);
     });
     const slot = this.#slots.indexOf(peer);
-    assert(slot >= 0, 'a broker is dismissed once');
+    assert(slot >= 0, 'a peer must be dismissed only once');
     this.#slots[slot] = undefined;
     this.#listed |= bit;
   }
 
   /** Returns the peers that subscribe to the topic, or undefined if there are none. */
   match(topicName: string): SubscribedPeers | undefined {
-    assert(this.#found.length === 0, 'one topic is matched at a time');
+    assert(this.#found.length === 0, 'matching must not be reentrant');
     this.#filters.collect(topicName, this.#found);
     if (this.#found.length === 0) return undefined;
     let live = 0n;
@@ -106,7 +106,7 @@ export class FilterTable {
       shared |= wanted.shared;
     }
     this.#found.length = 0;
-    assert((live | kept | shared) !== 0n, 'a filter that nobody wants is not in the table');
+    assert((live | kept | shared) !== 0n, 'a filter in the table must have a subscriber');
     live &= this.#listed;
     if ((live | kept | shared) === 0n) return undefined;
     const isShared = shared !== 0n;
@@ -119,7 +119,7 @@ export class FilterTable {
 
   #bitOf(peer: PeerConnection): bigint {
     const slot = this.#slots.indexOf(peer);
-    assert(slot >= 0, 'a broker has a place in the table before its filters come');
+    assert(slot >= 0, 'a peer must be admitted before its filters arrive');
     return 1n << BigInt(slot);
   }
 

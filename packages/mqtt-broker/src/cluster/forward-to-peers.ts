@@ -13,7 +13,7 @@ import type { FrameOutcome } from './unconfirmed-frames.js';
  * interleaved with its chunks. Returns undefined if the publisher need not wait.
  */
 export function sendPayloadAhead(payload: Buffer, receivers: SubscribedPeers['any']): PayloadTransfer | undefined {
-  assert(payload.length > LARGE_BYTES, 'nobody waits for a small message');
+  assert(payload.length > LARGE_BYTES, 'only large payloads are sent ahead');
   const sent = receivers.flatMap((peer) => peer.sendAhead(payload) ?? []);
   if (sent.length === 0) return undefined;
   const sendRest = () => {
@@ -33,7 +33,7 @@ export function forwardToPeers(
   onSettled: (outcome: FrameOutcome) => void,
   sent: PeerMessage,
 ): number {
-  assert(sent.at === undefined || message.qos > 0, 'QoS 0 is read from no log');
+  assert(sent.at === undefined || message.qos > 0, 'a QoS 0 message must have no log position');
   const receivers = sent.at === undefined ? any : live;
   if (receivers.length === 0) {
     onSettled('in force');
@@ -50,7 +50,7 @@ export function forwardToPeers(
   let left = receivers.length;
   let all: FrameOutcome = 'in force';
   const settled = (outcome: FrameOutcome) => {
-    assert(left > 0, 'each broker settles a message once');
+    assert(left > 0, 'each peer must settle a message only once');
     if (outcome === 'unheard') all = outcome;
     if (--left === 0) onSettled(all);
   };

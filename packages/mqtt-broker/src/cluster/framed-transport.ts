@@ -40,7 +40,7 @@ export class FramedTransport {
     transport.open({
       onBytes: (chunk) => this.#onBytes(chunk),
       onDrain: () => {},
-      onEnd: () => this.close('the other broker has ended the connection'),
+      onEnd: () => this.close('the peer closed the connection'),
       onClose: (cause) => this.close(cause),
     });
   }
@@ -97,7 +97,7 @@ export class FramedTransport {
   #flush(): void {
     const outgoing = this.#outgoing;
     const bytes = this.#outgoingBytes;
-    assert((bytes === 0) === (outgoing.length === 0), 'frames that wait are counted, and no others');
+    assert((bytes === 0) === (outgoing.length === 0), 'the byte count must match the queued frames');
     this.#outgoing = [];
     this.#outgoingBytes = 0;
     if (outgoing.length === 0 || this.#cause !== undefined) return;

@@ -69,7 +69,7 @@ export type ForwardOutcome = 'done' | 'returned' | 'declined';
 
 const OUTCOMES: readonly ForwardOutcome[] = ['done', 'returned', 'declined'];
 const Flag = { qos: 0x03, retainAsPublished: 0x04, identifier: 0x08, stored: 0x10 } as const;
-assert(Object.values(Flag).reduce((sum, bits) => sum + bits, 0) === 0x1f, 'each flag has bits of its own');
+assert(Object.values(Flag).reduce((sum, bits) => sum + bits, 0) === 0x1f, 'flags must not share bits');
 const HEAD_BYTES = 21;
 
 export const encodeGroupUpdate = (update: GroupUpdate): Buffer => Buffer.from(JSON.stringify(update));
@@ -112,7 +112,7 @@ export function encodeForwarded(
   { number, clientId, terms, at }: Omit<ForwardedMessage, 'stored'>,
 ): Buffer {
   const [identifier] = terms.subscriptionIdentifiers ?? [];
-  assert((terms.subscriptionIdentifiers?.length ?? 0) <= 1, 'a shared subscription has one identifier at most');
+  assert((terms.subscriptionIdentifiers?.length ?? 0) <= 1, 'a shared subscription must have at most one identifier');
   const head = Buffer.allocUnsafe(HEAD_BYTES);
   head.writeUInt32BE(number, 0);
   head[4] =
@@ -158,6 +158,6 @@ export function encodeOutcome(number: number, outcome: ForwardOutcome): Buffer {
 export function decodeOutcome(content: Buffer): { readonly number: number; readonly outcome: ForwardOutcome } {
   const outcome = OUTCOMES[content.readUInt8(4)];
   if (outcome === undefined)
-    throw new MqttError('PROTOCOL_ERROR', 'another broker tells of a lent message what is not understood here');
+    throw new MqttError('PROTOCOL_ERROR', 'a peer sent an unknown outcome for a forwarded message');
   return { number: content.readUInt32BE(0), outcome };
 }

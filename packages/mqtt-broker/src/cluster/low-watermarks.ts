@@ -81,7 +81,7 @@ export class LowWatermarks implements CommonLog {
       await this.#lowering;
     }
     const isKept = positions.every((offset, shard) => (this.#published[shard] ?? 0) <= offset);
-    assert(isKept, 'whoever has a session has a floor at or below its place');
+    assert(isKept, 'the low watermark must not exceed any session cursor');
   }
 
   /** Lowers the watermark for all waiting sessions in one write, because many clients may connect at once. */

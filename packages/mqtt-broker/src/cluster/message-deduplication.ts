@@ -25,7 +25,7 @@ export class MessageDeduplicator {
       this.#known = new Set();
     }
     this.#known.add(producerId);
-    assert(this.#known.size <= KNOWN, 'so many messages are remembered twice over');
+    assert(this.#known.size <= KNOWN, 'the deduplication set must stay bounded');
     return 'first';
   }
 }
@@ -45,6 +45,6 @@ export function encodeOnce(producerId: string, stored: Buffer): Buffer {
 /** Splits off the producer id. `stored` is a view of `content`. Errors: PROTOCOL_ERROR. */
 export function decodeOnce(content: Buffer): { readonly producerId: string; readonly stored: Buffer } {
   const end = 2 + (content.length < 2 ? 0 : content.readUInt16BE(0));
-  if (content.length <= end) throw new MqttError('PROTOCOL_ERROR', 'another broker sends a message without its end');
+  if (content.length <= end) throw new MqttError('PROTOCOL_ERROR', 'a peer sent a truncated message');
   return { producerId: content.toString('utf8', 2, end), stored: content.subarray(end) };
 }

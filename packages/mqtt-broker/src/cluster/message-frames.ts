@@ -44,7 +44,7 @@ export function encodeMessageFrame(message: OutgoingMessage, { at, producerId }:
 export function decodeMessageFrame({ type, content }: BrokerFrame): PeerMessage & { readonly stored: Buffer } {
   const isStored = type === FrameType.stored || type === FrameType.storedOnce;
   if (isStored && content.length < POSITION_BYTES)
-    throw new MqttError('PROTOCOL_ERROR', 'another broker sends a stored message without its place');
+    throw new MqttError('PROTOCOL_ERROR', 'a peer sent a stored message without its position');
   const at = isStored ? { shard: content.readUInt32BE(0), offset: Number(content.readBigUInt64BE(4)) } : undefined;
   const rest = isStored ? content.subarray(POSITION_BYTES) : content;
   if (type !== FrameType.once && type !== FrameType.storedOnce) return { at, stored: rest };

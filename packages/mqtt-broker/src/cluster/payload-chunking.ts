@@ -36,7 +36,10 @@ const UNUSED_MS_MAX = TRANSFER_MS_MAX + 10_000;
  */
 const AHEAD_BYTES_MAX = 256 * MiB;
 const NUMBER_BYTES = 4;
-assert(AHEAD_BYTES_MAX >= CONNECTION_OPTIONS.packetNodeBytesMax.standard, 'all large packets find room');
+assert(
+  AHEAD_BYTES_MAX >= CONNECTION_OPTIONS.packetNodeBytesMax.standard,
+  'all large packets must fit in the transfer limit',
+);
 
 /** A payload that is sent before its message. */
 export interface PayloadTransfer {
@@ -155,7 +158,7 @@ export class PayloadTransfers {
     payload.timer.cancel();
     this.#sent.delete(payload);
     this.#bytes -= payload.bytes.length;
-    assert(this.#bytes >= 0, 'a payload is forgotten once');
+    assert(this.#bytes >= 0, 'the payload byte count must not be negative');
   }
 }
 
@@ -174,7 +177,7 @@ export class ArrivingPayloads {
     const number = content.readUInt32BE(0);
     const pieces = this.#pieces.get(number) ?? [];
     if (pieces.length * PIECE_BYTES > FRAME_BYTES_MAX)
-      throw new MqttError('PROTOCOL_ERROR', 'another broker sends a payload that fits no frame');
+      throw new MqttError('PROTOCOL_ERROR', 'a peer sent a payload that exceeds the frame limit');
     pieces.push(Buffer.from(content.subarray(NUMBER_BYTES)));
     this.#pieces.set(number, pieces);
   }
@@ -184,7 +187,7 @@ export class ArrivingPayloads {
     const number = content.readUInt32BE(0);
     const pieces = this.#pieces.get(number);
     if (pieces === undefined)
-      throw new MqttError('PROTOCOL_ERROR', 'another broker sends a message behind a payload that has not come');
+      throw new MqttError('PROTOCOL_ERROR', 'a peer sent a message whose payload has not arrived');
     this.#pieces.delete(number);
     const type = content.readUInt8(NUMBER_BYTES);
     return { type, content: Buffer.concat([content.subarray(NUMBER_BYTES + 1), ...pieces]) };

@@ -494,10 +494,12 @@ describe('A greeting', () => {
     const [here, there] = await meet(depsOf(2, { secret: 'y' }), depsOf(1));
     expect([here, there]).toEqual([expect.stringContaining('grpc.secret'), expect.stringContaining('grpc.secret')]);
     const names = await meet(depsOf(2, { cluster: 'd' }), depsOf(1));
-    for (const text of names) expect(text).toContain('this is a broker of the cluster c, not of d');
+    for (const text of names) expect(text).toContain('this broker belongs to the cluster c, not of d');
     for (const text of await meet(depsOf(2), depsOf(1), 1, 3))
-      expect(text).toContain('this is node 1, and not node 3: its name or address leads to another machine');
-    expect((await meet(depsOf(2), depsOf(1), 7))[0]).toContain('a broker of epoch 7 was expected here; this is 1');
+      expect(text).toContain('this is node 1, not node 3: its name or address points to the wrong machine');
+    expect((await meet(depsOf(2), depsOf(1), 7))[0]).toContain(
+      'expected a broker with epoch 7, but this broker has epoch 1',
+    );
   });
 
   it('of an earlier version is refused, and both sides say so', async () => {
@@ -505,7 +507,7 @@ describe('A greeting', () => {
     const write = here.write.bind(here);
     here.write = (bytes) =>
       write(Buffer.from(bytes.toString('latin1').replace('"protocol":2', '"protocol":0'), 'latin1'));
-    const text = 'brokers here speak protocol 2, not 0: run one version on all nodes';
+    const text = 'this broker uses protocol 2, not 0: run the same version on all nodes';
     const answered = expect(acceptHandshake(there, () => 0, depsOf(1))).rejects.toThrow(text);
     await expect(initiateHandshake(here, { node: 1, epoch: 1, inForce: 0 }, depsOf(2))).rejects.toThrow(text);
     await answered;
@@ -516,9 +518,9 @@ describe('A greeting', () => {
     const answered = acceptHandshake(there, () => 0, depsOf(1));
     here.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
     here.write(Buffer.from([0, 1, 0, 0, 1]));
-    await expect(answered).rejects.toThrow('a frame of 65536 bytes between brokers, at most 1024');
+    await expect(answered).rejects.toThrow('a frame of 65536 bytes exceeds the limit of 1024');
     const [, silent] = transportPair(setImmediate);
-    const waiting = expect(acceptHandshake(silent, () => 0, depsOf(1))).rejects.toThrow('took too long');
+    const waiting = expect(acceptHandshake(silent, () => 0, depsOf(1))).rejects.toThrow('timed out');
     clock.advance(5_000);
     await waiting;
   });
@@ -543,8 +545,8 @@ it('a clock that is not that of the other broker is told once, and again when bo
     }
   }
   expect(lines).toEqual([
-    expect.stringMatching(/"node":2,"secondsAhead":3600.* the clock of another node/),
-    expect.stringContaining('agree again'),
+    expect.stringMatching(/"node":2,"secondsAhead":3600.* the clock of a peer/),
+    expect.stringContaining('in sync again'),
   ]);
 });
 
@@ -561,6 +563,6 @@ it('a name that is not known here is said once, with what to do, also of a young
     clock.advance(250);
   }
   expect(said).toEqual([
-    [expect.objectContaining({ node: 2, address: 'younger' }), expect.stringContaining('set advertise_host there')],
+    [expect.objectContaining({ node: 2, address: 'younger' }), expect.stringContaining('set advertise_host on it')],
   ]);
 });

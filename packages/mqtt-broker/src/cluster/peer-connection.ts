@@ -56,8 +56,8 @@ const HOLDS_AT = IMPAIRED_AT + 1;
 /** Clock skew above which a warning is logged. Skew makes messages and sessions expire early on one broker. */
 const CLOCK_SKEW_MS_MAX = 10_000;
 
-assert(2 * HEARTBEAT_MS < REACHABLE_MS, 'a broker is heard although a beat is lost');
-assert(REACHABLE_MS < IDLE_MS_MAX, 'a connection is given up after its broker is not heard any more');
+assert(2 * HEARTBEAT_MS < REACHABLE_MS, 'a peer must stay reachable after one lost heartbeat');
+assert(REACHABLE_MS < IDLE_MS_MAX, 'the idle timeout must exceed the reachability timeout');
 
 export interface BrokerDialer {
   /**
@@ -259,7 +259,7 @@ export class PeerConnection {
     onSettled: ((outcome: FrameOutcome) => void) | undefined,
     sent = frame,
   ): void {
-    assert(isNumbered(frame[4] ?? 0), 'what is sent again after a break is counted on both sides');
+    assert(isNumbered(frame[4] ?? 0), 'a reliable frame must be numbered');
     const isAwaited = awaited === 'always' || this.isHeard;
     this.#unconfirmed.add(frame, awaited, isAwaited ? onSettled : undefined, sent.length);
     this.#frames?.sendEncoded(sent);
@@ -269,7 +269,7 @@ export class PeerConnection {
   /** Sends a QoS 0 message. The message is lost if the connection fails. */
   sendFleeting(frame: Buffer): void {
     if (this.#frames === undefined) return; // QoS 0 is not queued
-    assert(!isNumbered(frame[4] ?? 0), 'what is gone with its connection is not counted');
+    assert(!isNumbered(frame[4] ?? 0), 'a best-effort frame must not be numbered');
     const rest = this.#payloads?.withoutPayload(frame);
     const { length } = rest ?? frame;
     const qos0Bytes = this.#frames.unsentBytes - this.#unconfirmed.bytes; // a lower bound; some is in transit
@@ -287,13 +287,13 @@ export class PeerConnection {
   /** Replaces the current connection with a new one. */
   attach({ frames, inForce: applied, payloads, early }: HandshakeResult): void {
     if (this.#state === 'closed') {
-      frames.close('this broker has nothing more to say to that one');
+      frames.close('the peer has been dismissed');
       return;
     }
     const before = this.#frames;
-    assert(before !== frames, 'a connection takes the place of another one');
+    assert(before !== frames, 'the new connection must differ from the old one');
     this.#frames = undefined;
-    before?.destroy('there is a newer connection');
+    before?.destroy('replaced by a newer connection');
     this.#dialTimer?.cancel();
     this.#port = 'open';
     this.#confirm(applied);
@@ -333,7 +333,7 @@ export class PeerConnection {
     this.#state = 'closed';
     this.#heartbeatTimer?.cancel();
     this.#dialTimer?.cancel();
-    this.#frames?.close('this broker is done with that one');
+    this.#frames?.close('the peer connection was closed');
     this.#frames = undefined;
     this.#endConnection();
     this.#unconfirmed.end();
@@ -398,7 +398,7 @@ export class PeerConnection {
   /** Sends one cumulative acknowledgement for all frames of a read. */
   #sendAck(): void {
     if (this.#acknowledged === this.#applied) return;
-    assert(this.#applied > this.#acknowledged, 'what is in force stays so');
+    assert(this.#applied > this.#acknowledged, 'an acknowledgement must cover new frames');
     this.#acknowledged = this.#applied;
     const content = Buffer.allocUnsafe(8);
     content.writeBigUInt64BE(BigInt(this.#applied));
@@ -426,11 +426,11 @@ export class PeerConnection {
     if (isSkewed === wasSkewed) return;
     const { logger } = this.#deps;
     const { node } = this.#location;
-    if (!isSkewed) logger.info({ node }, 'the clocks of this node and another one agree again');
+    if (!isSkewed) logger.info({ node }, 'the clocks of this node and a peer are in sync again');
     else
       logger.warn(
         { node, secondsAhead: Math.round(aheadMs / 1000) },
-        'the clock of another node is not that of this one: messages and sessions that expire may end early. Have NTP set both',
+        'the clock of a peer differs from that of this node: messages and sessions may expire early. Synchronize both with NTP',
       );
   }
 
@@ -451,7 +451,7 @@ export class PeerConnection {
     if (bytes !== this.#read.bytes) this.#read = { bytes, atMs: nowMs };
     const silentMs = nowMs - Math.max(this.#lastAnswered.nowMs, this.#read.atMs);
     if (silentMs > IDLE_MS_MAX && this.#heartbeats.size * HEARTBEAT_MS >= IDLE_MS_MAX)
-      this.#frames?.destroy('nothing was heard for too long');
+      this.#frames?.destroy('the connection was idle for too long');
   }
 
   #sendHeartbeat(): void {
@@ -495,7 +495,7 @@ export class PeerConnection {
 
   #onDisconnected(cause: string): void {
     const { node } = this.#location;
-    this.#deps.logger.debug({ node, cause }, 'the connection to another broker ended');
+    this.#deps.logger.debug({ node, cause }, 'the connection to a peer broker was closed');
     this.#frames = undefined;
     this.#endConnection();
     if (this.#state === 'open') void this.#dial();
@@ -522,15 +522,15 @@ export class PeerConnection {
       if (needsHelp)
         failures.say(
           { node, address, error: error.message },
-          'another broker does not take this one for one of its cluster',
+          'a peer broker does not accept this broker as a cluster member',
         );
       else if (isUnknownName(error) && this.#nameMayBeWrong) {
         this.#nameMayBeWrong = false;
         failures.say(
           { node, address, error: errorMessage(error) },
-          'another broker cannot be reached, because its name is not known here: if it runs, set advertise_host there',
+          'a peer broker is unreachable because its host name cannot be resolved: if it is running, set advertise_host on it',
         );
-      } else logger.debug({ node, address, error: errorMessage(error) }, 'another broker could not be reached');
+      } else logger.debug({ node, address, error: errorMessage(error) }, 'a peer broker is unreachable');
     }
     this.#dialing = 'no';
     if (this.#state === 'closed' || this.#frames !== undefined) return;
@@ -539,7 +539,7 @@ export class PeerConnection {
   }
 
   async #tryPort(): Promise<void> {
-    assert(this.#state === 'open', 'nobody dials a broker that is gone');
+    assert(this.#state === 'open', 'a dismissed peer must not be dialed');
     const transport = await this.#deps.network.dial(this.#location.address, this.#takenAt);
     this.#nameMayBeWrong = false;
     this.#port = transport === 'refused' ? 'refuses' : 'open';

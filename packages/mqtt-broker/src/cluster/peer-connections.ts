@@ -24,8 +24,8 @@ const CHECK_MS = 250;
 /** Maximum number of incoming connections that have not completed the handshake. */
 const HANDSHAKES_MAX = 64;
 
-assert(CERTAIN_MS < SILENCE_MS, 'nobody counts on what others have told when they may have parted');
-assert(IDLE_MS_MAX + HANDSHAKE_MS_MAX < SILENCE_MS, 'a broken connection is replaced before brokers are parted for it');
+assert(CERTAIN_MS < SILENCE_MS, 'ownership certainty must end before a peer can be evicted');
+assert(IDLE_MS_MAX + HANDSHAKE_MS_MAX < SILENCE_MS, 'a broken connection must be replaced before eviction');
 
 export interface PeerConnectionsDeps extends Omit<PeerConnectionDeps, 'failures' | 'onReachabilityChange'> {
   /** Called for a new peer, so that the caller can send its initial state first. */
@@ -79,7 +79,7 @@ export class PeerConnections {
     if (others.length > 0) this.#hasHadPeers = 'some';
     const nowMs = this.#deps.clock.now();
     for (const broker of others) {
-      assert(broker.epoch !== this.#deps.self.epoch, 'a broker is not one of the others');
+      assert(broker.epoch !== this.#deps.self.epoch, 'a broker must not be its own peer');
       const silenceFromMs = this.#silenceFromMs.get(broker.epoch) ?? nowMs + JOINING_MS_MAX - SILENCE_MS;
       this.#silenceFromMs.set(
         broker.epoch,
@@ -97,7 +97,7 @@ export class PeerConnections {
       this.#peers.set(broker.epoch, peer);
       this.#deps.onPeerJoined(peer);
     }
-    assert(this.#peers.size === listed.size, 'each of the others on the list has one peer');
+    assert(this.#peers.size === listed.size, 'each listed peer must have one connection');
   }
 
   /** Accepts an incoming connection on the inter-broker port. */
@@ -114,7 +114,7 @@ export class PeerConnections {
       .catch((error: unknown) => this.#logFailure(transport, error))
       .finally(() => {
         this.#handshakes--;
-        assert(this.#handshakes >= 0, 'a greeting ends once');
+        assert(this.#handshakes >= 0, 'the handshake count must not be negative');
       });
   }
 
@@ -146,8 +146,8 @@ export class PeerConnections {
   #logFailure({ peer: { address } }: ClientTransport, error: unknown): void {
     const needsHelp = error instanceof MqttError && error.code === 'NOT_AUTHORIZED';
     const fields = { address, error: errorMessage(error) };
-    if (needsHelp) this.#failures.say(fields, 'a broker is not taken for one of this cluster');
-    else this.#deps.logger.debug(fields, 'a connection between brokers came to nothing');
+    if (needsHelp) this.#failures.say(fields, 'a broker was refused as a cluster member');
+    else this.#deps.logger.debug(fields, 'a handshake between brokers failed');
   }
 
   /** Starts checking for unreachable peers every LOOK_MS. */

@@ -52,7 +52,7 @@ export interface ConnectTicket {
 
 /** Returns the error for a CONNECT whose authentication took so long that the client has reconnected. */
 export function overtaken(clientId: string): MqttError {
-  const why = `client "${clientId}" has connected anew while this connection was not let in yet`;
+  const why = `client "${clientId}" reconnected before this connection was admitted`;
   return new MqttError('CONNECTION_CLOSED', why, { reasonCode: ReasonCode.serverUnavailable });
 }
 
@@ -266,12 +266,12 @@ export class SessionTakeover {
     const [newest, ...others] = isLate ? [] : sessions.sort((a, b) => b.session.record.epoch - a.session.record.epoch);
     for (const { from, id } of isLate ? sessions : others)
       sendJson(from, FrameType.outcome, { id, taken: !isLate, epoch: UNWRITTEN });
-    if (isLate) throw new MqttError('SESSION_ELSEWHERE', `client "${clientId}" has a later connection to another node`);
+    if (isLate) throw new MqttError('SESSION_ELSEWHERE', `client "${clientId}" has a newer connection to another node`);
     let isSettled = false;
     return {
       session: newest?.session,
       settle: (outcome, epoch = UNWRITTEN) => {
-        assert(!isSettled, 'a session that was asked for is taken or given back once');
+        assert(!isSettled, 'a takeover must be settled only once');
         isSettled = true;
         if (newest === undefined) return;
         if (outcome === 'taken') this.taken++;
@@ -301,7 +301,7 @@ export class SessionTakeover {
     const question = { clientId, cleanStart: fields['clean'] === true, username, asker: from.epoch };
     void give(question, (session) => this.#handOver(session, { clientId, peer: from, id })).finally(() => {
       const left = (this.#peerRequests.get(clientId) ?? 0) - 1;
-      assert(left >= 0, 'a question ends once');
+      assert(left >= 0, 'the in-flight count must not be negative');
       if (left === 0) this.#peerRequests.delete(clientId);
       else this.#peerRequests.set(clientId, left);
     });

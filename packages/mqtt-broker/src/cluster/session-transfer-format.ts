@@ -35,7 +35,7 @@ const KINDS: readonly QoS2Stage[] = ['sent', 'released', 'done', 'inbound'];
 /** Encodes a session as JSON. */
 export function packSession(session: TransferredSession): object {
   const { record, revision, subscriptions, ends, unread, sentBelow, handshakes, received, contents } = session;
-  assert(sentBelow.length <= ends.length, 'what was sent lies in message shards');
+  assert(sentBelow.length <= ends.length, 'sent offsets must be in message shards');
   return {
     record: encodeSessionRecord(record).toString('utf8'),
     revision,

@@ -27,7 +27,7 @@ import { LEASE_MS } from './broker-membership.js';
 
 /** Exceeds the lease of a stopped broker. The lease TTL restarts when the metadata service restarts. */
 const ENDED_MS_MAX = 15_000;
-assert(ENDED_MS_MAX > LEASE_MS, 'who has ended is off the list before nobody waits for that');
+assert(ENDED_MS_MAX > LEASE_MS, 'the wait must outlast the broker lease');
 const CHECK_MS = 250;
 
 interface Layout {
@@ -75,7 +75,7 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
 
   /** Errors: MetaError. */
   async agreeOnSpread(existing: number, needed: number): Promise<number> {
-    assert(needed <= existing, 'only shards that exist are needed');
+    assert(needed <= existing, 'only existing shards can be needed');
     for (;;) {
       const found = await this.#find();
       const agreed = found.spread ?? existing;
@@ -99,7 +99,7 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
       const isNew = wanted.some((label, slot) => label !== known[slot]);
       if (isNew && found.listed.length > 0 && (await this.#mayHaveEnded(found.listed))) continue;
       const slots = found.listed.length === 0 ? wanted : known;
-      assert(slots.length >= known.length, 'whoever has a slot keeps it: sessions remember places there');
+      assert(slots.length >= known.length, 'slots must not be removed: sessions have cursors in them');
       const isOutOfDate = this.#spread !== undefined && this.#spread.agreed !== found.spread;
       if (slots.length > known.length && !isOutOfDate) await this.#deps.beforeNewSlots(behind + known.length);
       if (!isOutOfDate && !(await this.#write(found, { slots, spread: found.spread }))) continue; // lost a race
@@ -120,8 +120,7 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
     const runs = await Promise.all(listed.map((broker) => broker === undefined || isReachable(broker)));
     if (runs.includes(true)) return false;
     const nodes = listed.flatMap((broker) => broker?.node ?? []);
-    if (isFirst)
-      logger.info({ nodes }, 'new streams begin as soon as it is certain that the brokers of these nodes have ended');
+    if (isFirst) logger.info({ nodes }, 'new streams start once the brokers of these nodes are known to have stopped');
     await pause(clock, CHECK_MS);
     return true;
   }

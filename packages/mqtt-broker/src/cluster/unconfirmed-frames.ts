@@ -55,7 +55,7 @@ export class UnconfirmedFrames {
   }
 
   add(bytes: Buffer, awaited: Awaited, onSettled: SentFrame['onSettled'], waitingBytes = bytes.length): void {
-    assert(this.#length > 0 || this.bytes === 0, 'bytes are counted while their frames wait');
+    assert(this.#length > 0 || this.bytes === 0, 'an empty queue must have no bytes');
     this.#frames.push({ bytes, waitingBytes, awaited, onSettled });
     this.#backlog.add(waitingBytes);
     if (waitingBytes > this.#largest) this.#largest = waitingBytes;
@@ -64,7 +64,7 @@ export class UnconfirmedFrames {
   /** Settles frames up to `inForce`, the total number that the peer has applied. Errors: PROTOCOL_ERROR. */
   confirm(applied: number): void {
     if (applied > this.#applied + this.#length)
-      throw new MqttError('PROTOCOL_ERROR', 'the other broker has more in force than it was sent');
+      throw new MqttError('PROTOCOL_ERROR', 'the peer acknowledged more frames than were sent');
     for (; this.#applied < applied; this.#applied++) {
       const frame = at(this.#frames, this.#head);
       this.#frames[this.#head++] = CONFIRMED;

@@ -44,7 +44,7 @@ export async function dryRunRequest(
   if (address !== undefined && 'why' in address) return { decision: 'invalid', topic, why: address.why };
   const written: SubscriptionRequest = { ...OPTIONS, topicFilter: topic };
   const request = action === 'subscribe' ? topics.requestOf(written, client) : written;
-  if (request === undefined) return { decision: 'invalid', topic, why: 'the rewrite rules make no filter of it' };
+  if (request === undefined) return { decision: 'invalid', topic, why: 'the rewrite rules produce no valid filter' };
   const final = address?.topicName ?? request.topicFilter;
   const decision = await (action === 'publish'
     ? permission.mayPublish(client, { ...PACKET, topicName: final })

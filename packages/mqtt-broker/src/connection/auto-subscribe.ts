@@ -48,7 +48,7 @@ export class AutoSubscribe {
     if (entries.length > ENTRIES_MAX)
       throw new MqttError(
         'INVALID_OPTION',
-        `${entries.length} automatic subscriptions: at most ${ENTRIES_MAX} are legal`,
+        `${entries.length} automatic subscriptions: at most ${ENTRIES_MAX} are allowed`,
       );
     return new AutoSubscribe(entries.map(resolveEntry));
   }
@@ -81,7 +81,8 @@ const ENTRY: EntrySyntax<AutoSubscription> = {
   parse(tokens) {
     const options = tokens.options(/^(qos(?==)|rh(?==)|nl(?!=)|rap(?!=))(?:=([012]))?/);
     const [qos, rh] = [options.get('qos'), options.get('rh')];
-    if (tokens.rest === '' || /^(qos|rh)=/.test(tokens.rest)) return 'it is "[qos=N] [nl] [rap] [rh=N] <topic filter>"';
+    if (tokens.rest === '' || /^(qos|rh)=/.test(tokens.rest))
+      return 'the format is "[qos=N] [nl] [rap] [rh=N] <topic filter>"';
     const isQuoted = tokens.isQuoted;
     const filter = tokens.template();
     const entry: AutoSubscription = {
@@ -106,11 +107,11 @@ function resolveEntry(entry: AutoSubscription): SubscriptionRequest {
 function whyInvalid({ topicFilter, noLocal }: AutoSubscription): string | undefined {
   const sample = topicFilter.split('/').map((level) => (/^\$\{(clientid|username)\}$/.test(level) ? 'x' : level));
   if (sample.some((level) => level.includes('${')))
-    return `a placeholder is \${clientid} or \${username}, and fills a level`;
+    return `a placeholder is \${clientid} or \${username}, and must fill a whole level`;
   const target = parseTopicFilter(sample.join('/'), LIMITS);
   if (target.kind === 'invalid') return target.why;
   // [MQTT-3.8.3-4]
-  return target.kind === 'shared' && noLocal ? 'no local is not legal for a shared subscription' : undefined;
+  return target.kind === 'shared' && noLocal ? 'no local is not allowed on a shared subscription' : undefined;
 }
 
 function fill(topicFilter: string, client: ClientNames): string | undefined {

@@ -64,7 +64,7 @@ export class ClientAuthState implements AuthExchangeOwner {
     const { clock } = this.#deps;
     this.#expiry?.cancel();
     this.#expiry = clock.setTimer(Math.max(0, expiresAtMs - clock.wallTime()), () =>
-      this.#owner.disconnect(ReasonCode.maximumConnectTime, 'what the client proved itself with has expired'),
+      this.#owner.disconnect(ReasonCode.maximumConnectTime, 'the client’s credentials have expired'),
     );
   }
 
@@ -117,7 +117,7 @@ export class ClientAuthState implements AuthExchangeOwner {
 
 /** Returns the error for an AUTH packet from a client whose CONNECT named no method. */
 export function noMethod(): MqttError {
-  return new MqttError('PROTOCOL_ERROR', 'AUTH, and no method of authentication is in use', {
+  return new MqttError('PROTOCOL_ERROR', 'AUTH without an authentication method in CONNECT', {
     clause: 'MQTT-4.12.0-6',
   });
 }
@@ -126,7 +126,7 @@ export function noMethod(): MqttError {
 export function offered(by: ConnectionDeps['enhanced'], method: string): EnhancedAuthenticator {
   const authenticator = by.get(method);
   if (authenticator !== undefined && authenticator.knowsNobody !== true) return authenticator;
-  throw new MqttError('PROTOCOL_ERROR', 'the method of authentication is not offered', {
+  throw new MqttError('PROTOCOL_ERROR', 'the authentication method is not supported', {
     clause: 'MQTT-4.12.0-1',
     reasonCode: ReasonCode.badAuthenticationMethod,
   });

@@ -42,7 +42,7 @@ interface HookCall<Answer> {
 export type Changed<Packet> = Packet | Exclude<Decision, 'allow'>;
 
 const DENIED_ON_FAILURE =
-  'a hook failed or did not answer: publishers at QoS 1 and 2 are disconnected and send the message again; ' +
+  'a hook failed or timed out: publishers at QoS 1 and 2 are disconnected and send the message again; ' +
   'QoS 0 is dropped, and subscriptions are refused';
 const UNDELIVERED =
   'the onDeliver hook threw: a persistent session keeps a message of QoS 1 or 2, and its client is disconnected; ' +
@@ -131,7 +131,7 @@ export class HookRunner {
       const change = isLate ? undefined : changedDelivery(message, answer);
       if (change !== undefined) return change;
       if (isLate) answer.then(undefined, () => {}); // avoids an unhandled rejection
-      this.#failed('onDeliver', client, `it answered neither 'send' nor 'drop' nor a change, at once`);
+      this.#failed('onDeliver', client, `it did not synchronously return 'send', 'drop' or a change`);
       return false;
     } catch (error) {
       this.#failures.say(
@@ -166,7 +166,7 @@ export class HookRunner {
   #invoke<Answer>(call: HookCall<Answer>): Answer | 'deny' | Promise<Answer | 'deny'> {
     const { hook, fallback, client, invoke, read } = call;
     const refused = (error: unknown) => this.#failed(hook, client, error);
-    const judge = (answer: unknown) => read(answer) ?? refused('an answer of no known form');
+    const judge = (answer: unknown) => read(answer) ?? refused('a result in an unknown format');
     const failed = (error: unknown) => {
       if (fallback === 'deny') return refused(error);
       this.#failures.say(
@@ -186,7 +186,7 @@ export class HookRunner {
 
   #failed(hook: keyof BrokerHooks, { clientId }: ClientIdentity, error: unknown): 'deny' {
     const fields = { clientId, hook, error: errorMessage(error) };
-    this.#failures.say(fields, 'a hook failed: what it was asked for is refused');
+    this.#failures.say(fields, 'a hook failed: the request is refused');
     return 'deny';
   }
 

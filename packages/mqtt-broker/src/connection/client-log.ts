@@ -37,7 +37,7 @@ export class ClientLog {
   connected(client: ClientIdentity, session: { readonly sessionPresent: boolean }): void {
     const fields = () => ({ ...namesOf(client), mqtt: VERSIONS[client.version], ...session });
     this.#connects.say(fields, 'a client connected');
-    this.#record('connected', client, session.sessionPresent ? 'its session goes on' : 'its session begins');
+    this.#record('connected', client, session.sessionPresent ? 'its session is resumed' : 'its session is new');
   }
 
   /** Logs the end of a connection that had a session. */

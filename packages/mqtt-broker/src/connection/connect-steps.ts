@@ -30,7 +30,7 @@ import { maySetWill } from './packet-permission.js';
 import { qosNotSupported } from './qos-not-supported.js';
 import { type Redirect, reasonOfRedirect } from './redirect.js';
 
-const RESERVED_CLIENT_ID = 'client ids that begin with $bridge/ belong to the bridges of this broker';
+const RESERVED_CLIENT_ID = 'client ids that begin with $bridge/ are reserved for the bridges of this broker';
 
 /** The connection methods that ConnectSteps needs. */
 export interface ConnectingOwner extends ExtendedConnection {
@@ -98,7 +98,7 @@ export class ConnectSteps {
 
   /** Never rejects. */
   async run(limitRefusal: LimitRefusal | undefined): Promise<void> {
-    assert(this.phase === 'authenticating' && this.link === undefined, 'a CONNECT is served once');
+    assert(this.phase === 'authenticating' && this.link === undefined, 'a CONNECT must be processed only once');
     try {
       if (!this.#isAdmissible(limitRefusal)) return;
       this.#owner.awaitConnack(this.#negotiated);
@@ -164,7 +164,7 @@ export class ConnectSteps {
       return proved;
     }
     countUp(enhancedLogins, 'refused');
-    throw notAuthorized('the user name in CONNECT is not the one that was proved');
+    throw notAuthorized('the user name in CONNECT differs from the authenticated one');
   }
 
   async #authenticate(proved: AuthenticatedIdentity | undefined): Promise<AuthenticatedIdentity> {
@@ -211,7 +211,7 @@ export class ConnectSteps {
     this.#owner.recordRedirect(redirect);
     const reasonCode = reasonOfRedirect(redirect);
     const where = redirect.serverReference ?? 'another server';
-    throw new MqttError('CLIENT_REDIRECTED', `the client is to use ${where}`, { reasonCode });
+    throw new MqttError('CLIENT_REDIRECTED', `the client must use ${where}`, { reasonCode });
   }
 
   async #callConnectHook(): Promise<void> {
@@ -230,7 +230,7 @@ export class ConnectSteps {
     if ('why' in address || wrong !== undefined)
       throw new MqttError(
         'TOPIC_NAME_INVALID',
-        `the topic of the will cannot be used: ${wrong?.why}: ${quoted(written.topicName)}`,
+        `the will topic is invalid: ${wrong?.why}: ${quoted(written.topicName)}`,
       );
     const will = { ...written, topicName: address.topicName }; // ignores $delayed: MQTT 5 has its own will delay
     const decision = await maySetWill(this.#deps, this.#owner, { ...will, dup: false, packetId: 0 });
@@ -239,7 +239,7 @@ export class ConnectSteps {
     const topic = quoted(will.topicName);
     if (decision === 'deny') throw notAuthorized(`the client may not publish its will to ${topic}`);
     throw notAuthorized(
-      `nobody could say whether the client may publish its will to ${topic}`,
+      `the authorization of the will for ${topic} could not be decided`,
       ReasonCode.serverUnavailable,
     );
   }
@@ -263,7 +263,7 @@ export class ConnectSteps {
 
   #sendConnack(link: LinkToSession, sessionPresent: boolean): boolean {
     const owner = this.#owner;
-    assert(this.link === link, 'the session that was claimed is the one that the client is let into');
+    assert(this.link === link, 'the client must attach to the claimed session');
     const named = this.#clusterId === undefined ? {} : { userProperties: [[BRIDGE_PATH, this.#clusterId] as const] };
     const properties = { ...this.#negotiated.properties, ...owner.authProperties, ...named };
     const connack = encodeConnack({ sessionPresent, reasonCode: ReasonCode.success, properties }, owner.profile);

@@ -5,8 +5,8 @@ import type { ConnectionDeps } from './connection-deps.js';
 
 const TIMEOUTS = {
   'awaiting-connect': { reason: ReasonCode.keepAliveTimeout, cause: 'CONNECT did not arrive in time' },
-  authenticating: { reason: ReasonCode.notAuthorized, cause: 'the authentication took too long' },
-  connecting: { reason: ReasonCode.serverUnavailable, cause: 'the admission of the client took too long' },
+  authenticating: { reason: ReasonCode.notAuthorized, cause: 'the authentication timed out' },
+  connecting: { reason: ReasonCode.serverUnavailable, cause: 'the admission of the client timed out' },
 } as const;
 
 /** The phases of a connection before CONNACK. */

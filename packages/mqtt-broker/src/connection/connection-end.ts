@@ -19,7 +19,7 @@ export interface End {
 export function endByDisconnect(packet: DisconnectPacket, expiryInConnect: number, expiryMax: number): End {
   const asked = packet.properties?.sessionExpiryInterval;
   if (asked !== undefined && asked > 0 && expiryInConnect === 0) {
-    throw new MqttError('PROTOCOL_ERROR', 'DISCONNECT prolongs a session that was to end with the connection', {
+    throw new MqttError('PROTOCOL_ERROR', 'DISCONNECT sets a session expiry, but CONNECT set it to 0', {
       clause: 'MQTT-3.14.2-2',
     });
   }

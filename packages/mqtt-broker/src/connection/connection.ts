@@ -45,7 +45,7 @@ const OVER_LIMIT_MS = 2_000;
 assert(OVER_LIMIT_MS < CONNECTION_OPTIONS.connectTimeoutMs.standard, 'over-limit clients time out sooner');
 /** Timeout for processing the packets of a client that has closed. Rate limits or slow storage can delay them. */
 const LAST_PACKETS_MS = 60_000;
-assert(LAST_PACKETS_MS > CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'a slow authorizer judges the last packets');
+assert(LAST_PACKETS_MS > CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'this must outlast a slow authorizer');
 
 /** Reason codes whose cause is logged elsewhere: once per takeover, or once per shutdown. */
 const LOGGED_ELSEWHERE: ReadonlySet<ReasonCode> = new Set([ReasonCode.sessionTakenOver, ReasonCode.serverShuttingDown]);
@@ -104,7 +104,7 @@ export class Connection
   }
 
   start(): void {
-    assert(this.next === undefined, 'a connection is started once: it has no deadline before');
+    assert(this.next === undefined, 'a connection must be started only once');
     this.#deps.counters.connectionsOpened++;
     const { connectTimeoutMs } = this.#deps.limits;
     const longestMs = this.#limitRefusal === undefined ? connectTimeoutMs : Math.min(connectTimeoutMs, OVER_LIMIT_MS);
@@ -215,7 +215,7 @@ export class Connection
   }
 
   onWritable(): void {
-    assert(!this.outbox.congested, 'a client is writable when everything has left');
+    assert(!this.outbox.congested, 'a writable client must not be congested');
     this.resumed();
     this.#notifyWritable();
     if (this.#state.phase === 'attached') this.#state.link.onWritable();
@@ -286,7 +286,7 @@ export class Connection
   }
 
   #closed(): void {
-    assert(this.#packets.link === undefined, 'a connection that has ended reaches no session');
+    assert(this.#packets.link === undefined, 'a closed connection must have no session');
     this.#state = CLOSED;
     this.#deps.wheel.cancel(this);
     this.#onClosed(this);
@@ -319,12 +319,12 @@ export class Connection
   }
 
   #checkKeepAlive(tick: number): number {
-    assert(this.#keepAliveTicks > 0, 'who has no keep alive has no deadline while it is connected');
+    assert(this.#keepAliveTicks > 0, 'a keep alive check requires a keep alive');
     const { engine, rate, admission, permission, turn, memory } = Hold;
     // Reading is paused, so the client's pings may be waiting unread.
     if (this.#packets.isHeldBy(engine | rate | admission | permission | turn | memory)) return this.#keepAliveTicks;
     const idle = tick - this.#lastSeen;
-    assert(idle >= 0, 'a client was heard in the past');
+    assert(idle >= 0, 'the idle time must not be negative');
     if (idle < this.#keepAliveTicks) return this.#keepAliveTicks - idle;
     if (this.#isReading()) return this.#keepAliveTicks;
     const allowed = 2 * this.#keepAliveTicks;
@@ -335,7 +335,7 @@ export class Connection
   }
 
   #abandonLastPackets(): number {
-    const cause = `closed by the client, and what it had sent could not be served in ${LAST_PACKETS_MS / 1000} s`;
+    const cause = `closed by the client, and its last packets could not be processed within ${LAST_PACKETS_MS / 1000} s`;
     this.#end({ kind: 'client-lost', detach: { kind: 'lost', cause } });
     this.#transport.end();
     return 0; // #end() has set its own deadline
@@ -355,7 +355,7 @@ export class Connection
 
   onConnect(packet: ConnectPacket): void {
     this.#deps.counters.connectReceived++;
-    assert(this.#state.phase === 'awaiting-connect', 'a connection has one CONNECT [MQTT-3.1.0-2]');
+    assert(this.#state.phase === 'awaiting-connect', 'CONNECT must be handled only once [MQTT-3.1.0-2]');
     this.profile = wireProfile(packet);
     this.requestedSessionExpiry = requestedExpiry(packet);
     this.cleanStart = packet.cleanStart;
@@ -373,8 +373,8 @@ export class Connection
   }
 
   awaitConnack(granted: NegotiatedConnack): void {
-    assert(granted.receiveMaximum > 0, 'every client takes at least one message at a time [MQTT5 §3.1.2.11.3]');
-    assert(this.#state.phase === 'authenticating', 'what a client is granted is known before it is let in');
+    assert(granted.receiveMaximum > 0, 'receive maximum must be positive [MQTT5 §3.1.2.11.3]');
+    assert(this.#state.phase === 'authenticating', 'limits must be negotiated before admission');
     this.receiveMaximum = granted.receiveMaximum;
     if (granted.topicAliasMaximum > 0) this.aliases = new OutboundAliases(granted.topicAliasMaximum);
     this.#packets.hold(Hold.admission);
@@ -382,7 +382,7 @@ export class Connection
   }
 
   beginEnhancedAuth({ username, properties }: ConnectPacket, method: string): void {
-    assert(this.#auth === undefined, 'CONNECT begins one proof');
+    assert(this.#auth === undefined, 'authentication must start only once');
     const authenticator = offered(this.#deps.enhanced, method);
     this.#auth = new ClientAuthState(this, this.#deps);
     this.#auth.begin(authenticator, { username, data: properties?.authenticationData });
@@ -393,7 +393,7 @@ export class Connection
   }
 
   onAttached(steps: ConnectSteps, link: LinkToSession): void {
-    assert(this.#state === steps, 'only the client that is on its way in is let in');
+    assert(this.#state === steps, 'only a connecting client can be admitted');
     this.#state = { phase: 'attached', tracked: steps.tracked, link };
   }
 
@@ -411,7 +411,7 @@ export class Connection
 
   closeWithoutConnack(cause: string): void {
     const { clientId, peer, username } = this;
-    this.#deps.refusals.say({ clientId, username, address: peer.address }, `a client gets no answer: ${cause}`);
+    this.#deps.refusals.say({ clientId, username, address: peer.address }, `closed without CONNACK: ${cause}`);
     this.#end({ kind: 'refused', detach: { kind: 'lost', cause }, error: closedBecause(cause) });
     this.#transport.destroy();
   }
@@ -461,7 +461,7 @@ export class Connection
     if (this.#state.phase !== 'attached') this.onRefused(reasonCode, why);
     else {
       const { clientId, username, peer } = this;
-      this.#deps.refusals.say({ clientId, username, address: peer.address }, `a client is sent away: ${why}`);
+      this.#deps.refusals.say({ clientId, username, address: peer.address }, `a client is disconnected: ${why}`);
       this.evict(reasonCode, why); // [MQTT-4.12.1-2]
     }
   }
@@ -482,7 +482,7 @@ export class Connection
     if (reason === ReasonCode.packetTooLarge)
       this.#deps.reached.reached('packet_bytes', { clientId, address: peer.address, why: error.message });
     if (error instanceof MqttError) this.#deps.clients.closedFor(error, this);
-    else this.#deps.logger.error({ clientId, peer, err: error }, 'a packet could not be served: connection closed');
+    else this.#deps.logger.error({ clientId, peer, err: error }, 'a packet could not be processed: connection closed');
     const version = this.#packets.version;
     if (version !== undefined && this.#state.phase === 'awaiting-connect') this.profile = PLAIN_PROFILE[version];
     const detach: DetachReason = { kind: 'lost', cause: error.message };
@@ -498,14 +498,14 @@ export class Connection
   redirect(redirect: Redirect): void {
     if (this.#state.phase !== 'attached') return;
     this.recordRedirect(redirect);
-    this.evict(reasonOfRedirect(redirect), 'the client is sent to another server');
+    this.evict(reasonOfRedirect(redirect), 'the client is redirected to another server');
   }
 
   recordRedirect({ kind, serverReference }: Redirect): void {
     countUp(this.#deps.counters.redirected, kind);
     this.#serverReference = serverReference;
     const { clientId, username } = this;
-    this.#deps.refusals.say({ clientId, username, kind, serverReference }, 'a client is sent to another server');
+    this.#deps.refusals.say({ clientId, username, kind, serverReference }, 'a client is redirected to another server');
   }
 
   onRefused(reason: ReasonCode, why: string): void {
@@ -567,7 +567,7 @@ export class Connection
     if (this.#state.phase === 'attached') this.#state.link.publishNow(); // a DISCONNECT may follow the pending publish
     const state = this.#state;
     if (state.phase === 'closing' || state.phase === 'closed') return;
-    assert(state.phase === 'attached' || this.#packets.link === undefined, 'only who was let in reaches a session');
+    assert(state.phase === 'attached' || this.#packets.link === undefined, 'a session requires admission');
     this.#state = CLOSING;
     this.#auth?.close();
     this.#packets.end();
@@ -592,7 +592,7 @@ export class Connection
   #detach(link: LinkToSession, reason: DetachReason): void {
     const { clientId } = this;
     link.detach(reason).catch((error: unknown) => {
-      this.#deps.logger.error({ clientId, error: errorMessage(error) }, 'the end of a session could not be kept');
+      this.#deps.logger.error({ clientId, error: errorMessage(error) }, 'the end of a session could not be stored');
     });
   }
 }

@@ -27,6 +27,6 @@ function endIfExcluded(connection: Connection, { refusals }: ConnectionDeps): vo
     connection.onRefused(ban === undefined ? ReasonCode.notAuthorized : ReasonCode.banned, why);
     return;
   }
-  refusals.say({ clientId, username, address: peer.address }, `a client is sent away: ${why}`);
+  refusals.say({ clientId, username, address: peer.address }, `a client is disconnected: ${why}`);
   connection.evict(ReasonCode.administrativeAction, why); // DISCONNECT has no code for a ban (MQTT5 §3.14.2.1)
 }

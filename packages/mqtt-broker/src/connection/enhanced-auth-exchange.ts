@@ -73,7 +73,7 @@ export class EnhancedAuthExchange {
 
   /** Starts the initial exchange with the data from CONNECT. */
   begin(data: Buffer | undefined): void {
-    assert(this.#state === 'proving', 'the first conversation begins with CONNECT');
+    assert(this.#state === 'proving', 'the first exchange must start with CONNECT');
     this.#open();
     this.#next(data);
   }
@@ -81,14 +81,14 @@ export class EnhancedAuthExchange {
   /** Errors: PROTOCOL_ERROR for an unexpected AUTH packet. */
   onAuth({ reasonCode, properties }: AuthPacket): void {
     if (properties?.authenticationMethod !== this.method) {
-      throw unexpectedAuth(`AUTH with another method than ${this.method}`, 'MQTT-4.12.0-5');
+      throw unexpectedAuth(`AUTH with a method other than ${this.method}`, 'MQTT-4.12.0-5');
     }
     if (reasonCode === ReasonCode.reAuthenticate) {
       if (this.#state !== 'proved' || this.#exchange !== undefined) {
-        throw unexpectedAuth('AUTH asks to authenticate again before it has', 'MQTT5 §4.12.1');
+        throw unexpectedAuth('AUTH requests re-authentication before authentication is complete', 'MQTT5 §4.12.1');
       }
       this.#open();
-    } else if (this.#exchange === undefined) throw unexpectedAuth('AUTH answers nothing', 'MQTT5 §4.12.0');
+    } else if (this.#exchange === undefined) throw unexpectedAuth('AUTH without a pending challenge', 'MQTT5 §4.12.0');
     this.#next(properties.authenticationData);
   }
 
@@ -99,10 +99,10 @@ export class EnhancedAuthExchange {
   }
 
   #open(): void {
-    assert(this.#exchange === undefined, 'a client proves itself once at a time');
-    assert(this.#deadline === undefined, 'a conversation and its deadline end together');
+    assert(this.#exchange === undefined, 'only one exchange can run at a time');
+    assert(this.#deadline === undefined, 'the deadline must end with its exchange');
     this.#rounds = 0;
-    this.#deadline = this.#clock.setTimer(this.#timeoutMs, () => this.#refuse('it took too long'));
+    this.#deadline = this.#clock.setTimer(this.#timeoutMs, () => this.#refuse('it timed out'));
     try {
       const exchange: EnhancedExchange | undefined = this.#authenticator.begin(this.#client);
       this.#exchange = exchange ?? { next: () => UNKNOWN_FORM };
@@ -137,7 +137,7 @@ export class EnhancedAuthExchange {
       this.#username = step.username;
       this.#owner.onAuthenticated(step);
     } else if (step.username !== this.#username)
-      this.#refuse('who authenticates again is somebody else'); // the session was authorized for the first user
+      this.#refuse('re-authentication must not change the user'); // the session was authorized for the first user
     else {
       this.#settle();
       this.#owner.onReauthenticated(step);
@@ -172,7 +172,7 @@ async function stepOf(exchange: EnhancedExchange, data: Buffer | undefined): Pro
   }
 }
 
-const UNKNOWN_FORM: EnhancedStep = { kind: 'refused', why: 'the authenticator gave an answer of no known form' };
+const UNKNOWN_FORM: EnhancedStep = { kind: 'refused', why: 'the authenticator returned a result in an unknown format' };
 
 /** Validates a step, because untyped JavaScript authenticators can return anything. */
 function isStep(step: unknown): step is EnhancedStep {

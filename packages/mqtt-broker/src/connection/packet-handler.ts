@@ -55,10 +55,7 @@ export const Hold = {
   end: 128,
 } as const;
 export type Hold = (typeof Hold)[keyof typeof Hold];
-assert(
-  Object.values(Hold).reduce((sum, bit) => sum + bit, 0) === 255,
-  'each reason to stop reading has a bit of its own',
-);
+assert(Object.values(Hold).reduce((sum, bit) => sum + bit, 0) === 255, 'pause reasons must not share bits');
 
 const describeSubscription = ({ topicFilter, qos }: SubscribePacket['subscriptions'][number]): string =>
   `${topicFilter} at QoS ${qos}`;
@@ -171,14 +168,14 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   onReserved(): void {
-    assert(this.isHeldBy(Hold.memory), 'who waits for memory is not read meanwhile');
+    assert(this.isHeldBy(Hold.memory), 'reading must be paused for memory');
     this.#owner.resumed();
     this.unhold(Hold.memory);
   }
 
   onTooSlow(): void {
     this.#owner.refuse(
-      new MqttError('QUOTA_EXCEEDED', 'a large packet takes too long while others wait for its memory'),
+      new MqttError('QUOTA_EXCEEDED', 'a large packet is arriving too slowly while other clients wait for memory'),
     );
   }
 
@@ -190,7 +187,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   onScheduled(): void {
-    assert(this.isHeldBy(Hold.turn), 'who waits in line is not read meanwhile');
+    assert(this.isHeldBy(Hold.turn), 'reading must be paused while queued');
     this.#iteration = this.#deps.reads.number;
     this.#decoder.allow(this.freePackets);
     this.#owner.resumed();
@@ -201,9 +198,9 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
    * Called when CONNECT is accepted. From then on, the full packet size limit applies and packets go to the session.
    */
   accept(link: LinkToSession): void {
-    assert(this.link === undefined, 'a connection has one session');
-    assert(!this.isHeldBy(Hold.end), 'a connection that has ended gets no session');
-    assert(this.isHeldBy(Hold.admission), 'nothing behind CONNECT is read before its answer');
+    assert(this.link === undefined, 'a connection must have only one session');
+    assert(!this.isHeldBy(Hold.end), 'a closed connection must not get a session');
+    assert(this.isHeldBy(Hold.admission), 'reading must be paused until CONNACK');
     this.link = link;
     this.#decoder.acceptConnect();
   }
@@ -213,7 +210,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
    * first. Replaces any earlier callback.
    */
   finish(onServed: () => void): void {
-    assert(!this.isHeldBy(Hold.end), 'a connection that has ended serves nothing');
+    assert(!this.isHeldBy(Hold.end), 'a closed connection must not process packets');
     this.#onServed = onServed;
     this.unhold(Hold.congestion); // few responses remain, and a closed client may never read them
     this.#checkServed();
@@ -240,7 +237,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   /** Called when the connection ends. Further input is ignored. */
   end(): void {
-    assert(!this.isHeldBy(Hold.end), 'a connection ends once');
+    assert(!this.isHeldBy(Hold.end), 'a connection must end only once');
     this.link = undefined;
     this.#onServed = undefined;
     this.#holds |= Hold.end; // permanent: buffered input is never decoded
@@ -255,7 +252,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   onRateAllows(): void {
-    assert(this.isHeldBy(Hold.rate), 'who has sent too much is not read meanwhile');
+    assert(this.isHeldBy(Hold.rate), 'reading must be paused by the rate limit');
     this.#owner.resumed();
     this.unhold(Hold.rate);
   }
@@ -275,7 +272,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   unhold(hold: Hold): void {
-    assert(hold !== Hold.end, 'what has ended is not read again');
+    assert(hold !== Hold.end, 'a closed connection must not resume reading');
     if ((this.#holds & hold) === 0) return;
     this.#holds &= ~hold;
     if (this.#large !== 'none') this.#releaseReservation();
@@ -355,7 +352,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     const { clientId } = this.#owner;
     const { requests: subscriptions, unfit } = topics.autoSubscribe.requestsFor(this.#owner);
     if (unfit.length > 0)
-      logger.warn({ clientId, unfit }, 'automatic subscriptions do not fit the names of a client: left out');
+      logger.warn({ clientId, unfit }, 'automatic subscriptions are invalid for the names of a client; skipped');
     if (subscriptions.length > 0)
       this.#authorizeSubscribe(link, { packetId: NO_PACKET, subscriptions, properties: undefined });
   }
@@ -448,7 +445,10 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   #leaveWithClient({ qos }: PublishPacket): void {
     this.#deps.counters.publishRefused++;
     if (qos === 0) return; // QoS 0 is never resent
-    this.#owner.disconnect(ReasonCode.serverBusy, 'whether it may publish cannot be said now: it is to send it again');
+    this.#owner.disconnect(
+      ReasonCode.serverBusy,
+      'the publish could not be authorized now: the client must send it again',
+    );
   }
 
   #authorizeSubscribe(link: LinkToSession, packet: SubscribePacket): void {
@@ -466,7 +466,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   #subscribe(link: LinkToSession, packet: SubscribePacket, judged: readonly AuthorizedRequest[]): void {
-    assert(judged.length === packet.subscriptions.length, 'each filter is judged');
+    assert(judged.length === packet.subscriptions.length, 'each filter must have a decision');
     const final = { ...packet, subscriptions: judged.map(({ request }) => request) };
     const refused = judged.filter(({ answer }) => answer !== 'allow');
     this.#deps.counters.subscribeRefused += refused.length;
@@ -481,7 +481,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   /** Pauses decoding until the authorization completes. `answer` must never reject. */
   #afterPermission<Answer>(answer: Promise<Answer>, go: (link: LinkToSession, answer: Answer) => void): void {
-    assert(!this.isHeldBy(Hold.permission), 'one packet at a time waits for permission');
+    assert(!this.isHeldBy(Hold.permission), 'only one packet can await authorization');
     this.hold(Hold.permission);
     void answer.then((settled) => {
       this.#deps.ownership.refresh();
@@ -499,5 +499,5 @@ interface AuthorizedPublish {
   readonly delaySeconds: number | undefined;
 }
 
-const NO_FILTER = 'the rewrite rule for it makes no valid topic filter for this client';
+const NO_FILTER = 'the rewrite rule produces no valid topic filter for this client';
 const NOT_AUTHORIZED = { refusal: ReasonCode.notAuthorized } as const;

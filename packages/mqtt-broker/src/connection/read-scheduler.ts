@@ -29,8 +29,11 @@ const CHECK_MS = 0.2;
 const STRIDE_MAX = 256;
 const FIRST_STRIDE = 8;
 
-assert(FREE_PACKETS < SMALL_PACKETS && SMALL_PACKETS < PACKETS_MAX, 'who sends little never waits for who sends much');
-assert(SLICE_MS < QUEUE_MS_MIN && QUEUE_MS_MIN < ITERATION_MS, 'of those in line more than one is served in a turn');
+assert(
+  FREE_PACKETS < SMALL_PACKETS && SMALL_PACKETS < PACKETS_MAX,
+  'light senders must be served before heavy senders',
+);
+assert(SLICE_MS < QUEUE_MS_MIN && QUEUE_MS_MIN < ITERATION_MS, 'an iteration must serve several queued connections');
 
 /** The inbound side of a connection. */
 export interface ScheduledReader {
@@ -82,9 +85,9 @@ export class ReadScheduler {
       return 0;
     }
     const stride = this.#stride(tookMs);
-    assert(stride > 0, 'who may go on reads a packet');
+    assert(stride > 0, 'the stride must be positive');
     this.#packets += stride;
-    assert(this.#packets < PACKETS_MAX + STRIDE_MAX, 'a connection reads no more than its part of a turn');
+    assert(this.#packets < PACKETS_MAX + STRIDE_MAX, 'a connection must stay within its quota');
     return stride;
   }
 
@@ -107,13 +110,13 @@ export class ReadScheduler {
     if (this.#packets > 0)
       reader.freePackets = Math.min(FREE_PACKETS, tookMs === 0 ? FREE_PACKETS : Math.ceil(this.#packets / tookMs));
     this.postponed++;
-    assert(reader.freePackets > 0, 'who has waited in line reads a packet in its next turn');
+    assert(reader.freePackets > 0, 'a dequeued connection must have a quota');
     this.#reader = undefined;
     this.#queue.push(reader);
   }
 
   #begin(nowMs: number): void {
-    assert(this.#phase === 'quiet', 'a turn begins when the one before has ended');
+    assert(this.#phase === 'quiet', 'iterations must not overlap');
     this.#phase = 'reading';
     this.#endsAtMs = nowMs + ITERATION_MS;
     this.#clock.setImmediate(() => this.#serve());
@@ -121,7 +124,7 @@ export class ReadScheduler {
 
   /** Runs after the iteration's socket reads. Resumes queued connections in order, each at most once. */
   #serve(): void {
-    assert(this.#phase === 'reading', 'who waits is served after the turn');
+    assert(this.#phase === 'reading', 'the queue must be served after reading');
     this.#phase = 'serving';
     this.number++;
     this.#reader = undefined;

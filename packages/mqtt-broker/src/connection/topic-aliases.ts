@@ -26,7 +26,7 @@ export class TopicAliases {
     if (packet.topicName !== '') {
       this.#topicNames ??= new Map();
       this.#topicNames.set(alias, packet.topicName);
-      assert(this.#topicNames.size <= this.#maximum, 'a client binds no more aliases than it was granted');
+      assert(this.#topicNames.size <= this.#maximum, 'aliases must not exceed the granted maximum');
       return packet;
     }
     const topicName = this.#topicNames?.get(alias);

@@ -28,8 +28,8 @@ export interface TopicResolverOptions {
 const DOLLAR = 0x24;
 /** As in EMQX, `$queue/<filter>` is shorthand for the shared subscription `$share/$queue/<filter>`. */
 const QUEUE = '$queue/';
-const NOT_DELAYED: NoAddress = { why: 'a delayed topic is $delayed/<seconds>/<topic>, within the longest delay' };
-const NOT_REWRITTEN: NoAddress = { why: 'the rewrite rule for it makes no valid topic name for this client' };
+const NOT_DELAYED: NoAddress = { why: 'a delayed topic must be $delayed/<seconds>/<topic>, within the maximum delay' };
+const NOT_REWRITTEN: NoAddress = { why: 'the rewrite rule produces no valid topic name for this client' };
 
 export class TopicResolver {
   readonly autoSubscribe: AutoSubscribe | undefined;

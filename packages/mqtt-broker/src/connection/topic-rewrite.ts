@@ -47,7 +47,7 @@ export class TopicRewrite {
   static of(lines: readonly string[], warn?: Warn): TopicRewrite | undefined {
     if (lines.length === 0) return undefined;
     if (lines.length > RULES_MAX)
-      throw new MqttError('INVALID_OPTION', `${lines.length} rewrite rules: at most ${RULES_MAX} are legal`);
+      throw new MqttError('INVALID_OPTION', `${lines.length} rewrite rules: at most ${RULES_MAX} are allowed`);
     const rules = lines.map((line) => {
       const rule = readEntry(line, RULE, warn);
       if (typeof rule === 'string') throw new MqttError('INVALID_OPTION', rule);

@@ -92,10 +92,7 @@ interface Due {
 
 /** Messages published per batch: enough for a group commit, but few enough to bound memory use. */
 const PUBLISH_BATCH_SIZE = 256;
-assert(
-  PUBLISH_BATCH_SIZE < SESSION_OPTIONS.appendingMessagesMax.standard,
-  'what is due together holds no publisher back',
-);
+assert(PUBLISH_BATCH_SIZE < SESSION_OPTIONS.appendingMessagesMax.standard, 'a batch must not cause backpressure');
 const RETRY_MS = 1000;
 /** The maximum timer delay, because the wall clock may jump forward. */
 const RECHECK_MS = 60_000;
@@ -139,7 +136,7 @@ export class DelayedPublisher {
 
   /** Starts publishing due messages. Call it after sessions are restored. `duty` is set in a cluster. */
   start(storeIncoming: StoreIncoming, duty?: DelayedDuty): void {
-    assert(this.#state === 'new', 'sessions are back once');
+    assert(this.#state === 'new', 'the publisher must start only once');
     this.#storeIncoming = storeIncoming;
     this.#duty = duty;
     this.#state = 'open';
@@ -158,15 +155,16 @@ export class DelayedPublisher {
 
   /** Accepts an authorized PUBLISH. The packet's topic name is the target topic. */
   receive(link: LinkToClient, packet: PublishPacket, delaySeconds: number): void {
-    assert(delaySeconds > 0, 'what is due now goes another way');
+    assert(delaySeconds > 0, 'the delay must be positive');
     const { store } = this.#deps;
     const { packetId, qos } = packet;
-    assert(qos === 0 || packetId > 0, 'a packet that is answered has an id');
+    assert(qos === 0 || packetId > 0, 'an acknowledged packet must have an id');
     const { session } = link;
     const publisher = { publisherId: session.clientId, publisherName: link.port.username };
     const message = this.#messageOf(packet, { delaySeconds, publisher });
     if (store.admits(message) === 'full') {
-      if (qos !== 0) link.acks.refuse({ packetId, qos }, ReasonCode.quotaExceeded, 'no more delayed messages are kept');
+      if (qos !== 0)
+        link.acks.refuse({ packetId, qos }, ReasonCode.quotaExceeded, 'the delayed message limit is reached');
       return; // the store counts and logs dropped QoS 0 messages
     }
     // The origin identifies a resent packet.
@@ -211,21 +209,21 @@ export class DelayedPublisher {
    */
   #awaitRecorded(key: string): void {
     const { messagesMax } = this.#deps.store;
-    assert(messagesMax > 0, 'a message was admitted');
+    assert(messagesMax > 0, 'the limit must admit a message');
     const { done, value: oldest } = this.#unrecorded.keys().next();
     if (this.#unrecorded.size >= messagesMax && done !== true) {
       this.#unrecorded.delete(oldest);
       this.#forgotten.say(
         { messagesMax },
-        'the packets of so many delayed messages of QoS 2 could not be noted that the oldest is forgotten: if its client sends it again at another broker, it may be published twice. Look at the errors of storage',
+        'too many packet ids of delayed QoS 2 messages could not be recorded, so the oldest is dropped: if its client resends it to another broker, it may be published twice. Check the storage errors',
       );
     }
     this.#unrecorded.add(key);
-    assert(this.#unrecorded.size <= messagesMax, 'as many packets wait to be noted as messages may wait');
+    assert(this.#unrecorded.size <= messagesMax, 'unrecorded packet ids must stay bounded');
   }
 
   #acknowledge(ack: PendingAck): void {
-    assert(ack.answer === undefined, 'a delayed message is answered once');
+    assert(ack.answer === undefined, 'a delayed message must be acknowledged only once');
     ack.answer = ReasonCode.success; // the message is stored
     ack.acks?.release();
   }
@@ -254,7 +252,7 @@ export class DelayedPublisher {
     if (this.#deps.store.admits(delayed) === 'full')
       throw new MqttError(
         'QUOTA_EXCEEDED',
-        'no more delayed messages are kept: wait until some are due, or raise the limit',
+        'the delayed message limit is reached: wait until some are due, or raise the limit',
       );
     await this.#store(delayed, undefined);
   }
@@ -265,7 +263,7 @@ export class DelayedPublisher {
     this.#timer?.cancel();
     this.#deps.store.unfollow();
     await this.#firing;
-    assert(this.#firing === undefined, 'nothing is published when this has closed');
+    assert(this.#firing === undefined, 'no publish run may be active after close');
     await this.#deps.store.whenIdle();
   }
 
@@ -302,11 +300,11 @@ export class DelayedPublisher {
    * Logs a message that could not be stored. A QoS 1 or 2 publisher receives no successful ack and resends the message.
    */
   #logStoreFailure({ topicName, qos }: Message, error: unknown): void {
-    const advice = qos > 0 ? ': its client is to send it again' : '';
+    const advice = qos > 0 ? ': its client must send it again' : '';
     this.#unstored.say(
       { topic: topicName, qos, error: errorMessage(error) },
       mayBeApplied(error)
-        ? `nobody knows whether a delayed message was stored${advice}`
+        ? `it is unknown whether a delayed message was stored${advice}`
         : `a delayed message was not stored${advice}`,
     );
   }
@@ -329,7 +327,7 @@ export class DelayedPublisher {
   }
 
   #onDue(): void {
-    assert(this.#firing === undefined, 'what is due is published by one run at a time');
+    assert(this.#firing === undefined, 'only one publish run may be active');
     this.#firing = this.#fireDue().then(() => {
       this.#firing = undefined;
       this.#arm(); // nothing may have been due if the wall clock moved back
@@ -390,7 +388,7 @@ export class DelayedPublisher {
 
   #retry(entry: DelayedEntry, error: unknown): void {
     this.#retryQueue.hold(entry, this.#deps.clock.now() + RETRY_MS);
-    this.#failures.say({ error: errorMessage(error) }, 'delayed messages could not be published; trying again');
+    this.#failures.say({ error: errorMessage(error) }, 'delayed messages could not be published; retrying');
   }
 
   /** Publishes a due message and deletes it. Safe to retry after any failure. */
@@ -424,7 +422,7 @@ export class DelayedPublisher {
   #notRepeated({ topicName }: StoredMessage, error: unknown): void {
     this.#unstored.say(
       { topic: topicName, error: errorMessage(error) },
-      'publishing a delayed message of QoS 0 failed: it has left its store, and is not tried again',
+      'publishing a delayed QoS 0 message failed: it is already removed from the store and is not retried',
     );
   }
 
@@ -485,7 +483,10 @@ export class DelayedPublisher {
     const message = { topicName, payload, qos, retain, properties };
     if (rights.mayPublish({ ...who, due: 'delayed message' }, message) === 'allow') return true;
     stats.drop('revoked', { client: publisherId, topic: topicName });
-    this.#refusals.say({ ...who, topic: topicName }, 'a delayed message is not published: its client may not any more');
+    this.#refusals.say(
+      { ...who, topic: topicName },
+      'a delayed message is not published: its client no longer has permission',
+    );
     return false;
   }
 

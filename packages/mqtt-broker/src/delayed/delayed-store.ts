@@ -117,7 +117,7 @@ export class DelayedStore {
     const id = await storage.createShard(`mqtt/${options.tenant}/delayed`, { cleanup: 'compact' });
     const store = new DelayedStore(deps, await storage.describeShard(id));
     await store.#shard.load();
-    assert(store.#waiting.size === store.#messages, 'what waits is counted');
+    assert(store.#waiting.size === store.#messages, 'the count must match the pending messages');
     return store;
   }
 
@@ -304,7 +304,7 @@ export class DelayedStore {
   }
 
   #count(bytes: number): void {
-    assert(bytes > 0, 'a message that waits takes room: a mark takes none');
+    assert(bytes > 0, 'a pending message must have a size');
     this.#messages++;
     this.#bytes += bytes;
   }
@@ -312,8 +312,8 @@ export class DelayedStore {
   #uncount(bytes: number): void {
     this.#messages--;
     this.#bytes -= bytes;
-    assert(this.#messages >= 0 && this.#bytes >= 0, 'a delayed message is counted while it waits');
-    assert(this.#messages > 0 || this.#bytes === 0, 'where nothing waits no room is taken');
+    assert(this.#messages >= 0 && this.#bytes >= 0, 'the counters must not be negative');
+    assert(this.#messages > 0 || this.#bytes === 0, 'an empty store must have no bytes');
   }
 }
 

@@ -38,7 +38,7 @@ export class TopicRetryQueue {
     const released: DelayedEntry[] = [];
     for (const [topicHash, { untilMs, entries }] of this.#held) {
       if (untilMs > nowMs) continue;
-      assert(entries.length > 0, 'a topic is held for a message');
+      assert(entries.length > 0, 'a blocked topic must have a message');
       this.#held.delete(topicHash);
       for (const entry of entries) released.push(entry);
     }

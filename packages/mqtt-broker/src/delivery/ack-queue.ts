@@ -57,7 +57,7 @@ export class AckQueue implements OrderedAcks {
    * for an unauthorized publish that the client must not retry. [MQTT311-3.3.5-2]
    */
   acknowledge(packetId: number, qos: 1 | 2, reason: ReasonCode): void {
-    assert(packetId !== 0, 'what is answered has a packet id');
+    assert(packetId !== 0, 'an acknowledged packet must have an id');
     if (this.#waiting === undefined) this.#write(packetId, qos, reason);
     else this.push({ packetId, qos, answer: reason, acks: this });
   }
@@ -77,15 +77,15 @@ export class AckQueue implements OrderedAcks {
 
   /** Rejects a packet whose ack is already queued. */
   fail(ack: PendingAck, reason: ReasonCode): void {
-    assert(ack.acks === this, 'a packet fails where its answer waits');
+    assert(ack.acks === this, 'a failed ack must belong to this queue');
     ack.answer = reason;
     if (this.version === 5) this.release();
     else this.disconnect(reason);
   }
 
   push(ack: PendingAck): void {
-    assert(ack.acks === this, 'an answer waits in one queue');
-    assert(ack.packetId !== 0, 'a message of QoS 0 waits for no answer');
+    assert(ack.acks === this, 'the ack must belong to this queue');
+    assert(ack.packetId !== 0, 'a QoS 0 message must not be queued for an ack');
     if (this.#waiting === undefined) this.#waiting = [ack];
     else this.#waiting.push(ack);
     if (ack.qos === 1) this.waitingQoS1++;
@@ -98,8 +98,8 @@ export class AckQueue implements OrderedAcks {
 
   /** Takes over a pending ack from the queue of an earlier connection. */
   adopt(ack: PendingAck): void {
-    assert(ack.acks !== this, 'an answer is taken over from another connection');
-    assert(ack.answer === undefined, 'an answer that is known has left with its connection');
+    assert(ack.acks !== this, 'an adopted ack must come from another connection');
+    assert(ack.answer === undefined, 'an adopted ack must be unresolved');
     ack.acks = this;
     this.push(ack);
   }
@@ -112,11 +112,11 @@ export class AckQueue implements OrderedAcks {
       if (next.answer === undefined) break;
       this.#head++;
       if (next.qos === 1) this.waitingQoS1--;
-      assert(this.waitingQoS1 >= 0, 'an answer leaves once');
+      assert(this.waitingQoS1 >= 0, 'the pending ack count must not be negative');
       this.#write(next.packetId, next.qos, next.answer);
     }
     if (this.#head === waiting.length) {
-      assert(this.waitingQoS1 === 0, 'what is counted as waiting waits');
+      assert(this.waitingQoS1 === 0, 'an empty queue must have no pending acks');
       this.#waiting = undefined;
       this.#head = 0;
       this.refusal = undefined;

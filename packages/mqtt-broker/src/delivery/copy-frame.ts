@@ -31,7 +31,7 @@ const lastWritten = new LastBuffer();
 
 /** Copies the frame to `target` at `at`. The caller must have reserved the space. */
 export function copyFrame({ source, start, headBytes }: FrameLocation, target: Buffer, at: number): void {
-  assert(at + headBytes <= target.length, 'there is room for a frame where it is gathered');
+  assert(at + headBytes <= target.length, 'the frame must fit in the target');
   const from = headBytes > WORDS_BYTES_MAX ? undefined : lastRead.wordsOf(source);
   const to = from === undefined ? undefined : lastWritten.wordsOf(target);
   if (from === undefined || to === undefined) {

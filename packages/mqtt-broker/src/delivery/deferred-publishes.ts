@@ -98,7 +98,7 @@ export class DeferredPublishes implements Holder {
 
   #removeFirst(): void {
     const entry = this.#entries.shift();
-    assert(entry !== undefined, 'only a deferred packet is removed');
+    assert(entry !== undefined, 'the deferred queue must not be empty');
     this.#cancelled?.delete(entry);
     if (this.#resends?.get(entry.packetId) === entry) this.#resends.delete(entry.packetId);
     for (const part of entry.parts) this.#memory.release(part);
@@ -111,7 +111,7 @@ export class DeferredPublishes implements Holder {
   /** Discards the remaining packets. */
   close(): void {
     while (this.first !== undefined) this.shift();
-    assert(this.heldBytes === 0, 'an empty queue holds nothing');
+    assert(this.heldBytes === 0, 'an empty queue must have no bytes');
     this.#memory.behind.delete(this);
   }
 

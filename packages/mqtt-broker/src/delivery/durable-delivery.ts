@@ -220,7 +220,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
 
   /** Returns the ranges that contain all unacknowledged messages, for a migration. The client must be offline. */
   unackedRanges(): readonly UnreadRange[] {
-    assert(this.#link === undefined, 'a session goes to another broker when its client has left this one');
+    assert(this.#link === undefined, 'a migrating session must be disconnected');
     const byShard = new Map<number, OffsetRanges>();
     // Skip released messages. They are acknowledged and may be below the cursor, where later deliveries are no longer
     // tracked.
@@ -265,12 +265,12 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   }
 
   start(link: DeliveryLink): void {
-    assert(this.#link === undefined, 'a client has one connection: the one before has ended');
-    assert(this.#resend === NOTHING_TO_RESEND, 'what a connection had to send again has gone with it');
+    assert(this.#link === undefined, 'the previous connection must be detached');
+    assert(this.#resend === NOTHING_TO_RESEND, 'the resend list must be empty after detach');
     this.#link = link;
     if (!this.#positions.awaitsScan) this.#positions.arrive();
     this.#window.open(link.port.receiveMaximum);
-    assert(this.#window.ids.inUse === this.#inflight.size, 'a packet id is taken for each message in flight');
+    assert(this.#window.ids.inUse === this.#inflight.size, 'each in-flight message must have a packet id');
     this.#resend = [];
     for (const entry of [...this.#inflight.values()]) {
       if (entry.stage === 'released') sendPubrel(link, entry.packetId); // PUBREL before PUBLISH
@@ -299,7 +299,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
       window.forget(packetId);
       assignment.owner.returned(assignment);
     }
-    assert(window.ids.inUse === inflight.size, 'what went to another member has given its packet id back');
+    assert(window.ids.inUse === inflight.size, 'a reassigned message must release its packet id');
     if (inflight.isEmpty) this.#flight = undefined;
   }
 
@@ -311,7 +311,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   }
 
   deliver(message: OutgoingMessage, terms: SubscriptionGrant): void {
-    assert(message.qos > 0 && terms.qos > 0, 'what nobody acknowledges goes another way');
+    assert(message.qos > 0 && terms.qos > 0, 'an acknowledged delivery must have QoS 1 or 2');
     const link = this.#link;
     if (link === undefined || link.port.isLeaving) return;
     if (this.capacity === 0) {
@@ -425,7 +425,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   }
 
   beginHandshake({ message, terms, at, assignment }: DurableSending, qos: 1 | 2, frame: PublishFrame): number {
-    assert(this.#resend.length === 0, 'what was in flight is sent again before anything new [MQTT-4.6.0-1]');
+    assert(this.#resend.length === 0, 'resends must precede new messages [MQTT-4.6.0-1]');
     const packetId = this.#window.begin(qos);
     const source = sourceOf(at, assignment);
     const stage = qos === 1 ? 'sent' : 'unsent';
@@ -434,7 +434,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     if (source === 'own') entry.message = undefined; // can be reread from the log
     this.#inflight.add(entry);
     const link = this.#link;
-    assert(link, 'a handshake has a connection');
+    assert(link, 'a handshake requires a connection');
     if (this.#inflight.enqueue(entry, frame) === 'later') {
       link.port.lineUp ??= (next) => {
         for (const leaving of this.#inflight.enqueueQoS0(next)) write(link, leaving.entry, leaving.frame);
@@ -565,7 +565,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
    * packet id as a duplicate until PUBREL. So the broker sends PUBREL as if PUBREC had arrived.
    */
   #abandon(entry: Inflight): void {
-    assert(entry.stage === 'sent', 'what was not sent, or is released, is not given up');
+    assert(entry.stage === 'sent', 'only a sent message can be abandoned');
     if (entry.qos === 2) {
       this.#window.spend(); // restored by PUBCOMP [MQTT-3.3.4-9]
       this.onPubrec(entry.packetId, ReasonCode.success);

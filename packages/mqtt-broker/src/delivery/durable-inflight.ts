@@ -152,14 +152,14 @@ export class DurableInflight {
   add(entry: Inflight): void {
     const before = this.#entries.size;
     this.#entries.set(entry.packetId, entry);
-    assert(this.#entries.size > before, 'a packet id is in flight once');
+    assert(this.#entries.size > before, 'an in-flight packet id must be unique');
     this.assignedBytes += leasedBytesOf(entry);
   }
 
   /** Returns `now` if the caller may write the frame immediately. Otherwise queues the frame. */
   enqueue(entry: Inflight, frame: PublishFrame): 'now' | 'later' {
-    assert(entry.qos === 1 || entry.stage === 'unsent', 'QoS 2 leaves when the session log has its packet id');
-    assert(this.#entries.get(entry.packetId) === entry, 'what lines up is in flight');
+    assert(entry.qos === 1 || entry.stage === 'unsent', 'a QoS 2 message must be logged before it is sent');
+    assert(this.#entries.get(entry.packetId) === entry, 'a queued entry must be in flight');
     if (entry.qos === 1 && this.#outgoing.length === 0) return 'now';
     if (frame.payload !== undefined) frame.tightPayload(frame.payload); // the session log may be slow
     this.#outgoing.push({ entry, frame });
@@ -169,7 +169,7 @@ export class DurableInflight {
 
   /** Queues a QoS 0 frame. Returns the frames that must be sent now because the queue is over its limit. */
   enqueueQoS0(frame: PublishFrame): readonly Outgoing[] {
-    assert(this.#outgoing.length > 0, 'QoS 0 waits for nothing but earlier messages');
+    assert(this.#outgoing.length > 0, 'QoS 0 is queued only after earlier messages');
     this.#outgoing.push({ entry: QOS_0, frame });
     this.#outgoingBytes += frame.bytes;
     if (this.#outgoingBytes <= QOS_0_BYTES_MAX) return [];
@@ -200,7 +200,7 @@ export class DurableInflight {
 
   /** Handles PUBREC. */
   release(entry: Inflight): void {
-    assert(entry.qos === 2 && entry.stage === 'sent', 'PUBREC answers a PUBLISH of QoS 2 that was sent');
+    assert(entry.qos === 2 && entry.stage === 'sent', 'PUBREC requires a sent QoS 2 PUBLISH');
     entry.stage = 'releasing';
     this.#entries.delete(entry.packetId); // move to the end: PUBRELs are resent in PUBREC order [MQTT-4.6.0-4]
     this.#entries.set(entry.packetId, entry);
@@ -239,8 +239,8 @@ export class DurableInflight {
     if (entry === undefined) return undefined;
     this.#entries.delete(packetId);
     this.assignedBytes -= leasedBytesOf(entry);
-    assert(this.assignedBytes >= 0, 'an assignment is given up once');
-    assert(this.#entries.size > 0 || this.assignedBytes === 0, 'what is assigned is in flight');
+    assert(this.assignedBytes >= 0, 'assigned bytes must not be negative');
+    assert(this.#entries.size > 0 || this.assignedBytes === 0, 'assigned messages must be in flight');
     return entry;
   }
 
@@ -256,7 +256,7 @@ export class DurableInflight {
   logStage(entry: Inflight): void {
     entry.step = 'fine';
     const { packetId, stage } = entry;
-    assert(stage === 'unsent' || stage === 'releasing', 'the session log is told what a stage waits for');
+    assert(stage === 'unsent' || stage === 'releasing', 'only a pending stage can be logged');
     const at = toLoggedPosition(entry);
     const then = () => this.#onStored(entry);
     if (at === NO_POSITION && stage === 'releasing') {
@@ -321,7 +321,7 @@ export class DurableInflight {
       if (entry.source === 'group' || entry.source === 'replay') this.#makeOwn(entry);
       this.#deps.onPacketIdStored(entry);
     } else {
-      assert(entry.stage === 'releasing', 'the session log keeps what waits for it');
+      assert(entry.stage === 'releasing', 'the stored stage must be releasing');
       entry.stage = 'released';
       this.#deps.onReleased(entry);
     }
@@ -334,7 +334,7 @@ export class DurableInflight {
     const { assignment, at, packetId } = entry;
     if (assignment === undefined || this.#entries.get(packetId) !== entry) return; // the session has ended
     this.assignedBytes -= leasedBytesOf(entry);
-    assert(this.assignedBytes >= 0, 'an assignment is given up once');
+    assert(this.assignedBytes >= 0, 'assigned bytes must not be negative');
     entry.assignment = undefined;
     entry.message = undefined; // reread from the log when needed
     assignment.owner.settled(at);

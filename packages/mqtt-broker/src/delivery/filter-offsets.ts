@@ -58,7 +58,7 @@ export abstract class FilterOffsets {
   }
 
   #open(shard: number): OffsetRanges {
-    assert(this.#byShard?.has(shard) !== true, 'a shard has one list of places');
+    assert(this.#byShard?.has(shard) !== true, 'a shard must have only one offset list');
     const ranges = new OffsetRanges();
     this.#byShard ??= new Map();
     this.#byShard.set(shard, ranges);

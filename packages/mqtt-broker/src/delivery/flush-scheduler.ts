@@ -104,14 +104,14 @@ export class FlushScheduler {
     }
     const start = this.#taken;
     this.#taken += length;
-    assert(this.#taken <= this.slab.length, 'a range lies within its slab');
+    assert(this.#taken <= this.slab.length, 'a range must fit in its slab');
     return start;
   }
 
   /** Releases the unused end of a range, if it is the most recent reservation. */
   giveBack(slab: Buffer, range: { readonly usedTo: number; readonly end: number }): void {
     if (slab !== this.slab || range.end !== this.#taken) return;
-    assert(range.usedTo <= range.end, 'a range is not used beyond its end');
+    assert(range.usedTo <= range.end, 'a range must not be used beyond its end');
     this.#taken = range.usedTo;
   }
 
@@ -119,7 +119,7 @@ export class FlushScheduler {
   extend(slab: Buffer, range: { readonly end: number; readonly by: number }): 'extended' | 'full' {
     if (slab !== this.slab || range.end !== this.#taken || slab.length - range.end < range.by) return 'full';
     this.#taken += range.by;
-    assert(this.#taken <= this.slab.length, 'a range lies within its slab');
+    assert(this.#taken <= this.slab.length, 'a range must fit in its slab');
     return 'extended';
   }
 }

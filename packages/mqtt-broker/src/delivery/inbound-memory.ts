@@ -16,8 +16,8 @@ import { LARGE_BYTES } from '../protocol/frame-reader.js';
 const TIME_MS = 30_000;
 const TIME_MS_FOR_BYTE = 1000 / MiB;
 const CHECK_INTERVAL_MS = 5000;
-assert(CONNECTION_OPTIONS.connectPacketBytesMax.standard < LARGE_BYTES, 'who is not let in yet takes nobody a place');
-assert(CHECK_INTERVAL_MS < TIME_MS, 'who is too slow is noticed soon');
+assert(CONNECTION_OPTIONS.connectPacketBytesMax.standard < LARGE_BYTES, 'a CONNECT must not need a reservation');
+assert(CHECK_INTERVAL_MS < TIME_MS, 'the check interval must be below the timeout');
 
 /** The reading side of a connection. */
 export interface LargeReader {
@@ -57,7 +57,7 @@ export class InboundMemory {
    * Requests a reservation. If the result is `waits`, onReserved() is called later. An existing one stays valid.
    */
   request(reader: LargeReader, bytes: number): 'has-place' | 'waits' {
-    assert(bytes > 0, 'a packet has bytes');
+    assert(bytes > 0, 'a packet must not be empty');
     if (this.#reservations.has(reader)) return 'has-place';
     if (this.#waiting.size === 0 && this.#hasCapacityFor(bytes)) {
       this.#reserve(reader, bytes);
@@ -76,8 +76,8 @@ export class InboundMemory {
     if (reservation === undefined) return;
     this.#reservations.delete(reader);
     this.bytes -= reservation.bytes;
-    assert(this.bytes >= 0, 'a place is given back once');
-    assert(this.#reservations.size > 0 || this.bytes === 0, 'memory is taken for packets that have a place');
+    assert(this.bytes >= 0, 'reserved bytes must not be negative');
+    assert(this.#reservations.size > 0 || this.bytes === 0, 'reserved bytes require a reservation');
     this.#clock.setImmediate(() => this.#admit());
   }
 
@@ -90,7 +90,7 @@ export class InboundMemory {
   }
 
   #reserve(reader: LargeReader, bytes: number): void {
-    assert(!this.#reservations.has(reader), 'a connection reads one large packet at a time');
+    assert(!this.#reservations.has(reader), 'a connection can have only one reservation');
     this.#reservations.set(reader, { bytes, sinceMs: this.#clock.now() });
     this.bytes += bytes;
   }

@@ -108,7 +108,7 @@ export class OfflineIndex {
       places.merge(shard, ranges.values());
     }
     this.#unscanned[shard]?.dropBelow(to);
-    assert((this.#unscanned[shard]?.first?.from ?? to) >= to, 'what was searched is not searched again');
+    assert((this.#unscanned[shard]?.first?.from ?? to) >= to, 'a scanned range must not be scanned again');
   }
 
   /** Lets clients wait for the scan until endScan(). The returned signal aborts when a client starts waiting. */
@@ -129,7 +129,7 @@ export class OfflineIndex {
     if (records <= SELF_READ_RECORDS_MAX) return false;
     if (records <= search.selfReadBudget * SELF_READ_FRACTION) {
       search.selfReadBudget -= records;
-      assert(search.selfReadBudget >= 0, 'those who do not wait read a part of the log');
+      assert(search.selfReadBudget >= 0, 'the read budget must not be negative');
       return false;
     }
     search.awaited.abort();
@@ -205,12 +205,12 @@ export class OfflineIndex {
   }
 
   async #thin(ranges: number): Promise<void> {
-    assert(this.#indexed.size > 0, 'places lie in lists');
+    assert(this.#indexed.size > 0, 'indexed offsets require an indexed filter');
     const each = Math.floor(RANGES_MAX / 2 / this.#indexed.size);
     await inPortions(this.#clock, this.#indexed, (places) => places.thin(each));
     this.#logger.warn(
       { ranges, rangesMax: RANGES_MAX },
-      'more places of waiting messages were noted than fit: who comes back reads more of the log than its own messages',
+      'the offline index is full and was coarsened: reconnecting clients will read more of the log',
     );
   }
 }

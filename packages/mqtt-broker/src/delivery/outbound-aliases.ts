@@ -19,7 +19,7 @@ export class OutboundAliases {
   readonly #bound = new Map<string, number>();
 
   constructor(maximum: number) {
-    assert(maximum > 0, 'only a client that takes aliases has them');
+    assert(maximum > 0, 'the client must accept aliases');
     this.#maximum = maximum;
   }
 
@@ -30,7 +30,7 @@ export class OutboundAliases {
     if (alias !== undefined) return message.aliasedFrame(shape, { alias, mode: 'use' });
     if (topicName.length < NAME_CHARACTERS_MIN || this.#bound.size >= this.#maximum) return undefined;
     const next = this.#bound.size + 1;
-    assert(next <= this.#maximum, 'an alias is within what the client takes');
+    assert(next <= this.#maximum, 'an alias must be within the client’s maximum');
     const frame = message.aliasedFrame(shape, { alias: next, mode: 'bind' });
     if (frame.bytes > bytesMax) return undefined;
     this.#bound.set(topicName, next);

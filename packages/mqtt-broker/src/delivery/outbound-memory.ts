@@ -19,7 +19,7 @@ import { isTight, tightCopy } from '../protocol/publish-frame.js';
 import { REUSED_BYTES_MAX } from '../transport/transport.js';
 
 export const BLOCK_BYTES = 8192;
-assert(BLOCK_BYTES <= REUSED_BYTES_MAX, 'a transport copies what lies in a block, which is used again');
+assert(BLOCK_BYTES <= REUSED_BYTES_MAX, 'a block must be small enough for the transport to copy');
 const SLAB_BLOCKS = 128;
 /** Smaller buffers are copied for each client, which is as fast as looking up a shared copy. */
 const COPIED_FOR_ALL_BYTES_MIN = 4096;
@@ -36,13 +36,13 @@ const BURST_SHARE_OF_FREE = 1 / 6;
  * written, and for garbage.
  */
 const HELD_SHARE = 4 / 5;
-assert(USED_SHARE < HELD_SHARE, 'all clients may have less before the first is given up');
+assert(USED_SHARE < HELD_SHARE, 'the usable share must be below the eviction share');
 /** A garbage collection is triggered GC_DELAY_MS after this many bytes have been released. */
 const GC_AFTER_BYTES = 16 * MiB;
 const GC_DELAY_MS = 1000;
 /** V8 starts a collection after 64 MiB of off-heap allocations since the previous collection. */
 const GC_TRIGGER_BYTES = 80 * MiB;
-assert(GC_TRIGGER_BYTES > 64 * MiB, 'V8 is reminded by more than it waits for');
+assert(GC_TRIGGER_BYTES > 64 * MiB, 'the GC trigger must exceed the threshold of V8');
 
 interface Slab {
   readonly memory: Buffer;
@@ -111,7 +111,7 @@ export class OutboundMemory {
   take(): Block {
     const slab = this.#slabsWithSpace.at(-1) ?? this.#addSlab();
     const at = slab.free.pop();
-    assert(at !== undefined, 'a slab among those with room has a free block');
+    assert(at !== undefined, 'a slab with space must have a free block');
     if (slab.free.length === 0) this.#slabsWithSpace.pop();
     this.bytes += BLOCK_BYTES;
     return { slab, at };
@@ -119,9 +119,9 @@ export class OutboundMemory {
 
   give({ slab, at }: Block): void {
     this.bytes -= BLOCK_BYTES;
-    assert(this.bytes >= 0, 'a block is counted while it is taken');
+    assert(this.bytes >= 0, 'block bytes must not be negative');
     slab.free.push(at);
-    assert(slab.free.length <= SLAB_BLOCKS, 'a block is given back once');
+    assert(slab.free.length <= SLAB_BLOCKS, 'a block must be freed only once');
     if (slab.free.length === 1) this.#slabsWithSpace.unshift(slab);
     else if (slab.free.length === SLAB_BLOCKS && this.#slabs.size > SPARE_SLABS) this.#dropSlab(slab);
   }
@@ -152,14 +152,14 @@ export class OutboundMemory {
 
   release(buffer: Buffer): void {
     const holders = this.#shared.get(buffer) ?? 0;
-    assert(holders > 0, 'only who holds a buffer releases it');
+    assert(holders > 0, 'a released buffer must have a holder');
     if (holders > 1) {
       this.#shared.set(buffer, holders - 1);
       return;
     }
     this.#shared.delete(buffer);
     this.bytes -= buffer.length;
-    assert(this.bytes >= 0, 'a buffer is counted while somebody holds it');
+    assert(this.bytes >= 0, 'buffer bytes must not be negative');
     this.#onReleased(buffer.length);
   }
 

@@ -39,8 +39,8 @@ const DEFERRED_HIGH_WATERS = 16;
 const RESPONSES_HIGH_WATERS = 1 / 4;
 const FIRST_RANGE_BYTES = 256;
 const LARGEST_RANGE_BYTES = 32 * 1024;
-assert(BY_REFERENCE_BYTES < LARGEST_RANGE_BYTES, 'several packets that are copied lie in one range');
-assert(LARGEST_RANGE_BYTES < FLUSH_EARLY_BYTES, 'a turn writes several ranges together');
+assert(BY_REFERENCE_BYTES < LARGEST_RANGE_BYTES, 'a range must fit several copied packets');
+assert(LARGEST_RANGE_BYTES < FLUSH_EARLY_BYTES, 'a flush must fit several ranges');
 
 export class Outbox implements Flushable, BatchMember {
   readonly #transport: ClientTransport;
@@ -185,7 +185,7 @@ export class Outbox implements Flushable, BatchMember {
 
   /** Copies source[start, end). */
   writeRange(source: Buffer, start: number, end: number): void {
-    assert(start <= end && end <= source.length, 'what is copied lies in its buffer');
+    assert(start <= end && end <= source.length, 'the source range must be within its buffer');
     if (this.#state === 'closed') return;
     this.#copy(source, start, end);
     if (this.#buffered > FLUSH_EARLY_BYTES) this.flush(); // bounds the buffer
@@ -195,7 +195,7 @@ export class Outbox implements Flushable, BatchMember {
     const length = end - start;
     const at = this.#reserve(length);
     const slab = this.#slab;
-    assert(slab !== undefined, 'what is reserved lies in a slab');
+    assert(slab !== undefined, 'a reservation must have a slab');
     if (length < LOOP_BYTES_MAX)
       for (let from = start, to = at; from < end; from++, to++) slab[to] = source[from] as number; // within the range
     else source.copy(slab, at, start, end);
@@ -208,7 +208,7 @@ export class Outbox implements Flushable, BatchMember {
     if (this.turn.traces.isOn) this.#trace(firstByte, packetId);
     const at = this.#reserve(4);
     const slab = this.#slab;
-    assert(slab !== undefined, 'what is reserved lies in a slab');
+    assert(slab !== undefined, 'a reservation must have a slab');
     slab[at] = firstByte;
     slab[at + 1] = 2;
     writePacketId(slab, at + 2, packetId);
@@ -228,7 +228,7 @@ export class Outbox implements Flushable, BatchMember {
 
   /** Writes a PUBLISH. `packetId` is 0 at QoS 0. A payload outside the frame is written by reference. */
   writeFrame(frame: PublishFrame, packetId: number): void {
-    assert((packetId === 0) === (frame.packetIdAt === 0), 'a PUBLISH has a packet id above QoS 0, and none at QoS 0');
+    assert((packetId === 0) === (frame.packetIdAt === 0), 'only QoS 1 and 2 must have a packet id');
     if (this.#state === 'closed') return;
     this.messages++;
     if (this.#deferred !== undefined || this.#isCongested || (packetId !== 0 && !this.#passes(packetId, frame.bytes))) {
@@ -240,7 +240,7 @@ export class Outbox implements Flushable, BatchMember {
     else {
       const at = this.#reserve(headBytes);
       const slab = this.#slab;
-      assert(slab !== undefined, 'what is reserved lies in a slab');
+      assert(slab !== undefined, 'a reservation must have a slab');
       copyFrame(frame, slab, at);
       if (packetIdAt !== 0) writePacketId(slab, at + packetIdAt, packetId);
       if (this.#buffered > FLUSH_EARLY_BYTES) this.flush(); // bounds the buffer
@@ -250,7 +250,7 @@ export class Outbox implements Flushable, BatchMember {
 
   /** Resends an unacknowledged PUBLISH with the DUP flag. [MQTT-3.3.1-1] */
   resendFrame(frame: PublishFrame, packetId: number): void {
-    assert(packetId !== 0, 'only what is acknowledged is sent again');
+    assert(packetId !== 0, 'only QoS 1 and 2 can be resent');
     if (this.#state === 'closed') return;
     const { headBytes, payload, packetIdAt, qos } = frame;
     const source = Buffer.from(frame.head);
@@ -345,7 +345,7 @@ export class Outbox implements Flushable, BatchMember {
     if (own > 0) {
       const at = this.#reserve(own);
       const slab = this.#slab;
-      assert(slab !== undefined, 'what is reserved lies in a slab');
+      assert(slab !== undefined, 'a reservation must have a slab');
       source.copy(slab, at, start, start + packetIdAt);
       writePacketId(slab, at + packetIdAt, packetId);
     }
@@ -357,7 +357,7 @@ export class Outbox implements Flushable, BatchMember {
     if (this.#state === 'closed') return;
     this.#closeShared();
     this.#closeRange();
-    assert(this.#slab === undefined, 'own bytes are closed before shared ones follow');
+    assert(this.#slab === undefined, 'the own range must be closed first');
     this.#shared = batch;
     this.#sharedFrom = from;
     this.#sharedMessages = batch.messages;
@@ -477,7 +477,7 @@ export class Outbox implements Flushable, BatchMember {
     if (this.#shared !== undefined) this.#closeShared(); // preserves write order
     if (this.#slab === undefined || this.#end - this.#position < length) this.#openRange(length);
     if (this.#state === 'idle') this.#schedule();
-    assert(this.#end - this.#position >= length, 'a range has room for what it was opened for');
+    assert(this.#end - this.#position >= length, 'the range must fit the reserved length');
     const at = this.#position;
     this.#position += length;
     this.#buffered += length;
@@ -530,7 +530,7 @@ export class Outbox implements Flushable, BatchMember {
     const slab = this.#slab;
     if (slab === undefined) return undefined;
     this.#slab = undefined;
-    assert(this.#position <= this.#end, 'nobody writes beyond the range that was taken');
+    assert(this.#position <= this.#end, 'writes must stay within the range');
     this.turn.giveBack(slab, { usedTo: this.#position, end: this.#end });
     return slab.subarray(this.#start, this.#position);
   }
@@ -584,7 +584,7 @@ export class Outbox implements Flushable, BatchMember {
 }
 
 function writePacketId(target: Buffer, at: number, packetId: number): void {
-  assert(packetId > 0 && packetId <= 0xffff, 'a packet id is a number from 1 to 65,535');
+  assert(packetId > 0 && packetId <= 0xffff, 'a packet id must be 1 to 65,535');
   target[at] = packetId >>> 8;
   target[at + 1] = packetId & 0xff;
 }

@@ -31,7 +31,7 @@ export class PacketIdTable {
 
   /** Allocates a free id in the given state. Returns 0 if all 65,535 ids are in use. */
   allocate(state: PacketIdState): number {
-    assert(state !== PacketIdState.free, 'a packet id is taken for a message');
+    assert(state !== PacketIdState.free, 'an allocated id must not be free');
     if (2 * this.#inUse >= this.#states.length) this.#grow();
     if (this.#inUse === this.#states.length) return 0;
     const states = this.#states;
@@ -49,8 +49,8 @@ export class PacketIdTable {
 
   /** Marks a specific id as in use, when a session is restored from storage. */
   occupy(id: number, state: PacketIdState): void {
-    while (id > this.#states.length) assert(this.#grow(), 'a packet id is at most 65,535');
-    assert(this.#states[id - 1] === PacketIdState.free, 'a packet id is occupied once', id);
+    while (id > this.#states.length) assert(this.#grow(), 'a packet id must be at most 65,535');
+    assert(this.#states[id - 1] === PacketIdState.free, 'the packet id must be free', id);
     this.#states[id - 1] = state;
     this.#inUse++;
   }
@@ -61,7 +61,7 @@ export class PacketIdTable {
 
   /** Handles PUBREC. */
   advance(id: number): void {
-    assert(this.stateOf(id) === PacketIdState.qos2, 'PUBREL follows a PUBLISH of QoS 2, and once');
+    assert(this.stateOf(id) === PacketIdState.qos2, 'PUBREL must follow a QoS 2 PUBLISH once');
     this.#states[id - 1] = PacketIdState.released;
   }
 
@@ -69,7 +69,7 @@ export class PacketIdTable {
     if (this.stateOf(id) === PacketIdState.free) return;
     this.#states[id - 1] = PacketIdState.free;
     this.#inUse--;
-    assert(this.#inUse >= 0, 'an id is released once');
+    assert(this.#inUse >= 0, 'an id must be released only once');
   }
 
   #grow(): boolean {

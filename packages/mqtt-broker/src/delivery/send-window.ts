@@ -44,22 +44,22 @@ export class SendWindow {
 
   /** Resets the quota for a new connection. Packet ids stay in use. */
   open(receiveMaximum: number): void {
-    assert(receiveMaximum > 0, 'a client takes at least one message: others were refused at CONNECT');
+    assert(receiveMaximum > 0, 'receive maximum must be positive');
     this.#initialQuota = Math.min(receiveMaximum, this.#inflightMax);
     this.#quota = this.#initialQuota;
   }
 
   /** Uses one unit of quota for a resumed handshake. */
   spend(): void {
-    assert(this.#initialQuota > 0, 'a handshake goes on over a connection');
+    assert(this.#initialQuota > 0, 'a handshake requires a connection');
     this.#quota--;
   }
 
   /** Allocates a packet id and one unit of quota for a new message. */
   begin(qos: 1 | 2): number {
-    assert(this.#quota > 0, 'no more is sent than the client takes');
+    assert(this.#quota > 0, 'the send quota must not be exceeded');
     const packetId = this.ids.allocate(qos === 1 ? PacketIdState.qos1 : PacketIdState.qos2);
-    assert(packetId !== 0, 'within the quota there is a free packet id');
+    assert(packetId !== 0, 'a packet id must be free within the quota');
     this.#quota--;
     return packetId;
   }
@@ -100,7 +100,7 @@ export class SendWindow {
 
   #settle(packetId: number): void {
     this.ids.release(packetId);
-    assert(this.#quota <= this.#initialQuota, 'the quota is never above where it began');
+    assert(this.#quota <= this.#initialQuota, 'the quota must not exceed its initial value');
     if (this.#quota < this.#initialQuota) this.#quota++; // an earlier connection may have spent more
   }
 
@@ -113,7 +113,7 @@ export class SendWindow {
     }
     port.disconnect(
       ReasonCode.protocolError,
-      `the acknowledgement of packet id ${packetId} is not for the QoS of its message`,
+      `the acknowledgement of packet id ${packetId} does not match the QoS of its message`,
     );
     return 'unanswered';
   }

@@ -21,7 +21,7 @@ export type LoggedPosition = StoredAt;
 export const NO_POSITION: LoggedPosition = { shard: 0xfffe, offset: 0 };
 
 const GROUP = 0x8000;
-assert(NO_POSITION.shard > GROUP && NO_POSITION.shard !== DELAYED_SHARD, 'no message lies where there is no shard');
+assert(NO_POSITION.shard > GROUP && NO_POSITION.shard !== DELAYED_SHARD, 'NO_POSITION must not be a valid shard');
 
 export function sourceOf(at: StoredAt | undefined, assignment: Assignment | undefined): DeliverySource {
   if (at === undefined) return 'other';
@@ -35,7 +35,7 @@ export function toLoggedPosition(delivery: {
 }): LoggedPosition {
   const { source, at } = delivery;
   if (source === 'other' || at === undefined) return NO_POSITION;
-  assert(at.shard < GROUP, 'the highest bit of a shard says that a message is of a group or a replay');
+  assert(at.shard < GROUP, 'the highest shard bit is reserved for groups and replays');
   return source === 'own' ? at : { shard: at.shard | GROUP, offset: at.offset };
 }
 

@@ -77,14 +77,14 @@ export class SharedBatch<Member extends BatchMember> {
     this.messages++;
     copyFrame(frame, this.#buffer, this.#length);
     this.#length += length;
-    assert(this.#length <= this.#buffer.length, 'a batch has room for its frames');
+    assert(this.#length <= this.#buffer.length, 'the frames must fit in the batch');
   }
 
   /** Returns the bytes [from, to). Consecutive calls with the same range return the same object. */
   view(from: number, to: number): Buffer {
     const cached = this.#view;
     if (cached && cached.from === from && cached.to === to && cached.buffer === this.#buffer) return cached.bytes;
-    assert(from <= to && to <= this.#length, 'a view lies within what was written');
+    assert(from <= to && to <= this.#length, 'a view must be within the written bytes');
     const bytes = this.#buffer.subarray(from, to);
     this.#view = { from, to, buffer: this.#buffer, bytes };
     return bytes;
@@ -94,7 +94,7 @@ export class SharedBatch<Member extends BatchMember> {
   left(outbox: Member): void {
     this.#apart.push(outbox);
     this.#joined--;
-    assert(this.#joined >= 0, 'who leaves a batch had joined it');
+    assert(this.#joined >= 0, 'the member count must not be negative');
   }
 
   #rejoin(): void {

@@ -117,7 +117,7 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     let dropped = 0;
     for (let left = this.length; left > 0; left--) {
       const item = this.#waiting.shift();
-      assert(item !== undefined, 'as many wait as were counted');
+      assert(item !== undefined, 'the queue must not be empty');
       if (isWanted(item)) this.#waiting.push(item);
       else {
         this.#release(item);
@@ -140,7 +140,7 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
   #release({ message }: T): void {
     const bytes = message.heldBytes;
     this.#backlog.remove(bytes);
-    assert(this.length > 0 || this.#backlog.bytes === 0, 'an empty queue holds nothing');
+    assert(this.length > 0 || this.#backlog.bytes === 0, 'an empty queue must have no bytes');
     this.#deps.queueBudget.release(bytes);
   }
 }

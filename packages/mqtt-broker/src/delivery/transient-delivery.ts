@@ -73,8 +73,8 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
   }
 
   start(link: DeliveryLink): void {
-    assert(this.#link === undefined, 'a client has one connection: the one before has ended');
-    assert(this.#window.ids.inUse === 0, 'a session that ends with its connection begins with nothing in flight');
+    assert(this.#link === undefined, 'the previous connection must be detached');
+    assert(this.#window.ids.inUse === 0, 'a transient session must start with nothing in flight');
     this.#link = link;
     this.#window.open(link.port.receiveMaximum);
   }
@@ -101,7 +101,7 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
   }
 
   deliver(message: OutgoingMessage, terms: SubscriptionGrant): void {
-    assert(message.qos > 0 && terms.qos > 0, 'what nobody acknowledges goes another way');
+    assert(message.qos > 0 && terms.qos > 0, 'an acknowledged delivery must have QoS 1 or 2');
     const link = this.#link;
     if (link === undefined || link.port.isLeaving) return;
     const sending = { message, terms, assignment: undefined };
@@ -117,7 +117,7 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
     const link = this.#link;
     if (link === undefined || this.assignmentCapacity === 0) return 'refused';
     const { message, terms } = assignment;
-    assert(lowerQoS(message.qos, terms.qos) !== 0, 'an assignment is of QoS 1 or 2');
+    assert(lowerQoS(message.qos, terms.qos) !== 0, 'an assignment must have QoS 1 or 2');
     message.own(); // may be reassigned later
     const outcome = sendPublish(link.port, { message, terms, assignment }, this.#deps.stats, this);
     if (outcome === 'dropped') assignment.owner.settled(assignment.at); // dropped for the whole group
@@ -169,7 +169,7 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
       if (assignment !== undefined) {
         this.#assignments.delete(packetId);
         this.#assignedBytes -= assignment.message.heldBytes;
-        assert(this.#assignedBytes >= 0, 'an assignment is settled once');
+        assert(this.#assignedBytes >= 0, 'assigned bytes must not be negative');
         assignment.owner.settled(assignment.at);
       }
     }

@@ -38,7 +38,7 @@ export class UnsentBytes {
   }
 
   add(bytes: Buffer): void {
-    assert(bytes.length > 0, 'what waits has bytes');
+    assert(bytes.length > 0, 'queued bytes must not be empty');
     this.bytes += bytes.length;
     const shared = bytes.length >= SHARED_BYTES_MIN ? bytes : this.#memory.copyForAll(bytes);
     if (shared !== undefined) {
@@ -49,12 +49,12 @@ export class UnsentBytes {
     }
     for (let at = 0; at < bytes.length; ) {
       if (this.#tail === undefined || this.#tailTo === BLOCK_BYTES) this.#beginBlock();
-      assert(this.#tail !== undefined, 'what is copied has a block');
+      assert(this.#tail !== undefined, 'a copy requires a block');
       const { slab, at: from } = this.#tail;
       const length = Math.min(bytes.length - at, BLOCK_BYTES - this.#tailTo);
       bytes.copy(slab.memory, from + this.#tailTo, at, at + length);
       this.#tailTo += length;
-      assert(this.#tailTo <= BLOCK_BYTES, 'a block is filled to its end');
+      assert(this.#tailTo <= BLOCK_BYTES, 'a block must not overflow');
       at += length;
     }
   }
@@ -81,7 +81,7 @@ export class UnsentBytes {
     }
     this.#sent = this.#waiting.splice(0, pieces);
     this.bytes -= bytes;
-    assert(this.bytes >= 0, 'no more leaves than waited');
+    assert(this.bytes >= 0, 'unsent bytes must not be negative');
     return this.#sent.map((piece) => piece.bytes);
   }
 

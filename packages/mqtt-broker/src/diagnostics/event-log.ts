@@ -182,7 +182,7 @@ export class EventLog {
 
   #evictOldest(ring: Ring): void {
     const oldest = ring.events[ring.head];
-    assert(oldest, 'a ring that is too full has an event');
+    assert(oldest, 'a full ring must have an event');
     ring.events[ring.head++] = undefined;
     ring.bytes -= bytesOf(oldest);
     ring.discardedMs = Math.max(ring.discardedMs, oldest.lastMs);

@@ -254,7 +254,7 @@ export class LiveTopics {
   /** Adds the pending counts to the rates of the topics and their parent branches. */
   #propagate(): void {
     const counting = this.#counting;
-    assert(counting, 'what was counted is added up while somebody looks');
+    assert(counting, 'aggregation requires active counting');
     this.#storeNewest();
     if (this.#touched.length === 0) return;
     const nowMs = this.#clock.now();
@@ -275,7 +275,7 @@ export class LiveTopics {
   }
 
   #sample(): void {
-    assert(this.#counting, 'messages are looked at while somebody looks');
+    assert(this.#counting, 'sampling requires active counting');
     const perSecond = (this.#seenInRound * 1000) / ROUND_MS;
     this.#seenInRound = 0;
     this.#counting.sampleRatio = Math.max(1, Math.ceil(perSecond / MESSAGES_MAX));

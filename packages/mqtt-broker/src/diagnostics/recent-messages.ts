@@ -53,7 +53,7 @@ export class RecentMessages {
     this.#bytes += payload.length;
     while (this.#buffered.length > PER_SECOND_MAX || (this.#bytes > BYTES_MAX && this.#buffered.length > 1)) {
       const oldest = this.#buffered.shift();
-      assert(oldest, 'what has too many messages has one');
+      assert(oldest, 'a full buffer must have a message');
       this.#bytes -= oldest.message.payload.length;
     }
   }

@@ -139,7 +139,7 @@ export class Traces {
     if (this.#entries.length <= ENTRIES_MAX && this.#bytes <= BYTES_MAX) return;
     const gone = this.#entries.splice(0, Math.ceil(this.#entries.length / 10)); // evict in batches
     for (const one of gone) this.#bytes -= bytesOf(one);
-    assert(this.#bytes >= 0, 'what is forgotten was counted');
+    assert(this.#bytes >= 0, 'trace bytes must not be negative');
   }
 }
 

@@ -26,7 +26,10 @@ const RESTORE_BATCH_SIZE = 1024;
  * milliseconds.
  */
 const ENTRIES_WORTH_A_SNAPSHOT = 250;
-assert(ENTRIES_WORTH_A_SNAPSHOT < SESSION_OPTIONS.sessionLogEntriesMax.standard, 'the end brings a snapshot sooner');
+assert(
+  ENTRIES_WORTH_A_SNAPSHOT < SESSION_OPTIONS.sessionLogEntriesMax.standard,
+  'the shutdown threshold must be below the regular one',
+);
 
 /** The sessions of one broker instance. */
 export class EngineSessions {
@@ -95,7 +98,7 @@ export class EngineSessions {
       },
       beforeTrim: async (offsets) => {
         if (messages.hasAbandonedAppend())
-          throw new MqttError('ENGINE_CLOSED', 'the next start looks for a message there');
+          throw new MqttError('ENGINE_CLOSED', 'the next startup determines the outcome of an append');
         await messages.offlineIndex.dropUnneeded();
         return await unreleased.persistBelow(offsets);
       },
@@ -108,9 +111,9 @@ export class EngineSessions {
     const { onProgress } = this.#deps;
     for (let i = 0; i < sessions.length; i += RESTORE_BATCH_SIZE) {
       await this.#restorePage(sessions.slice(i, i + RESTORE_BATCH_SIZE), recovered);
-      onProgress?.(`the sessions are recovered, ${this.registry.size} of ${sessions.length} so far`);
+      onProgress?.(`recovering sessions, ${this.registry.size} of ${sessions.length} so far`);
     }
-    assert(this.registry.size === sessions.length, 'every session that was kept is back');
+    assert(this.registry.size === sessions.length, 'every stored session must be restored');
     await this.groups.restore(onProgress);
   }
 
@@ -173,7 +176,7 @@ export class EngineSessions {
     this.adoption.close();
     search.close();
     store.expedite(clock, () => {
-      logger.warn('it is not written which clients have left: the metadata does not answer');
+      logger.warn('client disconnects could not be recorded: the metadata does not respond');
     });
     await groups.close();
     await this.registry.close();
@@ -184,7 +187,7 @@ export class EngineSessions {
   }
 
   async close(): Promise<void> {
-    assert(this.registry.isClosed, 'what sessions hold is written down when nobody gets one any more');
+    assert(this.registry.isClosed, 'the registry must be closed before the final snapshot');
     await this.#deps.sessionLog.whenIdle();
     await this.#snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT); // so that the next startup reads no messages
     const { ahead, groups } = this.#services;

@@ -162,7 +162,7 @@ async function openShardsAndJoin(
     if (shards.later.length > 0)
       logger.warn(
         { streams: shards.later },
-        'new streams begin when all nodes were stopped and are started again: until then their topics are kept like all others',
+        'new streams start after all nodes have been stopped and restarted: until then their topics are stored like other topics',
       );
     return {
       shards,
@@ -263,7 +263,7 @@ class Engine implements ObservedEngine {
     if (address === 'invalid')
       throw new MqttError(
         'TOPIC_NAME_INVALID',
-        `${JSON.stringify(message.topicName)}: a delayed topic is $delayed/<0 to ${this.#delayMaxSeconds}>/<topic>`,
+        `${JSON.stringify(message.topicName)}: a delayed topic must be $delayed/<0 to ${this.#delayMaxSeconds}>/<topic>`,
       );
     const { topicName, delaySeconds } = address;
     if (delaySeconds === 0) return path.publishLocal({ ...message, topicName });

@@ -18,7 +18,7 @@ const SLOW_MS_MAX = 1000;
 /** Backpressure starts at this fraction of the limit, so that publishers stop before messages are dropped. */
 const FULL_SHARE = 0.75;
 const FREE_SHARE = 0.5;
-assert(FREE_SHARE < FULL_SHARE, 'publishers go on when there is more room than when they were held back');
+assert(FREE_SHARE < FULL_SHARE, 'the resume threshold must be below the pause threshold');
 
 /** A connection whose reading can be paused. */
 export interface PausablePublisher {
@@ -119,7 +119,7 @@ export class Backlog {
   remove(bytes: number, messages = 1): void {
     this.bytes -= bytes;
     this.messages -= messages;
-    assert(this.bytes >= 0 && this.messages >= 0, 'a message that is taken from a backlog was added to it');
+    assert(this.bytes >= 0 && this.messages >= 0, 'the backlog counters must not be negative');
     if (this.#state !== 'free' && !this.#isAbove(FREE_SHARE)) this.#end('free');
   }
 

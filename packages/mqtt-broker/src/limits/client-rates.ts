@@ -70,7 +70,7 @@ export class ClientRates {
   }
 
   #judge(limit: 'message_rate' | 'byte_rate', debtMs: number): void {
-    assert(debtMs >= 0, 'a debt takes time');
+    assert(debtMs >= 0, 'the debt must not be negative');
     if (debtMs === 0) return;
     if (this.#pause === undefined) this.#reader.onRateExceeded(limit);
     if (this.#limits.exceeded === 'disconnect') {

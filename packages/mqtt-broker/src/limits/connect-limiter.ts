@@ -56,13 +56,17 @@ export class ConnectLimiter {
     readonly load: ListenerLoad | undefined;
   }): LimitRefusal | undefined {
     const { address, open, load } = client;
-    assert(open >= 0 && (load === undefined || load.open >= 0), 'a client leaves once');
+    assert(open >= 0 && (load === undefined || load.open >= 0), 'the connection count must not be negative');
     const { connectionsMax, connectsPerSecondPerAddress: perAddress } = this.#limits;
     if (perAddress > 0 && this.#bucketOf(address, perAddress).take(this.#clock.now()) === 'empty') {
       return refusal('address_connect_rate', ReasonCode.connectionRateExceeded, 'its address connects too often');
     }
     if (load !== undefined && load.open >= load.connectionsMax) {
-      return refusal('listener_connections', ReasonCode.quotaExceeded, `the ${load.name} listener has all it may have`);
+      return refusal(
+        'listener_connections',
+        ReasonCode.quotaExceeded,
+        `the ${load.name} listener has reached its connection limit`,
+      );
     }
     if (open >= connectionsMax)
       return refusal('connections', ReasonCode.quotaExceeded, 'there are too many connections');
@@ -79,7 +83,7 @@ export class ConnectLimiter {
     if (this.#byAddress.size >= ADDRESSES_MAX) this.#forget(nowMs);
     const created = new TokenBucket(perSecond, nowMs);
     this.#byAddress.set(address, created);
-    assert(this.#byAddress.size <= ADDRESSES_MAX, 'so many addresses are remembered');
+    assert(this.#byAddress.size <= ADDRESSES_MAX, 'tracked addresses must stay bounded');
     return created;
   }
 
@@ -93,7 +97,7 @@ export class ConnectLimiter {
     if (this.#byAddress.size < ADDRESSES_MAX) return;
     const { done, value: oldest } = this.#byAddress.keys().next();
     if (done !== true) this.#byAddress.delete(oldest);
-    assert(this.#byAddress.size < ADDRESSES_MAX, 'there is room for the next address');
+    assert(this.#byAddress.size < ADDRESSES_MAX, 'eviction must free an entry');
   }
 }
 

@@ -36,7 +36,7 @@ export class CountingLog<Name extends string> {
     known.count++;
     if (nowMs - known.lineAtMs < LOG_INTERVAL_MS) return; // rate limit
     const times = known.count - known.countAtLine;
-    assert(times > 0, 'a line is about what happened since the last one');
+    assert(times > 0, 'a log line must report at least one event');
     known.lineAtMs = nowMs;
     known.countAtLine = known.count;
     this.#write(name, { ...withShortTexts(typeof who === 'function' ? who() : who), times });

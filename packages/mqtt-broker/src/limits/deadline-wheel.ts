@@ -64,7 +64,7 @@ export class DeadlineWheel {
 
   /** Schedules or reschedules the deadline to fire in `ticks` ticks. */
   set(deadline: Deadline, ticks: number): void {
-    assert(ticks > 0, 'a deadline lies ahead');
+    assert(ticks > 0, 'a deadline must be in the future');
     if (this.#motion === 'at rest') this.#wakeUp();
     this.cancel(deadline);
     this.#link(deadline, this.tick + ticks);
@@ -76,7 +76,7 @@ export class DeadlineWheel {
     if (deadline.next === undefined || deadline.previous === undefined) return;
     unlink(deadline);
     this.#count--;
-    assert(this.#count >= 0, 'a deadline is on the wheel once');
+    assert(this.#count >= 0, 'the deadline count must not be negative');
   }
 
   close(): void {
@@ -95,8 +95,8 @@ export class DeadlineWheel {
   }
 
   #link(deadline: Deadline, dueTick: number): void {
-    assert(dueTick > this.tick, 'a deadline lies ahead');
-    assert(deadline.next === undefined, 'a deadline is on the wheel once');
+    assert(dueTick > this.tick, 'a deadline must be in the future');
+    assert(deadline.next === undefined, 'the deadline count must not be negative');
     deadline.dueTick = dueTick;
     const head = this.#slots[dueTick % SLOTS] as SlotHead; // the index is below SLOTS
     deadline.previous = head.previous;
@@ -106,7 +106,7 @@ export class DeadlineWheel {
   }
 
   #arm(): void {
-    assert(this.#motion === 'turning', 'a wheel at rest has no timer');
+    assert(this.#motion === 'turning', 'an idle wheel must have no timer');
     const nextTickMs = this.#startMs + (this.tick + 1) * TICK_MS;
     this.#timer = this.#clock.setTimer(nextTickMs - this.#clock.now(), () => this.#onTick());
   }
@@ -127,7 +127,7 @@ export class DeadlineWheel {
 
   #advance(): void {
     this.tick++;
-    assert(this.tick <= this.#tickOfNow(), 'a deadline is never due early');
+    assert(this.tick <= this.#tickOfNow(), 'a deadline must not fire early');
     this.#visit(this.#slots[this.tick % SLOTS] as SlotHead); // the index is below SLOTS
     if (this.#count > 0) this.#arm();
     else this.#motion = 'at rest';
@@ -153,7 +153,7 @@ export class DeadlineWheel {
       return;
     }
     this.#count--;
-    assert(this.#count >= 0, 'a deadline is on the wheel once');
+    assert(this.#count >= 0, 'the deadline count must not be negative');
     const again = entry.onDue(this.tick);
     if (again > 0 && entry.next === undefined) this.set(entry, again);
   }

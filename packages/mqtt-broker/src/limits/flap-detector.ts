@@ -31,7 +31,7 @@ export class FlapDetector {
       const { done, value: oldest } = this.#watched.keys().next();
       if (this.#watched.size >= WATCHED_MAX && done !== true) this.#watched.delete(oldest);
       this.#watched.set(clientId, { sinceMs: nowMs, ends: 1 });
-      assert(this.#watched.size <= WATCHED_MAX, 'so many client ids are watched');
+      assert(this.#watched.size <= WATCHED_MAX, 'tracked client ids must stay bounded');
       return 'calm';
     }
     known.ends++;

@@ -36,9 +36,9 @@ export class OpenSockets {
       socket.destroy();
       return 'full';
     }
-    assert(!this.#open.has(socket), 'a socket enters once');
+    assert(!this.#open.has(socket), 'a socket must be added only once');
     this.#open.add(socket);
-    assert(this.#open.size <= this.socketsMax, 'no more sockets are open than may be');
+    assert(this.#open.size <= this.socketsMax, 'open sockets must stay within the limit');
     return 'entered';
   }
 

@@ -72,21 +72,21 @@ const ANY = Number.MAX_SAFE_INTEGER;
 /** Connection limits: the broker's `limits` option. */
 export const CONNECTION_OPTIONS = {
   /**
-   * Largest MQTT packet accepted, in bytes. A client that sends a larger one is disconnected. Above 64 MiB, one that
-   * has to be stored is refused.
+   * Maximum size of an MQTT packet, in bytes. A client that sends a larger one is disconnected. A message above 64 MiB
+   * is rejected if it must be stored.
    *
    * Default 64 MiB, which fits gateway device lists, images and firmware.
    */
   packetBytesMax: { setting: 'mqtt.limits.max_packet_bytes', standard: 64 * MiB, low: KiB, high: 256 * MiB },
   /**
-   * Packets above 1 MiB on their way in, of all clients together, in bytes; the next are read when there is room again.
-   * One is always read.
+   * Total bytes of inbound packets above 1 MiB that are buffered across all clients. Further large packets wait for
+   * free space. One packet is always admitted.
    *
    * Default 128 MiB, which fits two maximum-size packets.
    */
   packetNodeBytesMax: { setting: 'mqtt.limits.max_node_packet_bytes', standard: 128 * MiB, low: 0, high: ANY },
   /**
-   * Largest CONNECT accepted, in bytes, within max_packet_bytes. A client that sends a larger one is disconnected.
+   * Maximum size of a CONNECT, in bytes, capped by max_packet_bytes. A client that sends a larger one is disconnected.
    *
    * Default 64 KiB, which fits a large token and a will, and limits the memory that an unauthenticated client can use.
    */
@@ -97,14 +97,14 @@ export const CONNECTION_OPTIONS = {
     high: 256 * MiB,
   },
   /**
-   * Connections open at one time; the next is refused with 0x97, 3 in MQTT 3. Left at its default, a server lowers it
-   * to what the limit on open files allows.
+   * Maximum concurrent connections. Further clients are refused with 0x97 (3 in MQTT 3). The server lowers the default
+   * to fit the open-file limit.
    *
    * Default 100,000.
    */
   connectionsMax: { setting: 'mqtt.limits.max_connections', standard: 100_000, low: 1, high: 10_000_000 },
   /**
-   * New connections of this node in a second; 0 sets no bound. The next is refused with 0x9F, 3 in MQTT 3.
+   * New connections per second on this node; 0 means no limit. Further clients are refused with 0x9F (3 in MQTT 3).
    *
    * Default 0, because all clients reconnect at once after a restart, and only the operator knows how many there are.
    */
@@ -116,8 +116,8 @@ export const CONNECTION_OPTIONS = {
     high: 1_000_000,
   },
   /**
-   * New connections of this node from one address in a second; 0 sets no bound. Clients behind one address translator
-   * count as one.
+   * New connections per second from one address on this node; 0 means no limit. Clients behind one NAT share an
+   * address.
    *
    * Default 0, because a whole site may share one address.
    */
@@ -129,7 +129,7 @@ export const CONNECTION_OPTIONS = {
     high: 1_000_000,
   },
   /**
-   * Messages one client may publish in a second, with one second's worth saved up; 0 sets no bound.
+   * Messages that one client may publish per second, with a burst of one second's worth; 0 means no limit.
    *
    * Default 0, because no rate suits all clients, and storage and slow subscribers already apply backpressure.
    */
@@ -141,13 +141,13 @@ export const CONNECTION_OPTIONS = {
     high: 10_000_000,
   },
   /**
-   * Bytes one client may send in a second, 1024 or more; 0 sets no bound.
+   * Bytes that one client may send per second, at least 1024; 0 means no limit.
    *
    * Default 0.
    */
   bytesPerSecond: { setting: 'mqtt.limits.bytes_per_second', changes: 'on reload', standard: 0, low: 0, high: ANY },
   /**
-   * What happens to a client above its rate. slow: it is not read for a while. disconnect: 0x96.
+   * Action when a client exceeds its rate limit. slow: pause reading from it. disconnect: close with 0x96.
    *
    * Default slow: it loses no messages and throttles the client through TCP.
    */
@@ -158,7 +158,7 @@ export const CONNECTION_OPTIONS = {
     choices: ['slow', 'disconnect'],
   },
   /**
-   * Keep alive for clients of MQTT 5 that ask for a longer one or for none, in seconds; 0 leaves it to them.
+   * Keep alive imposed on MQTT 5 clients that request a longer one or none, in seconds; 0 means no limit.
    *
    * Default 0, because a battery-powered device may need to stay silent for many hours.
    */
@@ -170,8 +170,8 @@ export const CONNECTION_OPTIONS = {
     high: 65_535,
   },
   /**
-   * Seconds of silence after which the server probes a client with keep alive 0, and disconnects it if its machine does
-   * not respond; 0 never probes. Clients with a keep alive are not probed.
+   * Idle seconds after which the server probes a client with keep alive 0, and disconnects it if its host does not
+   * respond; 0 disables probing. Clients with a keep alive are not probed.
    *
    * Default 3,600, which lets a radio sleep. The upper bound is the Linux limit for TCP_KEEPIDLE.
    */
@@ -189,7 +189,7 @@ export const CONNECTION_OPTIONS = {
    */
   topicAliasMaximum: { standard: 32, low: 0, high: 65_535 },
   /**
-   * Topic aliases towards one client of MQTT 5 that takes any; 0 sends topic names only.
+   * Maximum outbound topic aliases per MQTT 5 client that accepts them; 0 disables them.
    *
    * Default 32, because each alias keeps a topic name in memory. Further topics are sent by name.
    */
@@ -201,7 +201,7 @@ export const CONNECTION_OPTIONS = {
     high: 65_535,
   },
   /**
-   * Milliseconds a new connection has until its CONNECT is complete.
+   * Timeout for a new connection to complete its CONNECT, in milliseconds.
    *
    * Default 10,000. A slow mobile network needs about 3,000.
    */
@@ -225,8 +225,8 @@ export const CONNECTION_OPTIONS = {
    */
   outboxHighWaterBytes: { standard: 256 * KiB, low: KiB, high: ANY },
   /**
-   * Bytes of QoS 0 messages queued for one client whose socket is full, within max_node_queued_bytes. Beyond it they
-   * are dropped and counted until the client has caught up.
+   * Bytes of QoS 0 messages queued for one client whose socket is full, capped by max_node_queued_bytes. Further
+   * messages are dropped and counted until the client has caught up.
    *
    * Default 16 MiB, which fits the birth messages of a large Sparkplug plant, or several images.
    */
@@ -238,13 +238,14 @@ export const CONNECTION_OPTIONS = {
     high: ANY,
   },
   /**
-   * Milliseconds for which that queue may grow. If it still grows after that, QoS 0 is dropped in the same way.
+   * How long a client's QoS 0 burst queue may keep growing, in milliseconds. After that, QoS 0 messages are dropped and
+   * counted until the client has caught up.
    *
    * Default 10,000. This bounds the age of the messages delivered to a client that is always too slow.
    */
   burstMsMax: { setting: 'mqtt.limits.max_burst_ms', changes: 'on reload', standard: 10_000, low: 0, high: DAY_MS },
   /**
-   * A client for which more waits, in bytes, and one message more, because it does not read, is disconnected.
+   * Maximum unsent bytes for one client. A client that exceeds this by more than one message is disconnected.
    *
    * Default 72 MiB, which fits one maximum-size packet and a burst.
    */
@@ -266,19 +267,19 @@ export const CONNECTION_OPTIONS = {
 /** Thresholds for temporarily banning a client that disconnects too often: the broker's `flapping` option. */
 export const FLAPPING_OPTIONS = {
   /**
-   * How often connections of one client id may end within window_ms; the next bans it. 0 bans nobody.
+   * Maximum disconnects of one client id within window_ms. One more bans the client id; 0 disables this.
    *
    * Default 0, because a script that connects once a second with a fixed client id is legitimate.
    */
   disconnectsMax: { setting: 'mqtt.flapping.max_disconnects', standard: 0, low: 0, high: 1_000_000 },
   /**
-   * Milliseconds in which ends are counted.
+   * The window in which disconnects are counted, in milliseconds.
    *
    * Default 60,000.
    */
   windowMs: { setting: 'mqtt.flapping.window_ms', standard: 60_000, low: 1000, high: DAY_MS },
   /**
-   * Milliseconds for which such a client id is banned, on every node.
+   * How long a flapping client id is banned on all nodes, in milliseconds.
    *
    * Default 300,000 (five minutes).
    */
@@ -293,28 +294,25 @@ const ENFORCE_OR_WARN = { standard: 'enforce', choices: ['enforce', 'warn'] } as
  */
 export const CHECK_OPTIONS = {
   /**
-   * Clients of MQTT 5 with more unacknowledged packets than CONNACK allows (1,024). enforce: 0x93. warn: they are
-   * served, counted, and named in the log; so for the others. Of MQTT 3, which knows no such number: always as with
-   * warn.
+   * MQTT 5 clients with more unacknowledged packets than CONNACK allows (1,024). enforce: disconnect with 0x93. warn,
+   * here and in the other checks: tolerate, count and log the violation. MQTT 3 has no such limit, so its clients are
+   * always treated as with warn.
    */
   receive_maximum: { setting: 'mqtt.checks.receive_maximum', ...ENFORCE_OR_WARN },
-  /**
-   * Clients that are silent for longer than one and a half keep alives. warn: they are given the same time once more.
-   */
+  /** Clients that are silent for more than 1.5 times their keep alive. warn: the timeout is doubled. */
   keep_alive: { setting: 'mqtt.checks.keep_alive', ...ENFORCE_OR_WARN },
   /**
-   * Flags in the first byte of a packet that must not be set, and mean nothing: DUP at QoS 0, others than 0010 in
-   * PUBREL and SUBSCRIBE.
+   * Invalid but meaningless flags in the first byte of a packet: DUP at QoS 0, or anything but 0010 in PUBREL and
+   * SUBSCRIBE.
    */
   packet_flags: { setting: 'mqtt.checks.packet_flags', ...ENFORCE_OR_WARN },
   /**
-   * A topic alias above the maximum (32) in a PUBLISH that names its topic too. warn: the name counts, the alias is not
-   * kept.
+   * A topic alias above the maximum (32) in a PUBLISH that also has a topic name. warn: the name is used and the alias
+   * is ignored.
    */
   topic_alias: { setting: 'mqtt.checks.topic_alias', ...ENFORCE_OR_WARN },
   /**
-   * Messages acknowledged with a packet that is not for their QoS, such as PUBREC at QoS 1. warn: they count as
-   * acknowledged.
+   * Acknowledgements of the wrong type for the QoS, such as PUBREC at QoS 1. warn: the message counts as acknowledged.
    */
   ack_kind: { setting: 'mqtt.checks.ack_kind', ...ENFORCE_OR_WARN },
 } as const satisfies OptionTable;
@@ -337,8 +335,8 @@ export const SESSION_OPTIONS = {
    */
   maximumQoS: { standard: 2, choices: [0, 1, 2] },
   /**
-   * QoS 1 and 2 messages sent to one client and not yet acknowledged by it. On a slow link fewer are sent at a time, by
-   * the client's measured pace.
+   * Maximum unacknowledged QoS 1 and 2 messages sent to one client. On a slow connection the window shrinks to match
+   * the client's measured rate.
    *
    * Default 1,024, which allows a million 64-byte messages per second at a round trip of 1 ms. It also bounds the
    * number of redeliveries after a reconnect.
@@ -351,81 +349,80 @@ export const SESSION_OPTIONS = {
    */
   receiveMaximum: { standard: 1024, low: 1, high: 65_535 },
   /**
-   * Messages waiting in memory for one client without a durable session that reads too slowly. Above three quarters of
-   * them its publishers are held back for two seconds at most; more are dropped and counted. Durable sessions wait in
-   * storage.
+   * Messages queued in memory for one slow client without a persistent session. Above three quarters of the limit, its
+   * publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. Persistent sessions
+   * queue in storage.
    *
    * Default 10,000, about the number that a few hundred publishers have in flight.
    */
   queuedMessagesMax: { setting: 'mqtt.limits.max_queued_messages', standard: 10_000, low: 0, high: ANY },
   /**
-   * The bytes of all those messages on this node, and of what clients have not read. Above three quarters of it
-   * publishers are held back for two seconds at most; beyond it messages are dropped and counted.
+   * Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the limit,
+   * publishers are paused for up to two seconds. Above the limit, messages are dropped and counted.
    *
    * Default 256 MiB.
    */
   queuedNodeBytesMax: { setting: 'mqtt.limits.max_node_queued_bytes', standard: 256 * MiB, low: 0, high: ANY },
   /**
-   * Bytes of the messages waiting in memory for one such client, with their topics and properties. One message waits
-   * whatever its size.
+   * Bytes of messages queued in memory for one client without a persistent session, including topics and properties.
+   * One message of any size is always accepted.
    *
    * Default 1 MiB. For a shared subscription or a replay, this also limits a client's unacknowledged bytes, plus one
    * message.
    */
   queuedBytesMax: { setting: 'mqtt.limits.max_queued_bytes', standard: MiB, low: 0, high: ANY },
   /**
-   * Sessions that outlive their connection. Each takes some ten kilobytes of memory until it expires.
+   * Maximum number of persistent sessions. Each uses about ten kilobytes of memory until it expires.
    *
    * Default 1,000,000. Further sessions are refused with 0x97.
    */
   sessionsMax: { setting: 'mqtt.limits.max_sessions', standard: 1_000_000, low: 1, high: ANY },
   /**
-   * Subscriptions of one session.
+   * Maximum subscriptions per session.
    *
    * Default 100,000. Further subscriptions are rejected with 0x97.
    */
   subscriptionsMax: { setting: 'mqtt.limits.max_subscriptions', standard: 100_000, low: 1, high: ANY },
   /**
-   * Subscriptions of all sessions that have more than 1,000 each, beyond these 1,000.
+   * Maximum subscriptions on this node, not counting the first 1,000 of each session.
    *
    * Default 1,000,000, at 1 to 2 kB each. Further subscriptions are rejected with 0x97. A session with fewer than 1,000
    * is never affected.
    */
   subscriptionsNodeMax: { setting: 'mqtt.limits.max_node_subscriptions', standard: 1_000_000, low: 0, high: ANY },
   /**
-   * Levels of a topic name or filter.
+   * Maximum number of levels in a topic name or filter.
    *
    * Default 256. This bounds the depth of every traversal of the subscription tree.
    */
   topicLevelsMax: { setting: 'mqtt.limits.max_topic_levels', standard: 256, low: 1, high: 65_536 },
   /**
-   * UTF-8 bytes of a topic name or filter; the default is what MQTT allows.
+   * Maximum UTF-8 bytes in a topic name or filter. The default is the MQTT limit.
    *
    * Default 65,535.
    */
   topicBytesMax: { setting: 'mqtt.limits.max_topic_bytes', standard: 65_535, low: 1, high: 65_535 },
   /**
-   * Retained messages; a new one beyond it is refused.
+   * Maximum number of retained messages. Further ones are rejected.
    *
    * Default 1,000,000. The reason code is 0x97.
    */
   retainedMessagesMax: { setting: 'mqtt.limits.max_retained_messages', standard: 1_000_000, low: 0, high: ANY },
   /**
-   * Bytes of all retained messages as they are stored, with their topics and properties, plus 64 for each slash in a
-   * topic.
+   * Total stored bytes of retained messages, including topics and properties, plus 64 for each slash in a topic.
    *
    * Default 1 GiB, because retained messages are also held in memory.
    */
   retainedBytesMax: { setting: 'mqtt.limits.max_retained_bytes', standard: GiB, low: 0, high: ANY },
   /**
-   * Age at which a retained message is removed, in seconds since it was published; 0 is never.
+   * Age at which a retained message is removed, in seconds since it was published; 0 means never.
    *
    * Default 0. It also applies to messages that were retained before it was set. A shorter message expiry takes
    * precedence.
    */
   retainedAgeSecondsMax: { setting: 'mqtt.limits.retained_max_age_seconds', standard: 0, low: 0, high: 0xffff_ffff },
   /**
-   * Longest time the session of a disconnected client is kept, in seconds.
+   * Maximum time that an offline session is retained, in seconds.
    *
    * Default 7 days, which outlasts a weekend and bounds how long messages are stored for a client that never
    * reconnects. An MQTT 3 client with cleanSession 0 gets the full duration.
@@ -437,8 +434,8 @@ export const SESSION_OPTIONS = {
     high: 0xffff_ffff,
   },
   /**
-   * Which member of a shared subscription gets a message. hash_client and hash_topic keep the messages of one
-   * publisher, or topic, with one member, in order.
+   * How a shared subscription chooses the member for a message. hash_client and hash_topic send all messages of one
+   * publisher or topic to the same member, in order.
    *
    * Default round_robin. routing/share-strategy.ts describes each strategy.
    */
@@ -448,40 +445,42 @@ export const SESSION_OPTIONS = {
     choices: ['round_robin', 'random', 'sticky', 'hash_client', 'hash_topic', 'least_inflight', 'local_first'],
   },
   /**
-   * Longest delay of a message published to $delayed/<seconds>/<topic>, in seconds. Nearly 50 days, as in EMQX.
+   * Maximum delay of a message published to $delayed/<seconds>/<topic>, in seconds. The default is nearly 50 days, as
+   * in EMQX.
    *
    * Default 4,294,967. 0 disables delayed messages. A longer delay is rejected with 0x90.
    */
   delayMaxSeconds: { setting: 'mqtt.topics.delay_max_seconds', standard: 4_294_967, low: 0, high: 0xffff_ffff },
   /**
-   * Messages that wait for their time; one more is refused.
+   * Maximum number of pending delayed messages. Further ones are rejected.
    *
    * Default 100,000, which needs a 10 MB table in memory. The reason code is 0x97.
    */
   delayedMessagesMax: { setting: 'mqtt.topics.max_delayed_messages', standard: 100_000, low: 0, high: ANY },
   /**
-   * What those messages take in storage, in bytes.
+   * Total stored bytes of pending delayed messages.
    *
    * Default 256 MiB. Session expiry does not remove delayed messages.
    */
   delayedBytesMax: { setting: 'mqtt.topics.max_delayed_bytes', standard: 256 * MiB, low: 0, high: ANY },
   /**
-   * Milliseconds a message is kept for sessions that have not fetched it; 0 sets no limit. Holds for every
-   * storage.type; another value takes effect at the next start, for the messages that are there as well.
+   * How long an undelivered message is retained, in milliseconds; 0 means no limit. Applies to every storage.type. A
+   * new value takes effect at the next start, including for existing messages.
    *
    * Default 7 days, to match the maximum session expiry. Without a limit, the log would fill the disk.
    */
   messageRetentionMs: { setting: 'journal.retention_ms', standard: 7 * DAY_MS, low: 0, high: ANY },
   /**
-   * Bytes of queued messages in total, per replica; the oldest beyond it are removed, in the journal by whole segments.
-   * Streams have a limit of their own, and each further storage gets this limit again. 0 sets no limit.
+   * Total bytes of queued messages, per replica. The oldest messages beyond it are removed, in the journal by whole
+   * segments. Streams have their own limit, and the limit applies separately to each additional storage. 0 means no
+   * limit.
    *
    * Default 0, because the right value depends on the disk. With `messageShards`, each shard gets an equal share.
    */
   messageRetentionTotalBytes: { setting: 'journal.retention_total_bytes', standard: 0, low: 0, high: ANY },
   /**
-   * A sixteenth of the limit on queued messages: 1 GiB here retains 16 GiB. Prefer journal.retention_total_bytes; if
-   * both are set, the lower limit applies. 0 sets no limit.
+   * One sixteenth of the limit on queued messages, so 1 GiB retains 16 GiB. Prefer journal.retention_total_bytes. If
+   * both are set, the lower limit applies. 0 means no limit.
    *
    * Default 0. With `messageShards`, it is the limit of each shard.
    */
@@ -536,30 +535,30 @@ for (const table of [CONNECTION_OPTIONS, FLAPPING_OPTIONS, SESSION_OPTIONS])
       'choices' in facts ||
       facts.standard === undefined ||
       (facts.low <= facts.standard && facts.standard <= facts.high);
-    assert(isLegal, 'a default is a legal value', name);
+    assert(isLegal, 'the default must be valid', name);
   }
 const { packetBytesMax, packetNodeBytesMax, outboxBytesMax, outboxHighWaterBytes } = CONNECTION_OPTIONS;
-assert(outboxBytesMax.standard > packetBytesMax.standard, 'who is sent the largest packet is not taken for stuck');
-assert(outboxHighWaterBytes.standard < outboxBytesMax.standard, 'a slow client is spared before it is given up');
-assert(packetNodeBytesMax.standard >= 2 * packetBytesMax.standard, 'one large packet does not keep out the next');
+assert(outboxBytesMax.standard > packetBytesMax.standard, 'the outbox must fit the largest packet');
+assert(outboxHighWaterBytes.standard < outboxBytesMax.standard, 'the high watermark must be below the outbox limit');
+assert(packetNodeBytesMax.standard >= 2 * packetBytesMax.standard, 'the node must fit two packets of maximum size');
 const { admissionTimeoutMs, permissionTimeoutMs, connectPacketBytesMax } = CONNECTION_OPTIONS;
-assert(permissionTimeoutMs.standard < admissionTimeoutMs.standard, 'CONNECT outlasts the question for its will');
-assert(connectPacketBytesMax.standard < packetBytesMax.standard, 'a stranger may send less than a client');
+assert(permissionTimeoutMs.standard < admissionTimeoutMs.standard, 'admission must outlast will authorization');
+assert(connectPacketBytesMax.standard < packetBytesMax.standard, 'the CONNECT limit must be below the packet limit');
 const { appendingBytesMax } = SESSION_OPTIONS;
 const pendingStorageBytes = appendingBytesMax.standard + packetNodeBytesMax.standard;
-assert(pendingStorageBytes < STORAGE_PENDING_BYTES, 'publishers are held back before a storage refuses');
+assert(pendingStorageBytes < STORAGE_PENDING_BYTES, 'backpressure must start before storage rejects');
 const { inflightMax, queuedMessagesMax, delayedBytesMax, retainedBytesMax } = SESSION_OPTIONS;
-assert(delayedBytesMax.standard > packetBytesMax.standard, 'the largest message may be delayed');
-assert(retainedBytesMax.standard > packetBytesMax.standard, 'the largest message may be retained');
-assert(inflightMax.standard < queuedMessagesMax.standard, 'more may wait for a client than is under way to it');
+assert(delayedBytesMax.standard > packetBytesMax.standard, 'the delayed limit must fit the largest message');
+assert(retainedBytesMax.standard > packetBytesMax.standard, 'the retained limit must fit the largest message');
+assert(inflightMax.standard < queuedMessagesMax.standard, 'the queue must be larger than the in-flight window');
 const { queuedBytesMax, queuedNodeBytesMax, messageRetentionMs, sessionExpirySecondsMax } = SESSION_OPTIONS;
-assert(queuedBytesMax.standard < queuedNodeBytesMax.standard, 'one slow client leaves room for others');
+assert(queuedBytesMax.standard < queuedNodeBytesMax.standard, 'one client must not fill the node queue');
 const { sessionsMax, subscriptionsMax, subscriptionsNodeMax } = SESSION_OPTIONS;
 assert(
   CONNECTION_OPTIONS.connectionsMax.standard <= sessionsMax.standard,
-  'all who connect may have a session that stays',
+  'every connection must be able to have a session',
 );
-assert(subscriptionsMax.standard < subscriptionsNodeMax.standard, 'one client does not take what is for all');
-assert(FLAPPING_OPTIONS.windowMs.standard < FLAPPING_OPTIONS.banMs.standard, 'who is banned for flapping has a rest');
+assert(subscriptionsMax.standard < subscriptionsNodeMax.standard, 'one session must not use the whole node limit');
+assert(FLAPPING_OPTIONS.windowMs.standard < FLAPPING_OPTIONS.banMs.standard, 'a ban must outlast the flapping window');
 const longestSessionMs = sessionExpirySecondsMax.standard * 1000;
-assert(messageRetentionMs.standard >= longestSessionMs, 'messages are kept as long as a session may wait for them');
+assert(messageRetentionMs.standard >= longestSessionMs, 'message retention must cover the longest session');

@@ -11,11 +11,11 @@ import type { CHECK_OPTIONS, OptionsOf } from './option-tables.js';
 
 /** A description of each violation. docs/reference/limits.md describes the effects of both modes. */
 const FAULTS = {
-  receive_maximum: 'has more packets unacknowledged than CONNACK allowed',
-  keep_alive: 'was silent for longer than one and a half keep alives',
+  receive_maximum: 'has more unacknowledged packets than CONNACK allowed',
+  keep_alive: 'was silent for more than 1.5 times its keep alive',
   packet_flags: 'sets flags of a packet that mean nothing',
   topic_alias: 'sends a topic alias above the maximum with a topic name',
-  ack_kind: 'acknowledges a message with a packet that is not for its QoS',
+  ack_kind: 'acknowledges a message with the wrong packet type for its QoS',
 } as const satisfies Readonly<Record<keyof typeof CHECK_OPTIONS, string>>;
 
 export type ProtocolCheck = keyof typeof FAULTS;

@@ -27,7 +27,7 @@ export class TimeSlicedQueue {
   }
 
   #begin(): void {
-    assert(this.#iteration === 'new', 'a turn begins once');
+    assert(this.#iteration === 'new', 'an iteration must start only once');
     this.#iteration = 'begun';
     this.#tookMs = 0;
     this.#clock.setImmediate(() => this.#continue());
@@ -45,7 +45,7 @@ export class TimeSlicedQueue {
   }
 
   #runTask(work: () => void): void {
-    assert(this.#iteration === 'begun', 'what is done counts for a turn');
+    assert(this.#iteration === 'begun', 'a task must run within an iteration');
     const fromMs = this.#clock.now();
     work();
     this.#tookMs += this.#clock.now() - fromMs;

@@ -13,7 +13,7 @@ export class TokenBucket {
   #atMs: number;
 
   constructor(perSecond: number, nowMs: number) {
-    assert(perSecond > 0, 'a bucket fills');
+    assert(perSecond > 0, 'the refill rate must be positive');
     this.#perSecond = perSecond;
     this.#burst = Math.max(1, perSecond);
     this.#tokens = this.#burst;
@@ -30,7 +30,7 @@ export class TokenBucket {
 
   /** Takes `amount` tokens. Returns the milliseconds until any debt is repaid, or 0 if there is none. */
   charge(amount: number, nowMs: number): number {
-    assert(amount >= 0, 'no less than nothing is taken');
+    assert(amount >= 0, 'the amount must not be negative');
     this.#fill(nowMs);
     this.#tokens -= amount;
     return this.#tokens >= 0 ? 0 : (-this.#tokens * 1000) / this.#perSecond;
@@ -43,7 +43,7 @@ export class TokenBucket {
   }
 
   #fill(nowMs: number): void {
-    assert(nowMs >= this.#atMs, 'a bucket is asked by one monotonic clock');
+    assert(nowMs >= this.#atMs, 'the clock must be monotonic');
     this.#tokens = Math.min(this.#burst, this.#tokens + ((nowMs - this.#atMs) * this.#perSecond) / 1000);
     this.#atMs = nowMs;
   }

@@ -65,7 +65,7 @@ export interface AppenderShard<P> {
  * range depends on the outcome of a later batch.
  */
 export function searchedRange<P>({ id, end, inFlight }: AppenderShard<P>): SearchedRange | undefined {
-  assert(inFlight[0]?.outcome.kind === 'lost', 'only the first batch under way is searched for, when it is lost');
+  assert(inFlight[0]?.outcome.kind === 'lost', 'only the first in-flight batch, if lost, is searched for');
   for (const { outcome, producer } of inFlight) {
     if (outcome.kind === 'lost' && outcome.before !== undefined) return { id, from: end, to: outcome.before };
     if (outcome.kind === 'under-way') return undefined;

@@ -27,7 +27,7 @@ export class DispatchedOffsets {
 
   endOf(shard: number): number {
     const end = this.#ends[shard];
-    assert(end !== undefined, 'a message shard has an end');
+    assert(end !== undefined, 'a message shard must have an end offset');
     return end;
   }
 
@@ -50,7 +50,7 @@ export class DispatchedOffsets {
    * gets no duplicate.
    */
   moveTo({ shard, offset }: StoredAt): void {
-    assert(offset >= this.endOf(shard), 'messages are handed out in the order of offsets');
+    assert(offset >= this.endOf(shard), 'messages must be dispatched in offset order');
     this.#ends[shard] = offset;
     this.#listed = undefined;
   }

@@ -57,7 +57,7 @@ export class FollowedShard {
     const { id, holds } = this.#shard;
     return storage.follow(id, parseOffset(this.next), {
       onRecords: ({ records, next }) => {
-        assert(next >= this.next, 'a shard is read forwards');
+        assert(next >= this.next, 'the read position must not decrease');
         this.next = next;
         this.#onRecords(records);
       },
@@ -66,7 +66,7 @@ export class FollowedShard {
           this.#skipTo(error.goOnAt);
           return;
         }
-        logger.warn({ error: errorMessage(error) }, `${holds} of other brokers cannot be followed: trying again`);
+        logger.warn({ error: errorMessage(error) }, `${holds} of peer brokers cannot be read; retrying`);
         const timer = clock.setTimer(RETRY_MS, () => this.#resumeFollowing());
         this.#stop = () => timer.cancel();
       },

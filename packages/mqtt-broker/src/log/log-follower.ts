@@ -95,7 +95,7 @@ class ShardConsumer implements LogConsumer {
   }
 
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' {
-    assert(at.shard === this.#shard, 'a reading brings what lies in its own shard');
+    assert(at.shard === this.#shard, 'a record must belong to the reader’s shard');
     // Already dispatched, because its append completed while the page was being read.
     if (at.offset < this.#deps.dispatched.endOf(at.shard)) return 'taken';
     this.moveTo({ shard: at.shard, offset: at.offset + 1 });

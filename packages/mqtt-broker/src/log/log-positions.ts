@@ -128,7 +128,7 @@ export class LogPositions {
 
   /** Yields all unread ranges, for a migration to another broker. The reader must be offline. */
   *unreadRanges(): Generator<UnreadRange> {
-    assert(this.isOffline, 'a reader goes on elsewhere when it has left');
+    assert(this.isOffline, 'a migrating reader must be offline');
     this.#continueReading();
     for (let shard = 0; shard < this.#shards; shard++) {
       for (const { from, to } of this.#unread?.get(shard)?.values() ?? []) yield { shard, offset: from, to };
@@ -169,7 +169,7 @@ export class LogPositions {
 
   /** Adds an unread range from the reader's previous broker. */
   takeOver({ shard, offset, to }: UnreadRange): void {
-    assert(this.isOffline, 'what it had not been handed elsewhere is known before it is here');
+    assert(this.isOffline, 'unread ranges must be set while offline');
     if (offset < to) this.#open(shard).merge([{ from: offset, to }]);
   }
 
@@ -193,7 +193,7 @@ export class LogPositions {
       if (this.#deps.retired.has(candidate)) return this.#firstIn(candidate);
       if (candidate < shard) shard = candidate;
     }
-    assert(shard < this.#shards, 'a reader that is behind has something to read');
+    assert(shard < this.#shards, 'a lagging reader must have an unread range');
     return this.#firstIn(shard);
   }
 
@@ -219,7 +219,7 @@ export class LogPositions {
 
   #firstIn(shard: number): UnreadRange {
     const first = this.#unread?.get(shard)?.first;
-    assert(first !== undefined, 'a shard is listed while something of it is to be read');
+    assert(first !== undefined, 'a listed shard must have an unread range');
     return { shard, offset: first.from, to: first.to };
   }
 

@@ -54,7 +54,7 @@ export async function findBatch(
   records: readonly AppendRecord[],
   range: SearchedRange,
 ): Promise<SearchOutcome> {
-  assert(records.length > 0, 'an append that is searched for has a record');
+  assert(records.length > 0, 'the batch to search for must not be empty');
   const { storage, fence } = searched;
   try {
     const found = await search(searched, records, range);
@@ -149,7 +149,7 @@ export function mayBeApplied(error: unknown): boolean {
 
 /** Creates the error for an append that definitely stored nothing. */
 export function notApplied(cause: unknown): StorageError {
-  return new StorageError('UNAVAILABLE', `the append was not done: ${errorMessage(cause)}`, { cause });
+  return new StorageError('UNAVAILABLE', `the append was not applied: ${errorMessage(cause)}`, { cause });
 }
 
 /**

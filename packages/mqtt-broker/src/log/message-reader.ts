@@ -90,7 +90,7 @@ export class MessageReader {
 
   /** Logs a consumer's read failure. */
   onFailed(consumer: string, error: unknown): void {
-    this.#failures.say({ consumer, error: errorMessage(error) }, 'stored messages could not be read; trying again');
+    this.#failures.say({ consumer, error: errorMessage(error) }, 'stored messages could not be read; retrying');
   }
 
   async #readPage(shard: number, { from, maxRecords, consumer }: MessageRange): Promise<MessagePage> {

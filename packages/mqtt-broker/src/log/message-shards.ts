@@ -64,10 +64,10 @@ export async function openMessageShards(
   if (existing > 0 && existing !== messageShards)
     throw new MqttError(
       'INVALID_OPTION',
-      `messageShards is ${messageShards}, but the messages that exist lie in ${existing}: a topic would move, so keep ${existing}`,
+      `messageShards is ${messageShards}, but the existing messages are in ${existing} shards: topics would change shards, so keep ${existing}`,
     );
   const written = options.messageShards ?? 1;
-  assert(written <= messageShards, 'new messages go to shards that exist');
+  assert(written <= messageShards, 'written shards must exist');
   const config = shardConfig(options, written);
   const named = new Set(options.storageRules.map((rule) => rule.storage).filter((name) => name !== DEFAULT_STORAGE));
   const ofRules = [...named].map((name) => ({ name: '', storage: name, config: shardConfig(options, 1) }));
@@ -84,10 +84,10 @@ export async function openMessageShards(
   const later = options.streams.filter((policy) => slots.slotOf(holderOf(policy)) < 0);
   const shardOf = (holder: Pick<SlotHolder, 'name' | 'storage'>) => {
     const slot = slots.slotOf(holder);
-    assert(slot >= 0, 'a stream without a slot would get the shard of other topics');
+    assert(slot >= 0, 'a stream must have a slot');
     return messageShards + slot;
   };
-  assert(slots.storages.length === slots.shards.ids.length, 'it is known of each slot where it lies');
+  assert(slots.storages.length === slots.shards.ids.length, 'each slot must have a storage');
   return {
     ids: [...spread.ids, ...slots.shards.ids],
     starts: [...spread.starts, ...slots.shards.starts],

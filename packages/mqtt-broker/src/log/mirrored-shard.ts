@@ -109,7 +109,7 @@ export class MirroredShard<C> {
       this.#onRead(records);
       from = next;
       const { recordsAre } = this.#options;
-      this.#deps.onProgress?.(`the ${recordsAre} are read, ${from - logStart} of ${end - logStart} so far`);
+      this.#deps.onProgress?.(`reading the ${recordsAre}, ${from - logStart} of ${end - logStart} so far`);
     }
   }
 

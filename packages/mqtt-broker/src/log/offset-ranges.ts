@@ -59,7 +59,7 @@ export class OffsetRanges {
   thin(rangesMax: number): void {
     while (this.size > Math.max(1, rangesMax)) {
       this.#gap *= 2;
-      assert(Number.isSafeInteger(this.#gap), 'all ranges are one before the gap is longer than any log');
+      assert(Number.isSafeInteger(this.#gap), 'the merge gap must stay a safe integer');
       this.#replace([...this.values()]);
     }
   }
@@ -68,7 +68,7 @@ export class OffsetRanges {
     const bounds = this.#bounds;
     while (this.#head < bounds.length && (bounds[this.#head + 1] ?? 0) <= offset) this.#head += 2;
     if (this.#head < bounds.length && (bounds[this.#head] ?? 0) < offset) bounds[this.#head] = offset;
-    assert(this.#head <= bounds.length, 'no more ranges are taken than there are');
+    assert(this.#head <= bounds.length, 'the head must be within the ranges');
     if (!this.isEmpty && (this.#head < TAKEN_WORTH_DROPPING || this.#head * 2 < bounds.length)) return;
     this.#bounds = bounds.slice(this.#head);
     this.#head = 0;
@@ -117,11 +117,11 @@ export class OffsetRanges {
   }
 
   #append(from: number, to: number): void {
-    assert(from < to, 'a range holds an offset', from);
+    assert(from < to, 'a range must not be empty', from);
     const bounds = this.#bounds;
     const last = bounds.length - 1;
     const end = last > this.#head ? bounds[last] : undefined;
-    assert(end === undefined || from >= (bounds[last - 1] ?? 0), 'offsets are added in their order', from);
+    assert(end === undefined || from >= (bounds[last - 1] ?? 0), 'offsets must be added in order', from);
     if (end === undefined || from - end > this.#gap) bounds.push(from, to);
     else if (to > end) bounds[last] = to;
   }

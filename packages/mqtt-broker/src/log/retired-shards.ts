@@ -36,13 +36,13 @@ export async function removeRetired(
   { prefix, existing, written }: SpreadShards,
   { storage, agreement }: { readonly storage: ShardStorage; readonly agreement?: SpreadAgreement | undefined },
 ): Promise<number> {
-  assert(written > 0 && written <= existing, 'new messages go to shards that exist');
+  assert(written > 0 && written <= existing, 'written shards must exist');
   const idOf = (shard: number) => `${prefix}${shard}` as ShardId; // was listed
   const from = (first: number) => Array.from({ length: existing - first }, (_, n) => first + n);
   const holds = await Promise.all(from(written).map(async (shard) => !(await isEmpty(storage, idOf(shard)))));
   const needed = written + holds.lastIndexOf(true) + 1;
   const left = (await agreement?.agreeOnSpread(existing, needed)) ?? needed;
-  assert(left >= needed && left <= existing, 'no shard goes that somebody needs');
+  assert(left >= needed && left <= existing, 'a needed shard must not be removed');
   await Promise.all(from(left).map((shard) => unlessDeleted(storage.deleteShard(idOf(shard)))));
   return left;
 }

@@ -58,8 +58,8 @@ import {
 const BATCH_RECORDS_MAX = 8192;
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 const { appendingBytesMax, appendingMessagesMax } = SESSION_OPTIONS;
-assert(2 * BATCH_BYTES_MAX <= appendingBytesMax.standard, 'a batch is gathered while the one before is under way');
-assert(2 * BATCH_RECORDS_MAX <= appendingMessagesMax.standard, 'the same holds for small messages');
+assert(2 * BATCH_BYTES_MAX <= appendingBytesMax.standard, 'the byte limit must fit two batches');
+assert(2 * BATCH_RECORDS_MAX <= appendingMessagesMax.standard, 'the record limit must fit two batches');
 /** Delay between attempts to read a shard whose storage is unavailable. */
 const SEARCH_RETRY_MS = 1000;
 /**
@@ -130,7 +130,7 @@ export class ShardAppender<P> {
     deps: ShardAppenderDeps<P>,
     shards: readonly { readonly id: ShardId; readonly end: Offset; readonly storage?: string }[],
   ) {
-    assert(shards.length > 0, 'a log has a shard to append to');
+    assert(shards.length > 0, 'a log must have a shard');
     this.#storage = deps.storage;
     this.#clock = deps.clock;
     this.#handler = deps.handler;
@@ -181,7 +181,7 @@ export class ShardAppender<P> {
     // Send a large record in its own batch.
     if (accumulated > 0 && accumulated + record.payload.length > BATCH_BYTES_MAX) this.#submit(target);
     const batch = target.accumulating ?? this.#open(target);
-    assert(batch.producer === undefined, 'a record that counts once travels alone');
+    assert(batch.producer === undefined, 'an idempotent record must be alone in its batch');
     batch.records.push(record);
     batch.publications.push(publication);
     batch.bytes += record.payload.length;
@@ -217,7 +217,7 @@ export class ShardAppender<P> {
   enqueueAfterPending(shard: number, publication: P, bytes: number): void {
     const target = this.#at(shard);
     const batch = target.accumulating ?? target.inFlight.at(-1);
-    assert(batch, 'a publication waits behind something');
+    assert(batch, 'an ordered publication requires a batch');
     target.backlog.add(bytes);
     this.#orderAfter(batch, { publication, bytes });
   }
@@ -245,12 +245,12 @@ export class ShardAppender<P> {
 
   #at(shard: number): AppenderShard<P> {
     const found = this.#shards[shard];
-    assert(found, 'the message shard exists', shard);
+    assert(found, 'the message shard must exist', shard);
     return found;
   }
 
   #open(target: AppenderShard<P>, producer?: Producer): Batch<P> {
-    assert(target.accumulating === undefined, 'one batch of a shard is gathered at a time');
+    assert(target.accumulating === undefined, 'a shard can accumulate only one batch');
     const batch: Batch<P> = {
       records: [],
       publications: [],
@@ -274,7 +274,7 @@ export class ShardAppender<P> {
   #submit(target: AppenderShard<P>): void {
     const batch = target.accumulating;
     if (!batch) return; // already submitted
-    assert(batch.records.length > 0, 'a batch has a record');
+    assert(batch.records.length > 0, 'a batch must not be empty');
     target.accumulating = undefined;
     const followsWaiting = target.inFlight.at(-1)?.outcome.kind === 'waiting'; // preserves order
     const mustWait = followsWaiting || (this.#failAfterRefused === 'refused' && isInDoubt(target));
@@ -320,7 +320,7 @@ export class ShardAppender<P> {
   }
 
   #settleLater(target: AppenderShard<P>, batch: Batch<P>, outcome: BatchOutcome): void {
-    assert(batch.outcome.kind === 'under-way', 'storage answers for a batch once');
+    assert(batch.outcome.kind === 'under-way', 'a batch must get only one response');
     batch.outcome = outcome;
     if (outcome.kind === 'lost') this.#reportOverdue(batch, (batch.sentMs ?? 0) + WAITING_MS_MAX - this.#clock.now());
     this.#searchNow(target);
@@ -376,12 +376,12 @@ export class ShardAppender<P> {
         this.#follower?.pass({ shard: this.#shards.indexOf(target), offset: found.before });
       }
     }
-    assert(target.search === 'running', 'a shard has one search at a time');
+    assert(target.search === 'running', 'a shard can run only one search');
     target.search = 'none';
   }
 
   #stored(target: AppenderShard<P>, batch: Batch<P>, { firstOffset }: Pick<AppendResult, 'firstOffset'>): void {
-    assert(batch.publications.length === batch.records.length, 'each record has its publication');
+    assert(batch.publications.length === batch.records.length, 'each record must have a publication');
     this.#leave(target, batch);
     const shard = this.#shards.indexOf(target);
     if (firstOffset < target.end) {
@@ -403,14 +403,14 @@ export class ShardAppender<P> {
   #checkIdle(): void {
     if (this.#onIdle.length === 0 || this.#shards.some((_, shard) => this.isBusy(shard))) return;
     for (const { messages } of this.#backlogs.values())
-      assert(messages === 0, 'nothing waits in a quiet log', messages);
+      assert(messages === 0, 'an idle log must have no pending messages', messages);
     for (const resolve of this.#onIdle.splice(0)) resolve();
   }
 
   /** Handles a duplicate idempotent append. The record is already stored, and readers get it from the log. */
   #repeated(batch: Batch<P>, shard: number, offset: Offset): void {
-    assert(batch.producer, 'only a repeated append has an old offset');
-    assert(batch.records.length === 1, 'a record that counts once travels alone');
+    assert(batch.producer, 'only a repeated append can have an old offset');
+    assert(batch.records.length === 1, 'an idempotent record must be alone in its batch');
     this.#handler.onRepeated(at(batch.publications, 0), shard, offset);
     this.#release(this.#at(shard), batch, 0);
     this.#sendWaiting(this.#at(shard));
@@ -448,7 +448,7 @@ export class ShardAppender<P> {
    */
   #drop(target: AppenderShard<P>, batch: Batch<P>, error: unknown): void {
     const place = target.inFlight.indexOf(batch);
-    assert(place >= 0, 'a batch ends once');
+    assert(place >= 0, 'a batch must end only once');
     target.inFlight.splice(place, 1);
     batch.overdue?.cancel();
     target.backlog.remove(batch.bytes, batch.records.length);
@@ -467,7 +467,7 @@ export class ShardAppender<P> {
 
   #orderAfter(batch: Batch<P>, waiting: OrderedAfter<P>): void {
     const behind = batch.records.length - 1;
-    assert(behind >= 0, 'it stands behind a record: it would never be released otherwise');
+    assert(behind >= 0, 'an ordered publication must follow a record');
     const others = batch.orderedAfter.get(behind);
     if (others) others.push(waiting);
     else batch.orderedAfter.set(behind, [waiting]);
@@ -483,7 +483,7 @@ export class ShardAppender<P> {
   }
 
   #leave(target: AppenderShard<P>, batch: Batch<P>): void {
-    assert(target.inFlight.shift() === batch, 'appends to a shard resolve in the order of their calls');
+    assert(target.inFlight.shift() === batch, 'appends to a shard must resolve in call order');
     batch.overdue?.cancel();
     target.backlog.remove(batch.bytes, batch.records.length);
     batch.ended?.resolve();

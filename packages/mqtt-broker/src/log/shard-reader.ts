@@ -91,7 +91,7 @@ export class ShardReader {
 
   async #readPage(range: UnreadRange): Promise<'taken' | 'refused'> {
     const { shard, offset: from, to } = range;
-    assert(from < to, 'a range that is read holds an offset');
+    assert(from < to, 'a range must not be empty');
     const maxRecords = Math.min(PAGE_RECORDS, to - from);
     const page = await this.#messages.read(shard, { from, maxRecords, consumer: this.#consumer.consumer });
     const end = this.#consumer.endOfRange(range);

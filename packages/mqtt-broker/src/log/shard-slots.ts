@@ -76,7 +76,7 @@ export async function openSlots(holders: readonly SlotHolder[], deps: SlotDeps):
   for (const { name, storage } of holders) {
     if (storage === DEFAULT_STORAGE || deps.otherStorages.includes(storage)) continue;
     const who = name === '' ? 'a storage rule' : `the stream ${name}`;
-    const given = deps.otherStorages.join(', ') || 'none beside the default one';
+    const given = deps.otherStorages.join(', ') || 'only the default storage';
     throw new MqttError('INVALID_OPTION', `${who} names the storage "${storage}"; given: ${given}`);
   }
   const prefix = slotPrefix(deps.tenant);
@@ -134,7 +134,7 @@ function withSlots(known: SlotLabels, holders: readonly SlotHolder[]): SlotLabel
   }
   for (const holder of holders.filter(isNew)) labels.push(labelOf(holder));
   const isPersistent = known.every((label, slot) => label === undefined || labels[slot] === label);
-  assert(isPersistent, 'whoever has a slot keeps it: sessions remember places there');
+  assert(isPersistent, 'slots must not be removed: sessions have cursors in them');
   return labels;
 }
 
@@ -154,7 +154,7 @@ async function openSlot(
   if (!otherStorages.includes(elsewhere))
     throw new MqttError(
       'INVALID_OPTION',
-      `${name === '' ? 'messages of topics' : `the stream ${name}`} lie in the storage "${elsewhere}", which is not given any more: sessions may wait for them`,
+      `${name === '' ? 'messages of topics' : `the stream ${name}`} are in the storage "${elsewhere}", which is no longer configured: it may hold queued messages`,
     ); // it may hold queued messages
   await storage.createShard(id, { cleanup: 'keep' });
   const there = `${prefixIn(tenant, elsewhere)}${name === '' ? 'messages' : name}`;

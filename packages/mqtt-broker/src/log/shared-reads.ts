@@ -51,7 +51,7 @@ export class SharedReads {
       this.#inFlight++;
       void this.#serve(page, requests).finally(() => {
         this.#inFlight--;
-        assert(this.#inFlight >= 0, 'a read ends once');
+        assert(this.#inFlight >= 0, 'the in-flight count must not be negative');
         this.#readNext();
       });
     }
@@ -60,10 +60,10 @@ export class SharedReads {
   /** Never rejects. Errors are passed to the requests. */
   async #serve(page: number, requests: readonly Request[]): Promise<void> {
     const [first, ...others] = requests.toSorted((a, b) => a.range.from - b.range.from);
-    assert(first !== undefined, 'a page is read for somebody');
+    assert(first !== undefined, 'a page read requires a request');
     const { from } = first.range;
     const maxRecords = others.length === 0 ? first.range.maxRecords : (page + 1) * PAGE_RECORDS - from;
-    assert(maxRecords > 0, 'a page ends behind the place from which it is read');
+    assert(maxRecords > 0, 'a page must have at least one record');
     try {
       const found = await this.#readPage({ ...first.range, maxRecords });
       first.resolve(found);

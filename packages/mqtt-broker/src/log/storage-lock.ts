@@ -20,8 +20,8 @@ export function lockStorages(
   if (all.some((storage) => held.get(storage)?.has(tenant)))
     throw new MqttError(
       'STORAGE_IN_USE',
-      'another broker of this process works on this storage, and neither would see the messages of the other. Close that one ' +
-        'first, or give this one a storage of its own, or another engine.tenant',
+      'another broker of this process uses this storage, and neither would see the other’s messages. Close that one ' +
+        'first, or give this broker its own storage or a different engine.tenant',
     );
   for (const storage of all) held.set(storage, (held.get(storage) ?? new Set()).add(tenant));
   return {

@@ -25,7 +25,7 @@ const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 /** Errors: INVALID_OPTION. */
 export function resolveStorageRules(given: readonly (StorageRule | string)[], warn?: Warn): readonly StorageRule[] {
   if (given.length > RULES_MAX)
-    throw new MqttError('INVALID_OPTION', `${given.length} storage rules: at most ${RULES_MAX} are legal`);
+    throw new MqttError('INVALID_OPTION', `${given.length} storage rules: at most ${RULES_MAX} are allowed`);
   const entries = given.map((one) => {
     const line = typeof one === 'string' ? one : `${one.storage} ${quoteTopic(one.topicFilter)}`;
     const rule = typeof one === 'string' ? readEntry(one, RULE, warn) : checked(one, line);
@@ -40,7 +40,7 @@ const RULE: EntrySyntax<StorageRule> = {
   name: 'storage rule',
   parse(tokens) {
     const [storage] = tokens.word(/^(\S+)/) ?? [];
-    if (storage === undefined) return 'it is "<storage> <topic filter>", such as "redis telemetry/#"';
+    if (storage === undefined) return 'the format is "<storage> <topic filter>", such as "redis telemetry/#"';
     const rule = { storage, topicFilter: tokens.filter() };
     return whyInvalid(rule) ?? rule;
   },
@@ -52,10 +52,10 @@ function checked(rule: StorageRule, line: string): StorageRule | string {
 }
 
 function whyInvalid({ storage, topicFilter }: StorageRule): string | undefined {
-  if (!STORAGE_NAME.test(storage)) return 'the name of a storage is 1 to 32 of A-Z a-z 0-9 _ -';
+  if (!STORAGE_NAME.test(storage)) return 'a storage name must be 1 to 32 characters of A-Z a-z 0-9 _ -';
   const target = parseTopicFilter(topicFilter, LIMITS);
   if (target.kind === 'invalid') return target.why;
-  return target.kind === 'plain' ? undefined : 'its filter is written without $share/ and other prefixes';
+  return target.kind === 'plain' ? undefined : 'the filter must not have $share/ or another prefix';
 }
 
 /** Maps topics to message shards according to the storage rules. */

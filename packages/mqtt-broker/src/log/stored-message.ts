@@ -37,7 +37,7 @@ export interface PacketOrigin {
 const LAYOUT = 1;
 const Flag = { qos: 0x03, retain: 0x04, expires: 0x08, origin: 0x10, properties: 0x20, publisherName: 0x40 } as const;
 const KNOWN_FLAGS = 0x7f;
-assert(Object.values(Flag).reduce((sum, bits) => sum + bits, 0) === KNOWN_FLAGS, 'each flag has bits of its own');
+assert(Object.values(Flag).reduce((sum, bits) => sum + bits, 0) === KNOWN_FLAGS, 'flags must not share bits');
 
 const propertyWriter = new PacketWriter();
 
@@ -49,7 +49,7 @@ export function encodeStoredMessage(message: Message, origin?: PacketOrigin): Bu
   const nameBytes = publisherName === undefined ? 0 : utf8Bytes(publisherName);
   assert(
     topicBytes <= TEXT_BYTES_MAX && publisherBytes <= TEXT_BYTES_MAX && nameBytes <= TEXT_BYTES_MAX,
-    'names of a message fit two length bytes',
+    'names must fit a two-byte length',
   );
   const headBytes = 10 + (expiresAtMs === undefined ? 0 : 8) + (origin === undefined ? 0 : 10);
   const namesBytes = 4 + topicBytes + publisherBytes + (publisherName === undefined ? 0 : 2 + nameBytes);
@@ -82,7 +82,7 @@ export function encodeStoredMessage(message: Message, origin?: PacketOrigin): Bu
     bytes.set(encoded, at);
     at += encoded.length;
   }
-  assert(at + payload.length === total, 'a stored message is as long as its parts');
+  assert(at + payload.length === total, 'the encoded size must match');
   bytes.set(payload, at);
   return bytes;
 }
@@ -111,7 +111,7 @@ export class StoredMessage implements Message {
     this.#publisherAt = afterText(bytes, this.#topicAt);
     this.#nameAt = afterText(bytes, this.#publisherAt);
     this.#propertiesAt = this.#has(Flag.publisherName) ? afterText(bytes, this.#nameAt) : this.#nameAt;
-    assert(this.#propertiesAt <= bytes.length, 'the names of a message lie in front of its payload');
+    assert(this.#propertiesAt <= bytes.length, 'names must be within the record');
   }
 
   get qos(): QoS {

@@ -54,7 +54,7 @@ export function resolveStreamPolicies(
   warn?: Warn,
 ): readonly ResolvedStreamPolicy[] {
   if (given.length > STREAMS_MAX)
-    throw new MqttError('INVALID_OPTION', `${given.length} streams: at most ${STREAMS_MAX} are legal`);
+    throw new MqttError('INVALID_OPTION', `${given.length} streams: at most ${STREAMS_MAX} are allowed`);
   const policies = given.map((policy) =>
     resolvePolicy(typeof policy === 'string' ? parsePolicy(policy, warn) : policy),
   );
@@ -64,7 +64,7 @@ export function resolveStreamPolicies(
       if (overlaps(one.topicFilter, other.topicFilter))
         throw new MqttError(
           'INVALID_OPTION',
-          `the streams ${one.name} (${one.topicFilter}) and ${other.name} (${other.topicFilter}) overlap: a topic belongs to one`,
+          `the streams ${one.name} (${one.topicFilter}) and ${other.name} (${other.topicFilter}) overlap: a topic can belong to only one stream`,
         );
     }
   return policies;
@@ -78,21 +78,21 @@ function resolvePolicy({
   store = 'strict',
 }: StreamPolicy): ResolvedStreamPolicy {
   const wrong = (why: string) => new MqttError('INVALID_OPTION', `the stream ${JSON.stringify(name)}: ${why}`);
-  if (!/^[A-Za-z0-9_-]{1,64}$/.test(name)) throw wrong('a name is 1 to 64 of A-Z a-z 0-9 _ -');
+  if (!/^[A-Za-z0-9_-]{1,64}$/.test(name)) throw wrong('a name must be 1 to 64 characters of A-Z a-z 0-9 _ -');
   const why = whyInvalid(topicFilter);
   if (why !== undefined) throw wrong(why);
   for (const [option, value] of Object.entries({ retentionMs, retentionBytes }))
     if (!Number.isSafeInteger(value) || value < 0)
-      throw wrong(`${option} is ${value}: a whole number from 0 up is legal`);
+      throw wrong(`${option} is ${value}: expected a non-negative integer`);
   if (!/^[A-Za-z0-9_-]{1,32}$/.test(store))
-    throw wrong(`store is ${store}: one of ${STORES.join(', ')}, or the name of a storage`);
+    throw wrong(`store is ${store}: expected one of ${STORES.join(', ')}, or the name of a storage`);
   return { name, topicFilter, retentionMs, retentionBytes, store };
 }
 
 function whyInvalid(topicFilter: string): string | undefined {
   const target = parseTopicFilter(topicFilter, LIMITS);
   if (target.kind === 'invalid') return target.why;
-  return target.kind === 'plain' ? undefined : 'its filter is written without $share/ and other prefixes';
+  return target.kind === 'plain' ? undefined : 'the filter must not have $share/ or another prefix';
 }
 
 function parsePolicy(line: string, warn: Warn | undefined): StreamPolicy {
@@ -102,7 +102,7 @@ function parsePolicy(line: string, warn: Warn | undefined): StreamPolicy {
 }
 
 const FORM =
-  'it is "<name> [keep=N(s|m|h|d)] [bytes=N[KiB|MiB|GiB|TiB]] [store=strict|relaxed|memory|<storage>] <topic filter>"';
+  'the format is "<name> [keep=N(s|m|h|d)] [bytes=N[KiB|MiB|GiB|TiB]] [store=strict|relaxed|memory|<storage>] <topic filter>"';
 
 const STREAM: EntrySyntax<StreamPolicy> = {
   name: 'stream',

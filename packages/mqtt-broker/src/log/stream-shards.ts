@@ -49,7 +49,7 @@ export class StreamShards {
     const stream = this.covering(filter);
     if (stream !== undefined) return stream;
     const kept = this.#streams.map(({ topicFilter }) => topicFilter).join(', ') || 'there is none';
-    throw new MqttError('STREAM_NOT_KEPT', `no stream keeps all of ${JSON.stringify(filter)} (streams: ${kept})`);
+    throw new MqttError('STREAM_NOT_KEPT', `no single stream covers ${JSON.stringify(filter)} (streams: ${kept})`);
   }
 }
 

@@ -6,6 +6,6 @@ import { hash32 } from '@robustmq/stdx/hash32';
  * never change.
  */
 export function topicShard(topicName: string, shards: number): number {
-  assert(shards > 0, 'topics are spread over shards');
+  assert(shards > 0, 'the shard count must be positive');
   return hash32(topicName) % shards;
 }

@@ -62,7 +62,7 @@ export class LossReport {
 
   /** Records a range that has no intact replica. The reader resumes after the range. */
   messagesLost(range: Range): void {
-    assert(range.from < range.to, 'a loss has records');
+    assert(range.from < range.to, 'a loss must have records');
     const covers = (known: Range) => known.shard === range.shard && known.from <= range.from && range.to <= known.to;
     if (this.#unreported.some(covers) || this.#known.some((loss) => loss.kind === 'messages' && covers(loss))) return;
     const before = this.#unreported.find(({ shard, to }) => shard === range.shard && to === range.from);
@@ -83,7 +83,7 @@ export class LossReport {
 
   #report(): void {
     this.#timer = undefined;
-    assert(this.#unreported.length > 0, 'a loss is told when one was met');
+    assert(this.#unreported.length > 0, 'a report requires an unreported loss');
     const { clock, logger, meta, tenant } = this.#deps;
     const atMs = clock.wallTime();
     for (const range of this.#unreported) {
@@ -101,7 +101,7 @@ export class LossReport {
           this.#unreported = this.#unreported.filter((met) => met !== range);
         },
         (error: unknown) => {
-          logger.warn({ shard, error: errorMessage(error) }, 'a loss could not be noted in the metadata: trying again');
+          logger.warn({ shard, error: errorMessage(error) }, 'a loss could not be recorded in the metadata; retrying');
           this.#scheduleReport(RETRY_MS);
         },
       );

@@ -28,7 +28,7 @@ export async function readPrefix(
         ...(after === undefined ? {} : { after }),
       },
     );
-    assert(kvs.length <= PAGE, 'a page has so many entries at most');
+    assert(kvs.length <= PAGE, 'a page must not exceed its limit');
     revision ??= found;
     for (const { key, value } of kvs) entries.set(key.slice(prefix.length), value);
     after = kvs.at(-1)?.key;

@@ -88,7 +88,7 @@ export class WatchedPrefix {
       }
     } catch (error) {
       if (this.#abort.signal.aborted) return;
-      logger.warn({ prefix: this.#prefix, error: errorMessage(error) }, 'cannot follow the metadata: trying again');
+      logger.warn({ prefix: this.#prefix, error: errorMessage(error) }, 'cannot watch the metadata; retrying');
     }
     this.#scheduleRetry();
   }

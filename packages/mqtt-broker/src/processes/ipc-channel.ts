@@ -27,7 +27,7 @@ const FLUSH_EARLY_BYTES = 256 * 1024;
  */
 const LARGE_MAX = 1024;
 const LARGE_BYTES_MAX = 16 * 1024 * 1024;
-assert(REUSED_BYTES_MAX + HEADER_BYTES <= SLAB_BYTES, 'what is copied finds room in a new slab');
+assert(REUSED_BYTES_MAX + HEADER_BYTES <= SLAB_BYTES, 'a copied chunk must fit in a new slab');
 
 export interface IpcChannelOptions {
   readonly receiver: FrameReceiver;

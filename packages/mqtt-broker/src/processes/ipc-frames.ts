@@ -65,7 +65,7 @@ export interface FrameReceiver {
 }
 
 export function writeHeader(target: Buffer, at: number, { kind, client, value }: FrameHeader): void {
-  assert(client <= CLIENT_NUMBER_MAX, 'the number of a client has 28 bits');
+  assert(client <= CLIENT_NUMBER_MAX, 'a client number must fit in 28 bits');
   target[at] = client;
   target[at + 1] = client >>> 8;
   target[at + 2] = client >>> 16;
@@ -128,7 +128,7 @@ export class FrameParser {
         at = from;
         this.#onValue(kind, client, value);
       } else {
-        assert(value <= SHORT_BODY_BYTES_MAX, 'only bytes of clients are long');
+        assert(value <= SHORT_BODY_BYTES_MAX, 'only client data can have a long body');
         if (chunk.length - from < value) break;
         at = from + value;
         this.#receiver.onBody(kind, client, chunk.subarray(from, at));

@@ -50,7 +50,7 @@ export class IpcTransport implements ClientTransport {
   }
 
   open(receiver: TransportReceiver): void {
-    assert(this.#receiver === undefined, 'a transport is opened once');
+    assert(this.#receiver === undefined, 'a transport must be opened only once');
     this.#receiver = receiver;
   }
 
@@ -136,7 +136,7 @@ export class IpcTransport implements ClientTransport {
   #onSent(bytes: number): void {
     this.#inFlight -= bytes;
     this.#counted.inFlight -= bytes;
-    assert(this.#inFlight >= 0, 'no more leaves than was written');
+    assert(this.#inFlight >= 0, 'in-flight bytes must not be negative');
     if (!this.#isBackpressured || this.#inFlight >= SENT_STEP_BYTES) return;
     this.#isBackpressured = false;
     this.#receiver?.onDrain();

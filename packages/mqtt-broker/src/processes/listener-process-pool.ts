@@ -81,7 +81,7 @@ export class ListenerProcesses {
     try {
       const places = await Promise.all(this.#slots.map((place) => place.listen(listener)));
       const first = here ?? places[0];
-      assert(first !== undefined, 'there is a process that listens');
+      assert(first !== undefined, 'a listener process must exist');
       const ofAll = async (what: 'close' | 'renew') => {
         await Promise.all(this.#slots.map((place) => place.order({ what, listener: listener.number }).catch(() => {})));
       };
@@ -186,7 +186,7 @@ class ProcessSlot {
       if (clock.now() - startedMs > BACKOFF_RESET_MS) pauseMs = FIRST_PAUSE_MS;
       logger.warn(
         { pid, clients: this.#running.lostClients },
-        `${this.#name} has ended: ${how}. Its clients connect again, and a new process takes its place in ${pauseMs / 1000} s`,
+        `${this.#name} has exited: ${how}. Its clients must reconnect, and it is restarted in ${pauseMs / 1000} s`,
       );
       await pause(clock, pauseMs, signal);
       if (signal.aborted) return;
@@ -198,7 +198,7 @@ class ProcessSlot {
       Promise.all(listeners().map((listener) => running.listen(listener))).then(
         () => {
           this.#state = 'listens';
-          logger.info({ pid: running.pid }, `${this.#name} takes clients again`);
+          logger.info({ pid: running.pid }, `${this.#name} accepts clients again`);
         },
         (error: unknown) => running.kill(errorMessage(error)),
       );

@@ -118,7 +118,7 @@ export class ProcessHandle {
       ...{ options, connectTimeoutMs, packetBytes, socketsMax, ticketKeys: ticketKeys.toString('base64') },
     });
     if (address !== undefined) return address;
-    throw new MqttError('CONNECTION_CLOSED', `a listener process has ended: ${await this.ended}`);
+    throw new MqttError('CONNECTION_CLOSED', `a listener process has exited: ${await this.ended}`);
   }
 
   /** Sends a command. Resolves when the process has executed it or has exited. */
@@ -151,7 +151,7 @@ export class ProcessHandle {
       if (this.#state === 'ended') return;
       this.#missedReports++;
       if (this.#missedReports <= MISSED_REPORTS_MAX) this.#watch();
-      else this.kill(`it did not answer for ${(MISSED_REPORTS_MAX * ALIVE_EVERY_MS) / 1000} s, and was killed`);
+      else this.kill(`it did not respond for ${(MISSED_REPORTS_MAX * ALIVE_EVERY_MS) / 1000} s, and was killed`);
     });
   }
 
@@ -176,7 +176,7 @@ export class ProcessHandle {
       case 'alive':
         this.#missedReports = 0;
         this.cpuSeconds = report.cpuSeconds;
-        if (report.frames !== FRAMES_VERSION) this.kill('the program was replaced on the disk: restart the server');
+        if (report.frames !== FRAMES_VERSION) this.kill('the executable was replaced on disk: restart the server');
         return;
       case 'done':
         this.#settle(report.order)?.resolve(report.address);
@@ -209,7 +209,7 @@ export class ProcessHandle {
     const clients = [...this.#clients.values()];
     this.lostClients = clients.length;
     this.#clients.clear();
-    for (const transport of clients) transport.onClose('the listener process that held the connection has ended');
+    for (const transport of clients) transport.onClose('the listener process of this connection has exited');
     for (const { resolve } of this.#waiting.values()) resolve(undefined);
     this.#waiting.clear();
   }

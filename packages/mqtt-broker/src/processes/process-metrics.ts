@@ -8,16 +8,16 @@ export function registerProcessMetrics(metrics: MetricsRegistry, numbers: () => 
   metrics.gauge(
     {
       name: 'mqtt_listener_process_clients',
-      help: 'Clients whose connections a listener process holds, by `process`.',
+      help: 'Clients connected through a listener process, by `process`.',
     },
     ofEach(({ clients }) => clients),
   );
   metrics.counter(
-    { name: 'mqtt_listener_process_cpu_seconds_total', help: 'Processor time of a listener process, by `process`.' },
+    { name: 'mqtt_listener_process_cpu_seconds_total', help: 'CPU time of a listener process, by `process`.' },
     ofEach(({ cpuSeconds }) => cpuSeconds),
   );
   metrics.counter(
-    { name: 'mqtt_listener_process_restarts_total', help: 'How often a listener process was replaced, by `process`.' },
+    { name: 'mqtt_listener_process_restarts_total', help: 'Restarts of a listener process, by `process`.' },
     ofEach(({ restarts }) => restarts),
   );
 }

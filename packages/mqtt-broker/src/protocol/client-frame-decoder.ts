@@ -20,7 +20,7 @@ import { PropertyScope } from './property-rules.js';
 import { ALLOWED_REASON_CODES, type ReasonCode, reasonOfReturnCode } from './reason-codes.js';
 
 const LIMITS = { packetBytesMax: 268_435_460, pausedBytesMax: 64 * 1024 * 1024 } as const;
-assert(LIMITS.packetBytesMax === 5 + VARIABLE_BYTE_INTEGER_MAX, 'a server may send the largest packet there is');
+assert(LIMITS.packetBytesMax === 5 + VARIABLE_BYTE_INTEGER_MAX, 'the limit must allow the largest MQTT packet');
 const PROPERTY_COUNT_MAX = 65_535;
 
 /**
@@ -118,7 +118,7 @@ export class ClientFrameDecoder extends FrameReader {
         handler.onDisconnect(decodeDisconnect(reader, 'disconnectFromServer', this.#context));
         break;
       default:
-        assert(type === PacketType.auth, 'other packets were refused by their first byte', type);
+        assert(type === PacketType.auth, 'other packet types must be rejected earlier', type);
         handler.onAuth(decodeAuth(reader, 'authFromServer', this.#context));
     }
   }

@@ -198,8 +198,8 @@ const MISTAKES: Mistakes = [
   [/^["'`]|["'`]$/, 'a quote at its start or end'],
   [/^(?:topics?|filters?|pattern)[=:]|^(?:mqtt|ws)s?:\/\//i, 'a label or an address; the topic is written alone'],
   [/^\w+=[^/]*$/, 'what looks like an option; the topic comes last'],
-  [/^(?:!|-)/, 'a sign at its start; only a route excludes topics, with one "-"'],
-  [/\*/, '*, which is no wildcard; + matches one level, and # all levels below'],
+  [/^(?:!|-)/, 'a symbol at its start; only a route excludes topics, with one "-"'],
+  [/\*/, '*, which is not a wildcard; + matches one level, and # all levels below'],
   [/[$\\]\d|\$\(\d+\)|(?<!\$)\{\d+\}/, `a placeholder in another syntax; the first wildcard is \${1}`],
   [
     /%[cu](?![a-z\d])|(?:\$\(?|(?<!\$)[{<]|(?:^|\/):)(?:client(?:_?id)?|user(?:name)?)\b/i,
@@ -208,7 +208,7 @@ const MISTAKES: Mistakes = [
   [/\$\{[^$}]*$/, 'a placeholder that is not closed'],
   [
     /(?:^|\/)(?:[<{]+[a-z_]+[>}]+|\.\.\.)(?:\/|$)/i,
-    'a level that stands for others; + matches one level, and # all levels below',
+    'a level that looks like a wildcard; + matches one level, and # all levels below',
   ],
   [/^[(<[].*[)>\]]$/, 'brackets around it'],
   [/>/, '>, which is neither a wildcard nor an arrow; write # or " -> "'],

@@ -70,7 +70,7 @@ export function takeAck(type: number, reader: PacketReader, context: DecodeConte
     const { packetId, reasonCode, properties } = decodeAck(reader, 'pubrel', context);
     handler.onPubrel(packetId, reasonCode, properties);
   } else {
-    assert(type === PacketType.pubcomp, 'four types of packet acknowledge a PUBLISH', type);
+    assert(type === PacketType.pubcomp, 'the packet must be a PUBLISH acknowledgement', type);
     const { packetId, reasonCode, properties } = decodeAck(reader, 'pubcomp', context);
     handler.onPubcomp(packetId, reasonCode, properties);
   }

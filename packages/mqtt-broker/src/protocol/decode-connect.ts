@@ -77,7 +77,7 @@ function decodeProtocol(reader: PacketReader, limits: ConnectLimits) {
   // An unknown version is rejected in the closest version that the client is likely to understand.
   limits.onVersion(level === 3 && name === 'MQIsdp' ? 3 : byte >= 5 && byte < BRIDGE ? 5 : 4);
   if (!known) {
-    throw new MqttError('UNSUPPORTED_PROTOCOL_VERSION', `${name} of level ${byte} is not spoken here`, {
+    throw new MqttError('UNSUPPORTED_PROTOCOL_VERSION', `${name} with protocol level ${byte} is not supported`, {
       clause: 'MQTT-3.1.2-2',
     });
   }
@@ -108,7 +108,7 @@ function decodeClientId(reader: PacketReader, version: ProtocolVersion, cleanSta
   if (clientId === '' && (version === 3 || (version === 4 && !cleanStart))) {
     throw new MqttError(
       'CLIENT_IDENTIFIER_NOT_VALID',
-      'the client identifier is empty; name one, or ask for a clean session',
+      'the client identifier is empty; set one, or request a clean session',
       {
         clause: version === 3 ? 'MQTT31 §3.1' : 'MQTT311-3.1.3-8',
       },
@@ -126,7 +126,7 @@ function decodeWill(reader: PacketReader, flags: number, { version, propertyCoun
   const topicName = reader.text('the will topic', 'name'); // [MQTT-3.1.3-11]
   if (topicName === '') throw malformed('the will topic is empty', 'MQTT-4.7.3-1');
   if (topicName.includes('+') || topicName.includes('#'))
-    throw malformed(`the will topic holds a wildcard: ${quoted(topicName)}`, 'MQTT-4.7.0-1');
+    throw malformed(`the will topic contains a wildcard: ${quoted(topicName)}`, 'MQTT-4.7.0-1');
   const payload = reader.binary('the will payload');
   const qos = ((flags >> 3) & 3) as QoS; // decodeFlags rejected 3
   return { topicName, payload, qos, retain: (flags & Flag.willRetain) !== 0, properties };

@@ -20,7 +20,7 @@ export function decodeProperties(reader: PacketReader, scope: PropertyScope, cou
   if (length === 0) return undefined;
   const packetEnd = reader.end;
   const end = reader.at + length;
-  if (end > packetEnd) throw malformed('the property length reaches beyond the packet', 'MQTT5 §2.2.2.1');
+  if (end > packetEnd) throw malformed('the property length extends beyond the packet', 'MQTT5 §2.2.2.1');
 
   reader.end = end; // confines values to the property section
   const draft: Draft = {};
@@ -32,7 +32,7 @@ export function decodeProperties(reader: PacketReader, scope: PropertyScope, cou
     }
     decodeProperty(reader, scope, draft);
   }
-  assert(reader.at === end, 'no value reaches out of the properties');
+  assert(reader.at === end, 'a value must not extend beyond the properties');
   reader.end = packetEnd;
   return draft;
 }
@@ -68,7 +68,7 @@ function decodeValue(reader: PacketReader, rule: PropertyRule): Value {
       const topicName = reader.text(rule.name, 'name');
       if (topicName === '') throw protocolError(`${rule.name} is empty`, 'MQTT-4.7.3-1');
       if (topicName.includes('+') || topicName.includes('#')) {
-        throw protocolError(`${rule.name} holds a wildcard: ${quoted(topicName)}`, 'MQTT-3.3.2-14');
+        throw protocolError(`${rule.name} contains a wildcard: ${quoted(topicName)}`, 'MQTT-3.3.2-14');
       }
       return topicName;
     }
@@ -77,7 +77,7 @@ function decodeValue(reader: PacketReader, rule: PropertyRule): Value {
     case 'binary':
       return reader.binary(rule.name);
     default:
-      assert(rule.encoding === 'variable byte integer', 'pairs are read where their property is', rule.name);
+      assert(rule.encoding === 'variable byte integer', 'user properties must be decoded separately', rule.name);
       return atLeast(reader.variableByteInteger(rule.name), rule);
   }
 }

@@ -116,7 +116,7 @@ export function decodePublish(first: number, reader: PacketReader, context: Publ
 
   head.source = reader.buffer;
   head.start = reader.at - 1 - variableByteIntegerBytes(reader.left);
-  assert(reader.buffer[head.start] === first, 'a packet is decoded behind its fixed header');
+  assert(reader.buffer[head.start] === first, 'the fixed header must precede the packet');
   head.bytes = reader.end - head.start;
   head.version = context.version;
   head.topicName = readTopicName(reader);

@@ -19,7 +19,7 @@ const CACHED_NAME_BYTES_MAX = 128;
  */
 const cache: (string | undefined)[] = new Array<string | undefined>(CACHE_SLOTS).fill(undefined);
 
-assert((CACHE_SLOTS & (CACHE_SLOTS - 1)) === 0, 'a slot is the lowest bits of a hash');
+assert((CACHE_SLOTS & (CACHE_SLOTS - 1)) === 0, 'the slot count must be a power of two');
 /** The topic name of the previous packet, which usually came from the same publisher. */
 let last = '';
 

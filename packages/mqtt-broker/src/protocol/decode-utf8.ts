@@ -29,7 +29,7 @@ interface TextField {
 
 export function readText(range: ByteRange, field: TextField): string {
   const { buffer, start, end } = range;
-  assert(start <= end && end <= buffer.length, 'a text lies inside its buffer');
+  assert(start <= end && end <= buffer.length, 'a string must be within its buffer');
   const isName = field.rule !== 'free text';
   let bits = 0;
   for (let i = start; i < end; i++) {
@@ -67,9 +67,12 @@ function firstUnwanted(text: string): number | undefined {
 }
 
 function unwanted(point: number, range: ByteRange, field: TextField) {
-  if (point === 0) return malformed(`${field.what} holds U+0000${shown(range, field)}`, 'MQTT-1.5.4-2');
+  if (point === 0) return malformed(`${field.what} contains U+0000${shown(range, field)}`, 'MQTT-1.5.4-2');
   const name = point.toString(16).toUpperCase().padStart(4, '0');
-  return malformed(`${field.what} holds U+${name}, a control or non-character${shown(range, field)}`, 'MQTT5 §1.5.4');
+  return malformed(
+    `${field.what} contains U+${name}, a control or non-character${shown(range, field)}`,
+    'MQTT5 §1.5.4',
+  );
 }
 
 /** Quotes an invalid topic or client id for the error message, so that an operator can identify the device. */

@@ -15,7 +15,7 @@ export function utf8Bytes(text: string): number {
  * reserve the space.
  */
 export function writeUtf8(target: Buffer, at: number, { text, bytes }: { text: string; bytes: number }): number {
-  assert(at + bytes <= target.length, 'there is room for the text: what does not fit would be cut off');
+  assert(at + bytes <= target.length, 'the string must fit in the target');
   if (bytes === text.length && bytes <= LOOP_MAX) {
     // One byte per code unit means that the text is ASCII.
     for (let i = 0; i < bytes; i++) target[at + i] = text.charCodeAt(i);

@@ -62,7 +62,10 @@ const writer = new PacketWriter();
 
 /** Encodes CONNACK (§3.2). Session Present is set only on success [MQTT-3.2.2-6], and never in MQTT 3.1. */
 export function encodeConnack(packet: ConnackPacket, profile: WireProfile): Buffer | undefined {
-  assert(ALLOWED_REASON_CODES.connack.has(packet.reasonCode), 'CONNACK carries this reason code [MQTT-3.2.2-8]');
+  assert(
+    ALLOWED_REASON_CODES.connack.has(packet.reasonCode),
+    'the reason code must be valid for CONNACK [MQTT-3.2.2-8]',
+  );
   const { version } = profile;
   const present = packet.sessionPresent && packet.reasonCode === ReasonCode.success && version !== 3 ? 1 : 0;
   if (version !== 5) return Buffer.from([PacketType.connack << 4, 2, present, connectReturnCode(packet.reasonCode)]);
@@ -97,8 +100,8 @@ export function writeAck(
   at: number,
   ack: { readonly type: AckType; readonly packetId: number },
 ): number {
-  assert(at + ACK_BYTES <= target.length, 'there is room for an acknowledgement');
-  assert(ack.packetId > 0, 'an acknowledgement names a packet [MQTT-2.2.1-5]');
+  assert(at + ACK_BYTES <= target.length, 'the acknowledgement must fit in the target');
+  assert(ack.packetId > 0, 'an acknowledgement needs a packet id [MQTT-2.2.1-5]');
   target[at] = ackFirstByte(ack.type);
   target[at + 1] = 2;
   target[at + 2] = ack.packetId >> 8;
@@ -111,14 +114,14 @@ export const ACK_BYTES = 4;
 /** Encodes PUBACK, PUBREC, PUBREL or PUBCOMP (§3.4 to §3.7). MQTT 3 cannot report a failure in them. */
 export function encodeAck(type: AckType, packet: AckPacket, profile: WireProfile): Buffer | undefined {
   const { packetId, reasonCode, properties } = packet;
-  assert(packetId > 0, 'an acknowledgement names a packet [MQTT-2.2.1-5]');
+  assert(packetId > 0, 'an acknowledgement needs a packet id [MQTT-2.2.1-5]');
   if (profile.version !== 5 || (reasonCode === ReasonCode.success && properties === undefined)) {
     const bytes = Buffer.allocUnsafe(ACK_BYTES);
     writeAck(bytes, 0, { type, packetId });
     return bytes;
   }
   const { place, allowed } = ACK_RULES[type];
-  assert(allowed.has(reasonCode), 'an acknowledgement carries this reason code [MQTT-3.4.2-1]', reasonCode);
+  assert(allowed.has(reasonCode), 'the reason code must be valid for the ack [MQTT-3.4.2-1]', reasonCode);
   const kept = profile.problemInformation === 'wanted' ? properties : undefined;
   return encodeFitting(kept, profile, (fitting) => {
     writer.begin().u16(packetId).u8(reasonCode);
@@ -129,7 +132,7 @@ export function encodeAck(type: AckType, packet: AckPacket, profile: WireProfile
 
 /** Encodes SUBACK (§3.9). MQTT 3.1.1 has a single failure code, 0x80, and MQTT 3.1 has none. */
 export function encodeSuback(packet: SubscriptionAckPacket, profile: WireProfile): Buffer | undefined {
-  assert(packet.packetId > 0, 'a SUBACK names its SUBSCRIBE [MQTT-3.8.4-2]');
+  assert(packet.packetId > 0, 'a SUBACK needs a packet id [MQTT-3.8.4-2]');
   assert(packet.reasonCodes.length > 0, 'a SUBACK has a code for each filter [MQTT-3.9.3-1]');
   if (profile.version === 5) return encodeSubscriptionAck(PacketType.suback, packet, profile);
   assert(profile.version === 4 || !packet.reasonCodes.some(isFailure), 'MQTT 3.1 has no code for a refusal (§3.8)');
@@ -140,7 +143,7 @@ export function encodeSuback(packet: SubscriptionAckPacket, profile: WireProfile
 
 /** Encodes UNSUBACK (§3.11), which has no reason codes in MQTT 3. */
 export function encodeUnsuback(packet: SubscriptionAckPacket, profile: WireProfile): Buffer | undefined {
-  assert(packet.packetId > 0, 'an UNSUBACK names its UNSUBSCRIBE [MQTT-3.10.4-5]');
+  assert(packet.packetId > 0, 'an UNSUBACK needs a packet id [MQTT-3.10.4-5]');
   if (profile.version === 5) return encodeSubscriptionAck(PacketType.unsuback, packet, profile);
   return writer
     .begin()
@@ -157,7 +160,7 @@ function encodeSubscriptionAck(
   const place = type === PacketType.suback ? PropertyScope.suback : PropertyScope.unsuback;
   const allowed = type === PacketType.suback ? ALLOWED_REASON_CODES.suback : ALLOWED_REASON_CODES.unsuback;
   for (const code of packet.reasonCodes)
-    assert(allowed.has(code), 'a filter is answered with this reason code [MQTT-3.9.3-2] [MQTT-3.11.3-2]', code);
+    assert(allowed.has(code), 'the reason code must be valid for a filter [MQTT-3.9.3-2] [MQTT-3.11.3-2]', code);
   return encodeFitting(kept, profile, (properties) => {
     writer.begin().u16(packet.packetId).properties(properties, place);
     for (const code of packet.reasonCodes) writer.u8(code);
@@ -177,7 +180,7 @@ export function encodeDisconnect(
   if (reasonCode === ReasonCode.normalDisconnection && properties === undefined) return Buffer.from([first, 0]);
   const place = sender === 'client' ? PropertyScope.disconnectFromClient : PropertyScope.disconnectFromServer;
   const allowed = sender === 'client' || ALLOWED_REASON_CODES.disconnectFromServer.has(reasonCode);
-  assert(allowed, 'a server disconnects with this reason code [MQTT-3.14.2-1]', reasonCode);
+  assert(allowed, 'the reason code must be valid for DISCONNECT [MQTT-3.14.2-1]', reasonCode);
   return encodeFitting(properties, profile, (fitting) => {
     writer.begin().u8(reasonCode);
     if (fitting !== undefined) writer.properties(fitting, place);

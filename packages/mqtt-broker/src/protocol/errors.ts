@@ -12,17 +12,17 @@ interface MqttErrorKind extends ErrorKind {
 export const MQTT_ERRORS = {
   MALFORMED_PACKET: {
     next: 'never',
-    when: 'bytes of a packet cannot be parsed by the rules of its protocol version',
+    when: 'a packet cannot be parsed according to its protocol version',
     reasonCode: ReasonCode.malformedPacket,
   },
   PROTOCOL_ERROR: {
     next: 'never',
-    when: 'a packet parses but is not allowed here: a property, value, or packet out of place',
+    when: 'a packet is well-formed, but it or one of its properties or values is not allowed in this context',
     reasonCode: ReasonCode.protocolError,
   },
   PACKET_TOO_LARGE: {
     next: 'never',
-    when: 'the fixed header declares more bytes than the limit in force',
+    when: 'the fixed header declares a size above the packet size limit',
     reasonCode: ReasonCode.packetTooLarge,
   },
   UNSUPPORTED_PROTOCOL_VERSION: {
@@ -32,17 +32,17 @@ export const MQTT_ERRORS = {
   },
   CLIENT_IDENTIFIER_NOT_VALID: {
     next: 'never',
-    when: 'a client identifier is empty where the protocol version or cleanStart demands one, or too long for a session that is kept',
+    when: 'a client identifier is empty although the protocol version or cleanStart requires one, or is too long for a persistent session',
     reasonCode: ReasonCode.clientIdentifierNotValid,
   },
   TOPIC_NAME_INVALID: {
     next: 'never',
-    when: 'a topic name is empty, holds a wildcard, or is over the limits of length or levels',
+    when: 'a topic name is empty, contains a wildcard, or exceeds the length or level limit',
     reasonCode: ReasonCode.topicNameInvalid,
   },
   TOPIC_FILTER_INVALID: {
     next: 'never',
-    when: 'a topic filter is ill-formed or over the limits of length or levels',
+    when: 'a topic filter is malformed, or exceeds the length or level limit',
     reasonCode: ReasonCode.topicFilterInvalid,
   },
   TOPIC_ALIAS_INVALID: {
@@ -52,72 +52,72 @@ export const MQTT_ERRORS = {
   },
   RECEIVE_BUFFER_FULL: {
     next: 'later',
-    when: 'a paused connection went on delivering bytes beyond the limit of its receive buffer',
+    when: 'a paused connection received more bytes than its receive buffer allows',
     reasonCode: ReasonCode.quotaExceeded,
   },
   CORRUPT_STORED_MESSAGE: {
     next: 'never',
-    when: 'bytes read from storage are not a message of a known layout',
+    when: 'a stored record is not a message in a known format',
     reasonCode: ReasonCode.unspecifiedError,
   },
   CORRUPT_SESSION_RECORD: {
     next: 'never',
-    when: 'what the meta service holds of a session is not a session record of a known format',
+    when: 'a session record in the metadata has an unknown format',
     reasonCode: ReasonCode.unspecifiedError,
   },
   SESSION_FENCED: {
     next: 'elsewhere',
-    when: 'another node has taken the client identifier over; this one may not write its session any more',
+    when: 'another node has taken over the client identifier, so this node may no longer write its session',
     reasonCode: ReasonCode.sessionTakenOver,
   },
   SESSION_ELSEWHERE: {
     next: 'later',
-    when: 'another broker of the cluster has the session of a client, and does not give it away at the moment',
+    when: 'another broker of the cluster owns the client’s session and cannot hand it over now',
     reasonCode: ReasonCode.serverUnavailable,
   },
   STREAM_NOT_KEPT: {
     next: 'never',
-    when: 'a replay is asked for of topics that no stream keeps, or that not one stream keeps all of',
+    when: 'a replay was requested for a filter that no single stream covers',
     reasonCode: ReasonCode.implementationSpecificError,
   },
   INVALID_OPTION: {
     next: 'never',
-    when: 'an option of the broker is outside its legal range, or does not fit the data that exists',
+    when: 'a broker option is out of range or incompatible with the existing data',
     reasonCode: ReasonCode.implementationSpecificError,
   },
   QUOTA_EXCEEDED: {
     next: 'later',
-    when: 'a limit on retained messages, subscriptions or waiting bytes is reached',
+    when: 'a limit on retained messages, subscriptions or queued bytes is reached',
     reasonCode: ReasonCode.quotaExceeded,
   },
   RATE_EXCEEDED: {
     next: 'later',
-    when: 'a client sends more messages or bytes in a second than it may, and is to be disconnected for it',
+    when: 'a client exceeded its message or byte rate limit and is disconnected',
     reasonCode: ReasonCode.messageRateTooHigh,
   },
   ENGINE_CLOSED: {
     next: 'elsewhere',
-    when: 'the broker is closing and takes nothing new',
+    when: 'the broker is closing and accepts no new requests',
     reasonCode: ReasonCode.serverShuttingDown,
   },
   CONNECTION_CLOSED: {
     next: 'later',
-    when: 'the connection ended: by a timeout, by the network, or because the client did not read',
+    when: 'the connection was closed by a timeout, by the network, or because the client did not read',
     reasonCode: ReasonCode.unspecifiedError,
   },
   ADDRESS_IN_USE: {
     next: 'never',
-    when: 'a listener cannot bind its address because another process holds it, or it is not ours',
+    when: 'a listener cannot bind its address because it is in use or is not an address of this machine',
     reasonCode: ReasonCode.serverUnavailable,
   },
   DIRECTORY_IN_USE: {
     next: 'later',
     reasonCode: ReasonCode.unspecifiedError,
-    when: 'another broker has the `directory` of createBroker(); `cause` is the DIRECTORY_MISMATCH of the metadata',
+    when: 'another broker is using the `directory` of createBroker(); `cause` is the DIRECTORY_MISMATCH of the metadata',
   },
   STORAGE_IN_USE: {
     next: 'never',
-    when: 'another broker of the same process works on the storage that this one is given',
+    when: 'another broker in the same process is using the same storage',
     reasonCode: ReasonCode.serverUnavailable,
   },
   PACKAGE_MISSING: {
@@ -127,22 +127,22 @@ export const MQTT_ERRORS = {
   },
   NOT_AUTHORIZED: {
     next: 'never',
-    when: 'a client asks for what the authenticators or the authorizer forbid',
+    when: 'the authenticators or the authorizer denied a client’s request',
     reasonCode: ReasonCode.notAuthorized,
   },
   CLIENT_REDIRECTED: {
     next: 'elsewhere',
-    when: 'a client is told to connect to another server',
+    when: 'a client is redirected to another server',
     reasonCode: ReasonCode.useAnotherServer,
   },
   CONTROL_PLANE_UNFIT: {
     next: 'never',
-    when: 'not raised; the code remains for programs that name it',
+    when: 'never raised; retained for compatibility',
     reasonCode: ReasonCode.serverUnavailable,
   },
 } as const satisfies Readonly<Record<string, MqttErrorKind>>;
 for (const [code, { reasonCode }] of Object.entries(MQTT_ERRORS))
-  assert(isFailure(reasonCode), 'a peer that is told of an error takes it for one', code);
+  assert(isFailure(reasonCode), 'an error must have a failure reason code', code);
 
 export type MqttErrorCode = keyof typeof MQTT_ERRORS;
 

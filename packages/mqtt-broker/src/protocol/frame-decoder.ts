@@ -96,7 +96,7 @@ export class FrameDecoder extends FrameReader {
 
   /** Switches to the full size limits after CONNECT has been accepted. */
   acceptConnect(): void {
-    assert(this.#phase === 'connected', 'a client is let in after its CONNECT');
+    assert(this.#phase === 'connected', 'admission must follow CONNECT');
     this.limits = { packetBytesMax: this.#options.packetBytesMax, pausedBytesMax: this.#options.pausedBytesMax };
   }
 
@@ -113,7 +113,7 @@ export class FrameDecoder extends FrameReader {
   protected override moreAllowance(): number {
     if (this.#pace === undefined) return super.moreAllowance();
     const packets = this.#pace.morePackets();
-    assert(packets > 0 || this.state === 'paused', 'who may decode nothing more now is paused');
+    assert(packets > 0 || this.state === 'paused', 'a decoder without quota must be paused');
     return packets;
   }
 
@@ -194,7 +194,7 @@ export class FrameDecoder extends FrameReader {
         handler.onDisconnect(decodeDisconnect(reader, 'disconnectFromClient', this.#context));
         break;
       default:
-        assert(first >> 4 === PacketType.auth, 'other packets were refused by their first byte', first);
+        assert(first >> 4 === PacketType.auth, 'other packet types must be rejected earlier', first);
         handler.onAuth(decodeAuth(reader, 'authFromClient', this.#context));
     }
   }

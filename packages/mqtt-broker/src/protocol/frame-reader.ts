@@ -85,7 +85,7 @@ export abstract class FrameReader {
 
   /** Called for a non-minimal remaining length, which MQTT 5 forbids. Throws MqttError unless overridden. */
   protected acceptSpareBytes(): void {
-    throw malformed('the remaining length has more bytes than it needs', 'MQTT-1.5.5-1');
+    throw malformed('the remaining length is not minimally encoded', 'MQTT-1.5.5-1');
   }
 
   /** Called when the allowance is used up. Returns a new allowance or pauses. The default is unlimited. */
@@ -226,12 +226,9 @@ export abstract class FrameReader {
   }
 
   #beginSpan(chunk: Buffer, at: number, total: number): void {
-    assert(this.#span === undefined, 'one packet is put together at a time');
+    assert(this.#span === undefined, 'only one packet can be reassembled at a time');
     const have = chunk.length - at;
-    assert(
-      have < (total === 0 ? FIXED_HEADER_BYTES_MAX : total),
-      'a packet that is there whole is decoded where it lies',
-    );
+    assert(have < (total === 0 ? FIXED_HEADER_BYTES_MAX : total), 'a complete packet must be decoded in place');
     const buffer = Buffer.allocUnsafeSlow(total === 0 ? FIXED_HEADER_BYTES_MAX : spanBytes(have, total));
     chunk.copy(buffer, 0, at);
     this.#span = { buffer, length: have, total };
@@ -252,7 +249,7 @@ export abstract class FrameReader {
     this.#ensureCapacity(span, span.length + take);
     chunk.copy(span.buffer, span.length, at, at + take);
     span.length += take;
-    assert(span.length <= span.total, 'a packet gets no byte of the next one');
+    assert(span.length <= span.total, 'a packet must not include bytes of the next one');
     this.allowance -= take >>> COUNTED_BITS;
     if (span.length === span.total) this.#decodeSpan(span);
     return at + take;
@@ -286,7 +283,7 @@ export abstract class FrameReader {
     const isWhole = total > LARGE_BYTES && this.hasRoom;
     span.buffer = Buffer.allocUnsafeSlow(isWhole ? total : spanBytes(bytes, total));
     const { length: room } = span.buffer;
-    assert(room >= bytes && room <= total, 'a buffer holds what arrived, and at most the packet');
+    assert(room >= bytes && room <= total, 'the buffer must fit the received bytes and the packet');
     buffer.copy(span.buffer, 0, 0, length);
   }
 
@@ -296,7 +293,7 @@ export abstract class FrameReader {
     cursor.buffer = buffer;
     cursor.at = 1 + variableByteIntegerBytes(remaining);
     cursor.end = length;
-    assert(cursor.at <= length, 'a packet has the whole fixed header before it is decoded');
+    assert(cursor.at <= length, 'the fixed header must be complete');
     this.allowance--;
     this.decodePacket(buffer[0] as number, cursor); // a packet has a first byte
   }
@@ -317,8 +314,8 @@ export abstract class FrameReader {
 
   #wait(chunk: Buffer, from: number): void {
     const bytes = chunk.length - from;
-    assert(bytes > 0, 'what waits for resume() has bytes');
-    assert(this.#state === 'paused', 'bytes wait only while reading is paused');
+    assert(bytes > 0, 'a queued chunk must not be empty');
+    assert(this.#state === 'paused', 'chunks are queued only while reading is paused');
     this.#waiting ??= { chunks: [], from, bytes: 0 };
     this.#waiting.bytes += bytes;
     this.#waiting.chunks.push(chunk);

@@ -112,7 +112,7 @@ export class OutgoingMessage implements Message {
   /** Like `own()`, for a message already encoded for storage. Reuses the copy of the payload at the end of `stored`. */
   ownFrom(stored: Buffer): void {
     if (this.#memory === 'own') return;
-    assert(stored.length >= this.payload.length, 'what was encoded for storage ends with the payload');
+    assert(stored.length >= this.payload.length, 'the stored encoding must end with the payload');
     this.payload = stored.subarray(stored.length - this.payload.length);
     this.#leaveChunk();
   }

@@ -57,7 +57,7 @@ export class PacketReader {
       const byte = this.u8(what);
       value |= (byte & 0x7f) << shift;
       if (byte < 0x80) {
-        if (byte === 0 && shift > 0) throw malformed(`${what} is encoded in more bytes than it needs`, 'MQTT-1.5.5-1');
+        if (byte === 0 && shift > 0) throw malformed(`${what} is not minimally encoded`, 'MQTT-1.5.5-1');
         return value;
       }
     }
@@ -85,7 +85,7 @@ export class PacketReader {
 
   /** Returns the rest of the packet as a view, not a copy. */
   rest(): Buffer {
-    assert(this.at <= this.end, 'nothing was read from behind the packet');
+    assert(this.at <= this.end, 'reads must stay within the packet');
     const start = this.at;
     this.at = this.end;
     if (this.#viewed !== this.buffer) {

@@ -86,7 +86,7 @@ export class PacketWriter {
   /** Writes the property length. Only one byte was reserved, so a longer length shifts the properties. */
   closeProperties(lengthAt: number): void {
     const length = this.#at - lengthAt - 1;
-    assert(length >= 0, 'properties are closed after they were opened');
+    assert(length >= 0, 'properties must be opened before they are closed');
     const extra = variableByteIntegerBytes(length) - 1;
     if (extra > 0) {
       this.#reserve(extra);
@@ -98,7 +98,7 @@ export class PacketWriter {
   /** Returns the packet in a new buffer. */
   finish(firstByte: number): Buffer {
     const remaining = this.#at - FIXED_HEADER_BYTES_MAX;
-    assert(remaining <= VARIABLE_BYTE_INTEGER_MAX, 'a packet fits its remaining length');
+    assert(remaining <= VARIABLE_BYTE_INTEGER_MAX, 'a packet must fit the remaining length');
     const start = FIXED_HEADER_BYTES_MAX - 1 - variableByteIntegerBytes(remaining);
     this.#buffer[start] = firstByte;
     writeVariableByteInteger(this.#buffer, start + 1, remaining);

@@ -122,9 +122,9 @@ export const RULE_BY_ID: readonly (PropertyRule | undefined)[] = Array.from({ le
 );
 
 for (const rule of PROPERTY_RULES)
-  assert(RULE_BY_ID[rule.id] === rule, 'a property has an identifier of its own', rule.name);
+  assert(RULE_BY_ID[rule.id] === rule, 'property identifiers must be unique', rule.name);
 const isInOrder = PROPERTY_RULES.every(({ id }, i) => i === 0 || id > (PROPERTY_RULES[i - 1]?.id ?? 0));
-assert(isInOrder, 'properties stand in the order in which they are written');
+assert(isInOrder, 'properties must be in encoding order');
 /** The rules for each packet, sorted by identifier. */
 export const RULES_BY_SCOPE: ReadonlyMap<PropertyScope, readonly PropertyRule[]> = new Map(
   Object.values(PropertyScope).map((scope) => [scope, PROPERTY_RULES.filter((rule) => (rule.scopes & scope) !== 0)]),

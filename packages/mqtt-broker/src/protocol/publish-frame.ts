@@ -64,7 +64,7 @@ export class PublishFrame implements FrameLocation {
   declare readonly qos: QoS;
 
   constructor(place: FrameLocation, payload: Buffer | undefined, packetIdAt: number, qos: QoS) {
-    assert((packetIdAt === 0) === (qos === 0), 'a frame has a place for a packet id above QoS 0, and at QoS 0 none');
+    assert((packetIdAt === 0) === (qos === 0), 'only QoS 1 and 2 frames must have a packet id');
     this.source = place.source;
     this.start = place.start;
     this.headBytes = place.headBytes;
@@ -99,7 +99,7 @@ export class PublishFrame implements FrameLocation {
   copyHead(target: Buffer, at: number, packetId: number): number {
     const { source, start, headBytes, packetIdAt } = this;
     assert(this.packetIdAt === 0 || packetId > 0, 'a packet id is not 0 [MQTT-2.2.1-4]');
-    assert(at + headBytes <= target.length, 'there is room for the frame: what does not fit would be cut off');
+    assert(at + headBytes <= target.length, 'the frame must fit in the target');
     source.copy(target, at, start, start + headBytes);
     if (packetIdAt !== 0) {
       target[at + packetIdAt] = packetId >> 8;
@@ -135,7 +135,7 @@ export function encodePublishFrame(message: PublishedMessage, shape: PublishShap
   const { payload } = message;
   const topicName = shape.version === 5 && shape.topicAlias?.mode === 'use' ? '' : message.topicName;
   const topicBytes = utf8Bytes(topicName);
-  assert(topicBytes <= TEXT_BYTES_MAX, 'a topic name fits its two length bytes');
+  assert(topicBytes <= TEXT_BYTES_MAX, 'a topic name must fit a two-byte length');
   const properties = shape.version === 5 ? encodeProperties(message.properties, shape) : undefined;
   const propertyBytes = properties === undefined ? 0 : properties.length;
   const idBytes = shape.qos === 0 ? 0 : 2;
@@ -163,7 +163,7 @@ export function encodePublishFrame(message: PublishedMessage, shape: PublishShap
     head[at + 1] = 0;
     at += 2;
   }
-  assert(at + propertyBytes + (inline ? payload.length : 0) === start + headBytes, 'a frame is as long as it says');
+  assert(at + propertyBytes + (inline ? payload.length : 0) === start + headBytes, 'the encoded size must match');
   if (properties !== undefined) head.set(properties, at);
   if (inline) head.set(payload, at + propertyBytes);
   return new PublishFrame({ source: head, start, headBytes }, inline ? undefined : payload, packetIdAt, shape.qos);

@@ -256,4 +256,4 @@ export function reasonOfReturnCode(returnCode: number): ReasonCode {
 }
 
 for (const [returnCode, reason] of BY_RETURN_CODE.entries())
-  assert(connectReturnCode(reason) === returnCode, 'a return code says the same in both directions', returnCode);
+  assert(connectReturnCode(reason) === returnCode, 'the return code mapping must round-trip', returnCode);

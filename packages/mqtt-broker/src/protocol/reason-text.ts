@@ -1,10 +1,10 @@
 import { ReasonCode } from './reason-codes.js';
 
 const TEXTS = new Map<ReasonCode, string>([
-  [ReasonCode.unspecifiedError, 'the broker could not keep it; try again'],
+  [ReasonCode.unspecifiedError, 'the broker could not store it; try again'],
   [ReasonCode.implementationSpecificError, 'storage failed; try again'],
   [ReasonCode.notAuthorized, 'the access rules do not allow it'],
-  [ReasonCode.serverBusy, 'the broker has too much to do; try again later'],
+  [ReasonCode.serverBusy, 'the broker is overloaded; try again later'],
   [ReasonCode.topicFilterInvalid, 'the topic filter is not valid, too long, or has too many levels'],
   [ReasonCode.topicNameInvalid, 'the topic name is not valid, too long, or has too many levels'],
   [ReasonCode.quotaExceeded, 'a limit of the broker is reached'],

@@ -38,10 +38,10 @@ const QUEUE = '$queue/';
 
 export function parseTopicFilter(text: string, limits: TopicLimits): SubscriptionTarget | InvalidTopic {
   if (text.startsWith(SHARE)) return parseShared(text, limits);
-  if (text === '$share') return invalidFilter('a shared subscription names a group and a filter', 'MQTT-4.8.2-1');
+  if (text === '$share') return invalidFilter('a shared subscription needs a group and a filter', 'MQTT-4.8.2-1');
   if (text.startsWith(EXCLUSIVE)) {
     const filter = text.slice(EXCLUSIVE.length);
-    if (isPrefixed(filter)) return invalidFilter('prefixes of a filter do not nest', 'MQTT-4.8.2-2');
+    if (isPrefixed(filter)) return invalidFilter('filter prefixes cannot be nested', 'MQTT-4.8.2-2');
     return checkFilter(filter, limits) ?? { kind: 'exclusive', filter };
   }
   if (text.startsWith(REPLAY)) return parseReplay(text, limits);
@@ -58,11 +58,11 @@ function parseShared(text: string, limits: TopicLimits): SubscriptionTarget | In
   const group = text.slice(SHARE.length, end);
   if (group === '') return invalidFilter('the group of a shared subscription is empty', 'MQTT-4.8.2-1');
   if (group.includes('+') || group.includes('#')) {
-    return invalidFilter('the group of a shared subscription holds a wildcard', 'MQTT-4.8.2-2');
+    return invalidFilter('the group of a shared subscription contains a wildcard', 'MQTT-4.8.2-2');
   }
   const filter = text.slice(end + 1);
   // A nested prefix could bypass the access rules for the filter inside it.
-  if (isPrefixed(filter)) return invalidFilter('prefixes of a filter do not nest', 'MQTT-4.8.2-2');
+  if (isPrefixed(filter)) return invalidFilter('filter prefixes cannot be nested', 'MQTT-4.8.2-2');
   return checkFilter(filter, limits) ?? { kind: 'shared', group, filter };
 }
 
@@ -72,11 +72,11 @@ function parseReplay(text: string, limits: TopicLimits): SubscriptionTarget | In
   const start = end < 0 ? undefined : parseReplayStart(text.slice(REPLAY.length, end));
   if (start === undefined)
     return invalidFilter(
-      'a replay begins at `earliest`, `latest`, `offset-<n>`, milliseconds since 1970 or a UTC time such as 2026-11-24T18:00:00Z, and names a filter',
+      'a replay begins at `earliest`, `latest`, `offset-<n>`, milliseconds since 1970 or a UTC time such as 2026-11-24T18:00:00Z, and needs a filter',
       'limit',
     );
   const filter = text.slice(end + 1);
-  if (isPrefixed(filter)) return invalidFilter('prefixes of a filter do not nest', 'MQTT-4.8.2-2');
+  if (isPrefixed(filter)) return invalidFilter('filter prefixes cannot be nested', 'MQTT-4.8.2-2');
   return checkFilter(filter, limits) ?? { kind: 'replay', filter, start };
 }
 
@@ -112,7 +112,7 @@ export function checkTopicName(topicName: string, limits: TopicLimits): InvalidT
     const unit = topicName.charCodeAt(i);
     if (unit === SLASH) levels++;
     else if (unit === PLUS || unit === HASH) return invalidName('the topic name holds a wildcard', 'MQTT-4.7.0-1');
-    else if (unit === 0) return invalidName('the topic name holds U+0000', 'MQTT-4.7.3-2');
+    else if (unit === 0) return invalidName('the topic name contains U+0000', 'MQTT-4.7.3-2');
   }
   if (levels > limits.levelsMax) return invalidName(`the topic name has more than ${limits.levelsMax} levels`, 'limit');
   return undefined;

@@ -37,7 +37,7 @@ export function parseTopicTemplate(from: string, to: string, names: readonly str
     if (level.number > wildcards) return `\${${level.number}}: the filter has ${wildcards} wildcards`;
     const isRest = level.number === wildcards && from.endsWith('#');
     if (isRest && levels.length < texts.length)
-      return `\${${level.number}} stands for the rest of the topic: it can only be the last level`;
+      return `\${${level.number}} matches the rest of the topic: it can only be the last level`;
   }
   return { from, levels };
 }
@@ -48,9 +48,9 @@ function parseLevel(level: string, names: readonly string[]): TemplateLevel | st
   if (name !== undefined && /^[1-9]\d{0,4}$/.test(name)) return { kind: 'capture', number: Number(name) };
   if (name !== undefined) {
     const others = names.map((one) => `\${${one}}`).join(' or ');
-    return `${level} is no number of a wildcard${others === '' ? '' : `, nor ${others}`}`;
+    return `${level} is not a wildcard number${others === '' ? '' : `, nor ${others}`}`;
   }
-  if (level.includes('${')) return 'a placeholder fills a whole level';
+  if (level.includes('${')) return 'a placeholder must fill a whole level';
   // An empty level is valid although an empty name is not, so check `x` instead.
   return checkTopicName(level || 'x', LIMITS)?.why ?? { kind: 'text', text: level };
 }
@@ -81,7 +81,7 @@ export function fillTemplate(
   for (const level of levels) {
     if (level.kind === 'text') filled.push(level.text);
     else if (level.kind === 'capture') {
-      assert(level.number <= captured.length, 'a rule names wildcards of its own filter');
+      assert(level.number <= captured.length, 'a rule must refer to wildcards of its own filter');
       const value = captured[level.number - 1];
       if (value !== undefined) filled.push(value);
     } else {

@@ -29,12 +29,12 @@ export class Settlement {
 
   /** Adds a wait, which end() completes. */
   begin(publication: PendingPublish): void {
-    assert(publication.answer === undefined, 'what was answered waits for nothing more');
+    assert(publication.answer === undefined, 'an acknowledged publish must have no new waits');
     publication.waits++;
   }
 
   end(publication: PendingPublish): void {
-    assert(publication.waits > 0, 'each wait of a message ends once');
+    assert(publication.waits > 0, 'each wait must end only once');
     publication.waits--;
     if (publication.waits === 0) this.#acknowledge(publication);
   }
@@ -56,7 +56,10 @@ export class Settlement {
     this.#waits.ended(publication);
     if (failure !== undefined) publication.answer = reasonOfFailure(failure); // reported to the publisher
     publication.answer ??= ReasonCode.success; // all required writes succeeded
-    assert(failure === undefined || isFailure(publication.answer), 'a message that was not kept is not acknowledged');
+    assert(
+      failure === undefined || isFailure(publication.answer),
+      'a message that was not stored must not be acknowledged',
+    );
     const next = message.qos === 2 ? settleIncoming(publication) : 'answer';
     const mayBeResent = next === 'repeat' || (message.qos === 2 && publication.reached === 'some');
     // The message was already delivered on this broker.
@@ -66,7 +69,7 @@ export class Settlement {
     if (acks === undefined) return;
     if (packetId === 0) {
       acks.waitingQoS0--;
-      assert(acks.waitingQoS0 >= 0, 'a message is settled once');
+      assert(acks.waitingQoS0 >= 0, 'a message must be settled only once');
     } else if (next === 'repeat') acks.disconnect(publication.answer);
     else if (failure !== undefined) acks.fail(publication, publication.answer);
     else acks.release();

@@ -37,7 +37,7 @@ const WIDE = MANY;
 const BATCHED_FRAME_BYTES_MAX = 4096;
 /** Maximum number of receivers identified in the drop events of one QoS 0 message. The rest are only counted. */
 const DROPS_NAMED_MAX = 16;
-assert(BATCHED_FRAME_BYTES_MAX <= INLINE_PAYLOAD_BYTES_MAX, 'what is gathered for many lies whole in its frame');
+assert(BATCHED_FRAME_BYTES_MAX <= INLINE_PAYLOAD_BYTES_MAX, 'a batched frame must have an inline payload');
 
 const NO_GROUPS: SessionMatch['groups'] = [];
 
@@ -62,7 +62,7 @@ export class Audience implements CountedTopic {
   counted: CountedTopic['counted'];
 
   constructor(shard: number, kind: AudienceKind, peers: SubscribedPeers | undefined) {
-    assert(shard >= 0, 'a topic has a message shard');
+    assert(shard >= 0, 'a topic must have a message shard');
     this.shard = shard;
     this.kind = kind;
     this.peers = peers;
@@ -184,7 +184,7 @@ export class Dispatcher {
     match: SessionMatch,
     { at, came = 'in time' }: Arrival,
   ): void {
-    assert(path === 'direct' || at !== undefined, 'a message that is read in the log lies there');
+    assert(path === 'direct' || at !== undefined, 'a message read from the log must have a position');
     if (path === 'log' && at !== undefined) this.#offlineIndex.record(this.offsetListsFor(match), at);
     for (const receiver of match.receivers) {
       if (this.#pathOf(message, receiver, at) !== path) continue;
@@ -270,7 +270,7 @@ export class Dispatcher {
     for (const { version, batch, members } of batches) {
       const frame = plainFrame(message, version);
       this.#wide = message;
-      assert(frame.payload === undefined, 'what is gathered for many lies whole in its frame: nothing else is copied');
+      assert(frame.payload === undefined, 'a batched frame must contain its payload');
       batch.append(frame);
       this.#stats.onDelivered(message.payload.length, members);
     }
@@ -308,7 +308,7 @@ export class Dispatcher {
 
   #batchOf(members: readonly Outbox[], version: 4 | 5): WideBatches['batches'][number] {
     const [first] = members;
-    assert(first, 'a batch has members');
+    assert(first, 'a batch must have members');
     const onSkipped = (skipped: readonly Outbox[]) => this.#deferOrDrop(skipped, version);
     return { version, batch: new SharedBatch(first.turn, { members, onSkipped }), members: members.length };
   }
@@ -316,7 +316,7 @@ export class Dispatcher {
   /** Queues or drops the current message for the members that its batch skipped. */
   #deferOrDrop(members: readonly Outbox[], version: 4 | 5): void {
     const message = this.#wide;
-    assert(message, 'a batch skips members while a message is dispatched');
+    assert(message, 'a batch can skip members only during dispatch');
     const { topicName: topic } = message;
     const frame = plainFrame(message, version);
     let dropped = 0;

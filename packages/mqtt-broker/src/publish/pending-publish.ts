@@ -50,8 +50,8 @@ export class PendingPublish implements PendingAck {
     this.message = message;
     this.packetId = from.packetId ?? 0;
     this.qos = message.qos === 2 ? 2 : 1;
-    assert(this.packetId === 0 || message.qos > 0, 'a message of QoS 0 has no packet id');
-    assert(from.waiter === undefined || from.acks === undefined, 'a message is of a client or of this process');
+    assert(this.packetId === 0 || message.qos > 0, 'a QoS 0 message must have no packet id');
+    assert(from.waiter === undefined || from.acks === undefined, 'a message must be either from a client or local');
     this.session = from.session;
     this.acks = from.acks;
     this.waiter = from.waiter;

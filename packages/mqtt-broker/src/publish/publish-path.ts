@@ -143,7 +143,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     this.#failures = new CountingLog(clock, (code, fields) =>
       logger.error(
         { code, ...fields },
-        'messages could not be stored; publishers are told, and they are not delivered',
+        'messages could not be stored; publishers are notified, and the messages are not delivered',
       ),
     );
   }
@@ -217,7 +217,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
    */
   #publishFast(link: LinkToClient, { qos, packetId }: PublishPacket, { message, match, audience }: Matched): void {
     const { dispatcher } = this.#deps;
-    assert(!message.retain, 'what is retained is kept before it is answered');
+    assert(!message.retain, 'a retained message must take the slow path');
     let reason: ReasonCode = ReasonCode.success;
     if (!match.isEmpty || dispatcher.hasListeners()) dispatcher.dispatch(message, match);
     else reason = ReasonCode.noMatchingSubscribers;
@@ -374,7 +374,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   // Called by the appender when a message is stored.
 
   onStored(publication: PendingPublish, shard: number, offset: number, dispatch: 'now' | 'later'): void {
-    assert(publication.at === undefined, 'a message lies in one place');
+    assert(publication.at === undefined, 'a message must have only one position');
     const { message } = publication;
     const place = { shard, offset };
     publication.at = needsDeduplication(publication) ? { shard, offset, publishedAtMs: message.publishedAtMs } : place;
@@ -387,8 +387,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   onRepeated(publication: PendingPublish, shard: number, offset: number): void {
-    assert(publication.producerId !== undefined, 'only what counts once may have been there before');
-    assert(publication.at === undefined, 'a message lies in one place');
+    assert(publication.producerId !== undefined, 'only an idempotent append can be a duplicate');
+    assert(publication.at === undefined, 'a message must have only one position');
     publication.at = { shard, offset };
     // The broker that stored the message may have missed the append response, or failed before it delivered to the
     // sessions that do not read the log.
@@ -410,7 +410,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   onFailed(publication: PendingPublish, error: unknown): void {
-    assert(publication.at === undefined, 'what is stored does not fail afterwards');
+    assert(publication.at === undefined, 'a stored message must not fail');
     publication.failure = error; // takes precedence: it shows if the message may be stored
     if (publication.packetId !== 0 && publication.acks !== undefined)
       publication.acks.refusal ??= errorForLaterRecords(error);
@@ -473,7 +473,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const onSettled = (outcome: FrameOutcome) => {
       if (outcome === 'unheard') publication.reached = 'some';
       this.awaitingPeers--;
-      assert(this.awaitingPeers >= 0, 'others say once that they have a message');
+      assert(this.awaitingPeers >= 0, 'the confirmation count must not be negative');
       this.settlement.end(publication);
     };
     const producerId = publication.producerId ?? repeatableAs(publication);

@@ -34,7 +34,7 @@ export class RepeatedPublish {
 
   /** Handles a retransmission. `known` is the state left by the first transmission. */
   receive(link: LinkToClient, packet: PublishPacket, known: IncomingPacket): void {
-    assert(packet.qos === 2, 'only a packet of QoS 2 is known');
+    assert(packet.qos === 2, 'only a QoS 2 packet can be a retransmission');
     const isPutBack = this.#putBack(link, packet);
     if (known.kind === 'storing') {
       if (isPutBack !== undefined && known.ack instanceof PendingPublish)

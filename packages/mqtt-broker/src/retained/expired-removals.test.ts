@@ -88,7 +88,9 @@ it('After a failure of storage it is tried again a second later, with what expir
 it('So many topics wait at most, and a thousand go together', async () => {
   storage = 'away';
   for (let n = 0; !removals.isFull; n++) removals.record({ topicName: `${n}`, removedAtMs: 1 });
-  expect(() => removals.record({ topicName: 'one more', removedAtMs: 1 })).toThrow('so many removals wait');
+  expect(() => removals.record({ topicName: 'one more', removedAtMs: 1 })).toThrow(
+    'pending removals must stay bounded',
+  );
   await mirror(10);
   expect(attempts.map(({ length }) => length)).toEqual([1024]);
 });

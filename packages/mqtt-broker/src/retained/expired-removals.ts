@@ -47,7 +47,7 @@ export class ExpiredRemovals {
   }
 
   record({ topicName, removedAtMs }: ExpiredRemoval): void {
-    assert(!this.isFull, 'so many removals wait at most');
+    assert(!this.isFull, 'pending removals must stay bounded');
     this.#topics.set(topicName, removedAtMs);
   }
 

@@ -56,7 +56,7 @@ export class ExpirySweep {
   }
 
   #begin(): void {
-    assert(this.#state === 'resting', 'one pass is under way at a time');
+    assert(this.#state === 'resting', 'only one sweep can run at a time');
     this.#timer?.cancel();
     this.#state = 'under way';
     this.#isNeeded = false;

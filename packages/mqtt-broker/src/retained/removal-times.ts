@@ -29,7 +29,7 @@ export class RemovalTimes {
     this.#times.set(topicName, atMs);
     if (this.#times.size <= REMOVALS_KNOWN) return;
     deleteOldest(this.#times);
-    assert(this.#times.size === REMOVALS_KNOWN, 'so many removals are remembered');
+    assert(this.#times.size === REMOVALS_KNOWN, 'removal times must stay bounded');
   }
 }
 

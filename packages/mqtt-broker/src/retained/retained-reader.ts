@@ -30,7 +30,7 @@ const VISITS_PER_ITERATION = 8192;
 
 /** Nodes visited between two clock checks. */
 const VISITS_PER_CLOCK_CHECK = 512;
-assert(VISITS_PER_CLOCK_CHECK < VISITS_PER_ITERATION, 'a turn looks at the time before it has done its share');
+assert(VISITS_PER_CLOCK_CHECK < VISITS_PER_ITERATION, 'the clock must be checked within an iteration');
 
 /** Message bytes written to outboxes per event-loop iteration. One message may exceed the limit. */
 const BYTES_PER_ITERATION = 1024 * 1024;
@@ -85,7 +85,7 @@ export class RetainedReader {
   #turns: 'none' | 'coming' = 'none';
 
   constructor(deps: RetainedReaderDeps) {
-    assert(deps.options.retainedPageMessages > 0, 'a turn that may send nothing is followed by another one for ever');
+    assert(deps.options.retainedPageMessages > 0, 'the page size must be positive');
     this.#deps = deps;
   }
 
@@ -183,14 +183,14 @@ export class RetainedReader {
       };
       const { values, visits, state } = reading.match.next(limits);
       budget.visits -= visits;
-      assert(budget.visits >= 0, 'no page visits more topics than its turn has left');
+      assert(budget.visits >= 0, 'a page must stay within the visit budget');
       reading.page = values;
       reading.at = 0;
       reading.rest = state;
       reading.waited = 'no';
     }
     const outcome = this.#sendPage(session, reading, budget);
-    assert(reading.at <= reading.page.length, 'a page is read to its end');
+    assert(reading.at <= reading.page.length, 'the position must be within the page');
     if (reading.at < reading.page.length) reading.waited = 'yes';
     if (outcome === 'blocked') {
       reading.room = 'missing';

@@ -262,7 +262,7 @@ export class RetainedStore {
   recordRepeat({ topicName, publisherId }: Message): void {
     this.#repeats.set(topicName, publisherId);
     if (this.#repeats.size > REPEATS_KNOWN) deleteOldest(this.#repeats);
-    assert(this.#repeats.size <= REPEATS_KNOWN, 'so many repetitions are remembered');
+    assert(this.#repeats.size <= REPEATS_KNOWN, 'tracked retransmissions must stay bounded');
   }
 
   /** Returns whether the topic's last change came from a retransmitted packet of this client. */
@@ -308,7 +308,7 @@ export class RetainedStore {
     if (!this.#shown.has(topicName)) this.#mirror(topicName, undefined); // uncount the stored message
     this.#shown.add(topicName);
     this.#mirror(topicName, encodeStoredMessage(message));
-    assert(this.#shown.size <= this.#trie.size, 'what is shown is retained');
+    assert(this.#shown.size <= this.#trie.size, 'visible messages must be in the trie');
   }
 
   /**
@@ -344,7 +344,7 @@ export class RetainedStore {
     this.#removals.record(topicName, removedAtMs);
     this.#mirror(topicName, undefined);
     this.#shown.delete(topicName);
-    assert(this.#shown.size <= this.#trie.size, 'what is shown is retained');
+    assert(this.#shown.size <= this.#trie.size, 'visible messages must be in the trie');
     return { topicName, removedAtMs };
   }
 
@@ -478,7 +478,7 @@ export class RetainedStore {
 
   #countOut(topicName: string): void {
     const changes = this.#changes.get(topicName);
-    assert(changes, 'a change of a topic ends once');
+    assert(changes, 'a topic change must end only once');
     if (--changes.count === 0) this.#changes.delete(topicName);
   }
 
@@ -522,8 +522,8 @@ export class RetainedStore {
     const before = retained === undefined ? this.#trie.delete(topicName) : this.#trie.set(topicName, retained);
     if (this.#shown.has(topicName)) return; // exempt from the limits
     if (before !== undefined) this.#bytes -= sizeOf(topicName, before);
-    assert(this.#bytes >= 0, 'what is retained is counted while it is');
-    assert(this.#trie.size > 0 || this.#bytes === 0, 'where nothing is retained nothing is counted');
+    assert(this.#bytes >= 0, 'retained bytes must not be negative');
+    assert(this.#trie.size > 0 || this.#bytes === 0, 'an empty store must have no bytes');
     if (retained === undefined) return;
     this.#bytes += sizeOf(topicName, retained);
     if (Number.isFinite(this.expiryOf(new StoredMessage(retained)))) this.#sweep.expect();

@@ -85,7 +85,7 @@ export class RetainedTrie<Value> {
     if (previous === undefined) return undefined;
     node.value = undefined;
     for (const above of path) above.topics--;
-    assert(this.root.topics >= 0, 'a retained message goes once');
+    assert(this.root.topics >= 0, 'a retained message must be removed only once');
     for (let i = path.length - 1; i > 0; i--) {
       const child = itemAt(path, i);
       if (child.value !== undefined || child.hasChildren) break;
@@ -131,7 +131,7 @@ export class RetainedMatch<Value> {
   }
 
   next(limits: PageLimits): RetainedPage<Value> {
-    assert(limits.visitsMax > 0 && limits.valuesMax > 0, 'each page gets further, or its reader never ends');
+    assert(limits.visitsMax > 0 && limits.valuesMax > 0, 'each page must make progress');
     const values: Value[] = [];
     let visits = 0;
     for (let step = this.#steps.at(-1); step !== undefined; step = this.#steps.at(-1)) {
@@ -239,7 +239,7 @@ export class RetainedNode<Value> {
   }
 
   remove(level: string): void {
-    assert(this.child(level) !== undefined, 'what is taken out was there: it may be another level otherwise');
+    assert(this.child(level) !== undefined, 'the child to remove must exist');
     if (this.#many === undefined) this.#only = undefined;
     else if (this.#many.delete(level) && this.#many.size === 0) this.#many = undefined;
   }

@@ -42,7 +42,7 @@ export class FilterSubscribers<Session extends Subscriber> {
       this.#only = undefined;
       this.#many.set(subscription);
     }
-    assert(this.storedCount <= this.size, 'messages are kept for those who subscribe');
+    assert(this.storedCount <= this.size, 'the stored count must not exceed the size');
     return before === undefined ? 'added' : 'replaced';
   }
 
@@ -53,7 +53,7 @@ export class FilterSubscribers<Session extends Subscriber> {
     if (isStored(before)) this.storedCount--;
     this.#only = undefined;
     this.#many?.delete(session);
-    assert(this.storedCount >= 0 && this.storedCount <= this.size, 'messages are kept for those who subscribe');
+    assert(this.storedCount >= 0 && this.storedCount <= this.size, 'the stored count must not exceed the size');
     return true;
   }
 
@@ -105,11 +105,11 @@ class SubscriberLists<Session extends Subscriber> {
     const position = this.#indexes.get(session) ?? this.#subscriptions.length;
     this.#indexes.set(session, position);
     this.#put(position, subscription, undefined);
-    assert(this.#indexes.size === this.#subscriptions.length, 'a subscriber has one place in the lists');
+    assert(this.#indexes.size === this.#subscriptions.length, 'each subscriber must have one index');
   }
 
   #put(position: number, subscription: Subscription<Session>, receiver: Receiver<Session> | undefined): void {
-    assert(subscription.session.slot !== NO_SLOT, 'who subscribes has a seat, by which it is known to be here');
+    assert(subscription.session.slot !== NO_SLOT, 'a subscriber must have a presence slot');
     if (position === this.#slots.length) {
       const larger = new Uint32Array(position * 2);
       larger.set(this.#slots);
@@ -127,7 +127,7 @@ class SubscriberLists<Session extends Subscriber> {
     this.#indexes.delete(session);
     const last = this.#subscriptions.pop();
     const receiver = this.#receivers.pop();
-    assert(this.#indexes.size === this.#subscriptions.length, 'who goes leaves no place behind');
+    assert(this.#indexes.size === this.#subscriptions.length, 'a removed subscriber must leave no index');
     if (last === undefined || last.session === session) return;
     this.#indexes.set(last.session, position);
     this.#put(position, last, receiver);

@@ -38,13 +38,13 @@ export class MatchCache<Result extends { readonly weight: number }> {
     else if (this.#youngWeight + result.weight > this.#youngMax && this.#young.size > 0) this.#turnOver();
     this.#young.set(key, result);
     this.#youngWeight += result.weight;
-    assert(this.#youngWeight >= result.weight, 'what is kept is weighed');
+    assert(this.#youngWeight >= result.weight, 'a cached result must be included in the weight');
   }
 
   delete(key: string): void {
     const young = this.#young.get(key);
     if (young !== undefined) this.#youngWeight -= young.weight;
-    assert(this.#youngWeight >= 0, 'a result weighs as much when it goes as when it came');
+    assert(this.#youngWeight >= 0, 'the cache weight must not be negative');
     this.#young.delete(key);
     this.#old.delete(key);
   }

@@ -15,7 +15,7 @@ export class Presence {
 
   allocate(): number {
     const slot = this.#free.pop() ?? this.#taken++;
-    assert(!this.slots[slot], 'nobody is here on a seat that is free');
+    assert(!this.slots[slot], 'a free slot must not be marked as present');
     if (slot < this.slots.length) return slot;
     const larger = new Uint8Array(this.slots.length * 2);
     larger.set(this.slots);
@@ -24,14 +24,14 @@ export class Presence {
   }
 
   release(slot: number): void {
-    assert(slot >= 0 && this.#free.length < this.#taken, 'a seat is given back once');
-    assert(slot < this.#taken, 'a seat was taken before');
+    assert(slot >= 0 && this.#free.length < this.#taken, 'a slot must be released only once');
+    assert(slot < this.#taken, 'the slot must be allocated');
     this.slots[slot] = 0;
     this.#free.push(slot);
   }
 
   set(slot: number, isHere: boolean): void {
-    assert(slot >= 0 && slot < this.#taken, 'who is noted has a seat');
+    assert(slot >= 0 && slot < this.#taken, 'a present session must have a slot');
     this.slots[slot] = isHere ? 1 : 0;
     if (isHere) this.changes++;
   }

@@ -62,7 +62,7 @@ class MergedSubscriptions<Session> implements Receiver<Session> {
 }
 
 function mergeSession<Session>(receivers: readonly Receiver<Session>[]): Receiver<Session> {
-  assert(receivers.length > 1, 'what a session gets by one filter is not merged');
+  assert(receivers.length > 1, 'merging requires several receivers');
   const foreign = receivers.filter(({ toPublisher }) => toPublisher !== undefined);
   const all = merge(receivers);
   if (foreign.length === receivers.length) return new MergedSubscriptions(all, 'itself');
@@ -76,7 +76,7 @@ function merge<Session>(receivers: readonly Receiver<Session>[]): ReceiverGrant<
   let { qos, retainAsPublished } = first;
   const identifiers: number[] = []; // duplicates are allowed (§3.3.4)
   for (const receiver of receivers) {
-    assert(receiver.session === first.session, 'only what one session gets is merged');
+    assert(receiver.session === first.session, 'merged receivers must share a session');
     if (receiver.qos > qos) qos = receiver.qos;
     retainAsPublished ||= receiver.retainAsPublished;
     if (receiver.subscriptionIdentifiers !== undefined) identifiers.push(...receiver.subscriptionIdentifiers);

@@ -58,7 +58,7 @@ export class SharedGroup<Session extends ShareMember> {
 
   #pickWhere(message: ShareMessage, eligible: (session: Session) => boolean): SharedSubscription<Session> | undefined {
     const at = this.#strategy.pick(this.#members, { message, eligible });
-    assert(at < this.#members.length, 'a strategy picks a member');
+    assert(at < this.#members.length, 'the strategy must pick a member');
     return at < 0 ? undefined : this.#members[at];
   }
 

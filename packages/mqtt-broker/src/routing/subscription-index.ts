@@ -50,7 +50,7 @@ export class MatchResult<Session extends Subscriber, Member extends ShareMember 
     this.#presence = found.presence;
     this.weight = RESULT_WEIGHT + (topicName.length >> 6) + found.groups.length; // names under 64 characters add 0
     for (const { size } of found.subscribers) {
-      assert(size > 0, 'a filter that nobody has is not in the index');
+      assert(size > 0, 'an indexed filter must have a subscriber');
       this.weight += size;
     }
     this.stamp = stamp;
@@ -161,7 +161,7 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
     if (subscribers === undefined || !subscribers.delete(session)) return false;
     if (subscribers.size === 0) this.#plain.delete(filter);
     this.#subscriptions--;
-    assert(this.#subscriptions >= this.sharedSize, 'subscriptions are plain or shared');
+    assert(this.#subscriptions >= this.sharedSize, 'the plain subscription count must not be negative');
     this.#invalidate(filter);
     return true;
   }
@@ -199,7 +199,7 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
       const own = this.#groupsOf.get(session);
       if (own === undefined) this.#groupsOf.set(session, new Set([group]));
       else own.add(group);
-      assert(this.sharedSize <= this.#subscriptions, 'shared subscriptions are some of all');
+      assert(this.sharedSize <= this.#subscriptions, 'shared subscriptions must not exceed the total');
     }
     this.#invalidate(name.filter);
     return outcome;
@@ -232,13 +232,16 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
     const group = groups?.get(name.group);
     if (groups === undefined || group === undefined || !group.remove(member)) return false;
     const own = this.#groupsOf.get(member);
-    assert(own?.delete(group) === true, 'a member knows its groups');
+    assert(own?.delete(group) === true, 'a member must be indexed under its group');
     if (own.size === 0) this.#groupsOf.delete(member);
     if (group.members.length === 0) groups.delete(name.group);
     if (groups.size === 0) this.#shared.delete(name.filter);
     this.#subscriptions--;
     this.sharedSize--;
-    assert(this.sharedSize >= 0 && this.sharedSize <= this.#subscriptions, 'shared subscriptions are some of all');
+    assert(
+      this.sharedSize >= 0 && this.sharedSize <= this.#subscriptions,
+      'shared subscriptions must not exceed the total',
+    );
     this.#invalidate(name.filter);
     return true;
   }
@@ -261,7 +264,7 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
   }
 
   #find(topicName: string): MatchResult<Session, Member> {
-    assert(this.#foundShared.length === 0, 'one topic is matched at a time');
+    assert(this.#foundShared.length === 0, 'matching must not be reentrant');
     const subscribers = this.filtersOf(topicName);
     this.#shared.collect(topicName, this.#foundShared);
     const groups =
@@ -318,6 +321,6 @@ function bump(generations: Float64Array, at: number): void {
 
 /** Hashes the first `length` characters to a counter slot. A collision only causes extra invalidations. */
 function slot(text: string, length: number): number {
-  assert(length <= text.length, 'a level ends within its topic');
+  assert(length <= text.length, 'a level must end within its topic');
   return hash32(text, length) % GENERATIONS;
 }

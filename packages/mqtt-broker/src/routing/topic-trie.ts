@@ -67,7 +67,7 @@ export class TopicTrie<Value> {
     if (node.value === undefined) return false;
     node.value = undefined;
     this.#wildcards--;
-    assert(this.#wildcards >= 0, 'a filter is removed once');
+    assert(this.#wildcards >= 0, 'a filter must be removed only once');
     for (let step = path.pop(); step !== undefined && node?.isEmpty === true; step = path.pop()) {
       step.parent.remove(step.level);
       node = step.parent;
@@ -80,7 +80,7 @@ export class TopicTrie<Value> {
     const exact = this.#exact.get(topicName);
     if (exact !== undefined) found.push(exact);
     if (this.#wildcards === 0) return;
-    assert(this.#frontier.length === 0, 'one topic is matched at a time');
+    assert(this.#frontier.length === 0, 'matching must not be reentrant');
     this.#frontier.push(this.#root);
     const length = topicName.length;
     // A first-level wildcard does not match a `$` topic. [MQTT-4.7.2-1]
@@ -120,7 +120,7 @@ export class TopicTrie<Value> {
   /** Advances the frontier one level through literal and `+` children, and collects the values of `#` children. */
   #advance(level: string, wildcards: 'all' | 'literal', found: Value[]): void {
     const next = this.#next;
-    assert(next.length === 0, 'the nodes of the level before are gone');
+    assert(next.length === 0, 'the next frontier must be empty');
     for (const node of this.#frontier) {
       const literal = node.literal(level);
       if (literal !== undefined) next.push(literal);
@@ -181,7 +181,7 @@ class TrieNode<Value> {
   }
 
   remove(level: string): void {
-    assert(this.child(level) !== undefined, 'what is taken out was there: it may be another level otherwise');
+    assert(this.child(level) !== undefined, 'the child to remove must exist');
     if (level === SINGLE) this.single = undefined;
     else if (level === MULTI) this.multi = undefined;
     else if (this.#literals === undefined) this.#onlyChild = undefined;

@@ -79,7 +79,7 @@ export class BacklogScan {
         if (part !== undefined) await this.#scanShard(shard, part, isAwaited);
         else shard++;
       } catch (error) {
-        logger.warn({ error: errorMessage(error) }, 'the search for waiting messages failed; trying again');
+        logger.warn({ error: errorMessage(error) }, 'the backlog scan failed; retrying');
         this.#finish();
         await pause(clock, RETRY_MS, this.#ended.signal);
       }
@@ -91,7 +91,7 @@ export class BacklogScan {
   }
 
   async #scanShard(shard: number, { from, to }: OffsetRange, isAwaited: AbortSignal): Promise<void> {
-    assert(from < to, 'a part that is searched holds messages');
+    assert(from < to, 'a scanned range must not be empty');
     const found: Found = new Map();
     for (let at = from; at < to; ) {
       const page = await this.#deps.reader.read(shard, { from: at, maxRecords: PAGE_RECORDS, consumer: 'search' });

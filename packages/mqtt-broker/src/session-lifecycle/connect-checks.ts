@@ -27,5 +27,5 @@ export function checkSessionLimit(
 ): void {
   if (sessions < bound) return;
   reached.reached('sessions', { clientId, sessions, bound });
-  throw new MqttError('QUOTA_EXCEEDED', 'the broker keeps no more sessions');
+  throw new MqttError('QUOTA_EXCEEDED', 'the session limit is reached');
 }

@@ -53,7 +53,7 @@ export async function plausibleClocks(clock: Clock, deps: PlausibleClockDeps): P
   if (isSet(startMs, fromMs)) return { stored: clock, access: clock };
   logger.warn(
     { clock: new Date(startMs).toISOString(), goesOnFrom: new Date(fromMs).toISOString() },
-    'the clock of this machine is not set, or one that was ahead has dated what was stored last: time goes on from there until the clock says so, too. Sessions and messages expire by it: have NTP set it before the start',
+    'the system clock is not set, or the latest data was written with a clock that was ahead: time continues from the latest stored timestamp until the clock catches up. Session and message expiry depend on it: set the clock with NTP before startup',
   );
   const going = { clock, fromMs, sinceMs: clock.now() };
   return { stored: fallbackClock(going, isSet), access: fallbackClock(going, (ms) => ms >= SET_FROM_MS) };

@@ -93,11 +93,11 @@ export class MetaTimeout {
 
 /** `unknown` means that the write may still be applied. */
 function timeoutError(next: 'later' | 'unknown'): MetaError {
-  const why = 'The metadata does not answer, so that nothing can be written for the client.';
+  const why = 'The metadata does not respond, so the session cannot be stored.';
   return new MetaError('UNAVAILABLE', why, { next });
 }
 
 function tooMany(): MqttError {
-  const why = 'More clients have come than the metadata can write for: the client is let in when it comes again later.';
+  const why = 'Clients are connecting faster than the metadata can store their sessions: reconnect later.';
   return new MqttError('QUOTA_EXCEEDED', why, { reasonCode: ReasonCode.serverBusy });
 }

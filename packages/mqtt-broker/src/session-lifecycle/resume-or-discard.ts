@@ -27,7 +27,7 @@ function belongsToAnotherUser(
   const owner = session?.username;
   if (owner === undefined || owner === username) return false;
   const fields = { clientId: session?.clientId, owner, username };
-  refusals.say(fields, 'a session is not resumed: it belongs to another user; it ends');
+  refusals.say(fields, 'a session belongs to another user, so it is discarded instead of resumed');
   return true;
 }
 

@@ -53,7 +53,7 @@ export async function deleteRecord(session: Session, refusals: LimitedLog): Prom
     await session.writer.remove();
   } catch (error) {
     const fields = { clientId: session.clientId, error: errorMessage(error) };
-    refusals.say(fields, 'the end of a session could not be noted: trying again');
+    refusals.say(fields, 'the end of a session could not be recorded; retrying');
     // If fenced, a peer owns the session and SessionRegistry.fenced() releases it.
     if (isTransient(error) || isFenced(error)) return 'metadata';
   }

@@ -129,7 +129,7 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
   }
 
   get #delivery(): DurableDelivery {
-    assert(this.session.durable, 'who reads the log outlives its connection');
+    assert(this.session.durable, 'a log reader must be a persistent session');
     return this.session.durable;
   }
 

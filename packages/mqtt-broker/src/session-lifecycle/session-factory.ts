@@ -71,7 +71,7 @@ export class SessionFactory {
       stored === undefined ? this.#newWriter : (session: Session) => new RecordWriter(this.#deps, session, stored);
     const record = stored === undefined ? 'none' : 'kept';
     if (lifetime === 'transient') return new Session({ clientId, record, writer, lifetime, delivery: this.#transient });
-    assert(positions.length === this.#deps.shards.ids.length, 'who reads the log has a place in each message shard');
+    assert(positions.length === this.#deps.shards.ids.length, 'a log reader must have a cursor in each shard');
     const deliveries = [...(recovered?.outbound.values() ?? [])];
     const from = { positions, unread, deliveries, done: recovered?.done ?? [] };
     return new Session({

@@ -73,7 +73,7 @@ type HoldReason = Backlog | 'requests' | 'others';
 
 /** Limit on the pending SUBSCRIBE and UNSUBSCRIBE requests of one connection. */
 const REQUESTS_MAX = 64;
-assert(REQUESTS_MAX % 2 === 0, 'reading goes on when half of the requests have ended');
+assert(REQUESTS_MAX % 2 === 0, 'the request limit must be even');
 
 const PACKET_IDS = 65_535;
 
@@ -123,7 +123,7 @@ export class SessionLink implements LinkToSession, LinkToClient {
   start(): void {
     if (this.#state !== 'attached') return;
     this.#state = 'started';
-    assert(this.session.link === this, 'a connection that may send has the session');
+    assert(this.session.link === this, 'a sending connection must own the session');
     if (this.session.hasIncoming) this.session.incoming.connectionBegins();
     this.port.outbox.isKnownSlow = this.session.hasSlowLink;
     this.session.delivery.start(this);
@@ -213,7 +213,7 @@ export class SessionLink implements LinkToSession, LinkToClient {
     const incoming = this.session.incoming.get(packetId);
     if (incoming?.kind === 'storing') {
       // PUBREL before PUBREC is a protocol violation. [MQTT-4.3.3-4]
-      this.port.disconnect(ReasonCode.protocolError, 'PUBREL for a packet id that PUBREC has not answered');
+      this.port.disconnect(ReasonCode.protocolError, 'PUBREL for a packet id that has had no PUBREC');
     } else if (incoming === undefined) {
       // The PUBCOMP sent on an earlier connection may have been lost. Respond with success, because clients such as
       // mqtt.js report any other code as a failed publish.
@@ -255,7 +255,7 @@ export class SessionLink implements LinkToSession, LinkToClient {
   }
 
   onLeaving(): void {
-    assert(this.port.isLeaving, 'who gets nothing more has closed');
+    assert(this.port.isLeaving, 'the client must be disconnecting');
     if (this.#state !== 'started') return;
     this.session.delivery.leave();
     this.#deps.services.onLeaving(this.session);
@@ -266,7 +266,7 @@ export class SessionLink implements LinkToSession, LinkToClient {
   }
 
   retire(): void {
-    assert(this.#state !== 'retired', 'a connection leaves its session once');
+    assert(this.#state !== 'retired', 'a connection must be retired only once');
     if (this.#state === 'started') this.session.hasSlowLink = this.port.outbox.staysSlow;
     this.#state = 'retired';
     for (const reason of this.#holds ?? []) if (typeof reason !== 'string') reason.forget(this);
@@ -291,14 +291,14 @@ export class SessionLink implements LinkToSession, LinkToClient {
    * them.
    */
   #serve(request: Promise<void>): void {
-    assert(this.#requests < REQUESTS_MAX, 'a client is not read while as many of its requests wait as may');
+    assert(this.#requests < REQUESTS_MAX, 'reading must pause at the request limit');
     this.#requests++;
     if (this.#requests === REQUESTS_MAX) this.holdReading('requests');
     request
       .catch((error: unknown) => this.#fail(error))
       .finally(() => {
         this.#requests--;
-        assert(this.#requests >= 0, 'a request ends once');
+        assert(this.#requests >= 0, 'the request count must not be negative');
         if (this.#requests === REQUESTS_MAX / 2) this.releaseReading('requests');
       });
   }
@@ -329,14 +329,14 @@ export class SessionLink implements LinkToSession, LinkToClient {
     const { topicFilter } = request;
     if (this.#deps.rights.maySubscribe(this.port, withoutPrefix(topicFilter), request) === 'allow') return undefined;
     const { clientId } = this.session;
-    this.#deps.logger.warn({ clientId, topicFilter }, 'a subscription is not allowed any more: refused');
+    this.#deps.logger.warn({ clientId, topicFilter }, 'a subscription is no longer allowed: refused');
     return ReasonCode.notAuthorized;
   }
 
   #fail(error: unknown): void {
     this.#deps.logger.error(
       { clientId: this.session.clientId, error: errorMessage(error) },
-      'a packet could not be served',
+      'a packet could not be processed',
     );
     this.port.disconnect(ReasonCode.unspecifiedError);
   }
@@ -383,7 +383,7 @@ export class SessionLink implements LinkToSession, LinkToClient {
           ? acks.length < PACKET_IDS
           : incoming.size < this.#deps.options.receiveMaximum;
     if (isWithin || port.tolerates('receive_maximum')) return true; // still bounded by the packet ids
-    port.disconnect(ReasonCode.receiveMaximumExceeded, 'more packets are unacknowledged than was allowed');
+    port.disconnect(ReasonCode.receiveMaximumExceeded, 'more packets are unacknowledged than allowed');
     return false;
   }
 

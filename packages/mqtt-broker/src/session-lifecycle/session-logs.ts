@@ -94,7 +94,7 @@ export class SessionLogs {
 
   /** Deletes the session log of a stopped broker. Errors: StorageError. */
   async remove(epoch: number): Promise<void> {
-    assert(epoch !== BEFORE, 'the log of one broker at a time stays');
+    assert(epoch !== BEFORE, 'the standalone session log must not be removed');
     const { storage } = this.#deps;
     const name = this.#nameOf(epoch);
     for (const id of await storage.listShards(name))

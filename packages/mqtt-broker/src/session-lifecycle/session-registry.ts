@@ -187,7 +187,7 @@ export class SessionRegistry implements LinkOwner {
 
   /** Registers a session from another broker. Requires the client lock, and that the client has no local session. */
   receive(session: Session, record: SessionRecord): void {
-    assert(!this.#sessions.has(session.clientId), 'a client has one session');
+    assert(!this.#sessions.has(session.clientId), 'a client must have only one session');
     // The stored record may lack the last epochs of a stopped broker (see isSame()). This broker's session log may also
     // contain higher epochs, from an adoption that a peer won.
     const epoch = Math.max(record.epoch + 1, this.#epochs.next());
@@ -261,7 +261,7 @@ export class SessionRegistry implements LinkOwner {
 
   /** Releases a session that a peer owns. */
   release(session: Session, others: MigrationKnowledge = 'may not know'): void {
-    assert(session.link === undefined, 'a session that goes elsewhere has no connection here');
+    assert(session.link === undefined, 'a migrating session must be disconnected');
     this.#offlineWrites.withdraw(session);
     session.expiryTimer?.cancel();
     session.expiresAtMs = undefined;
@@ -385,22 +385,22 @@ export class SessionRegistry implements LinkOwner {
     if (session.born === 0) session.born = this.#epochs.next();
     session.epoch = Math.max(session.epoch + 1, session.born);
     session.holder ??= holderFor(this.#others.epoch, session.epoch);
-    assert(Number.isSafeInteger(session.epoch), 'an epoch rises with every connection');
+    assert(Number.isSafeInteger(session.epoch), 'the epoch must be a safe integer');
     this.#wills.replace(session, will && { will, username: port.username, epoch: session.epoch });
     this.#add(session);
   }
 
   #connect(session: Session, { port, connect, ticket }: AttachRequest): LinkToSession {
-    assert(session.state === 'open', 'a session that has ended gets no connection');
-    assert(this.#sessions.get(session.clientId) === session, 'who is connected is found by the client id');
-    assert(session.link === undefined, 'a client id has one live connection');
+    assert(session.state === 'open', 'an ended session must not be connected');
+    assert(this.#sessions.get(session.clientId) === session, 'a connected session must be registered');
+    assert(session.link === undefined, 'a client id must have only one connection');
     const link = new SessionLink(session, { port, profile: wireProfile(connect) }, this.#linkDeps);
     session.link = link;
     session.ticket = ticket.number;
     session.connectMs = Math.floor(ticket.sinceMs);
     this.online++;
     this.onlineMost = Math.max(this.onlineMost, this.online);
-    assert(this.online <= this.size, 'who is connected has a session');
+    assert(this.online <= this.size, 'online sessions must not exceed the total');
     this.#services.recheck.recheck(session);
     return link;
   }
@@ -414,20 +414,20 @@ export class SessionRegistry implements LinkOwner {
 
   #add(session: Session): void {
     if (this.#sessions.get(session.clientId) === session) return;
-    assert(session.state === 'open', 'a session that has ended does not begin again');
-    assert(!this.#sessions.has(session.clientId), 'a client has one session');
+    assert(session.state === 'open', 'an ended session must not restart');
+    assert(!this.#sessions.has(session.clientId), 'a client must have only one session');
     this.#sessions.set(session.clientId, session);
     if (session.lifetime === 'durable') this.durable++;
-    assert(this.durable <= this.size, 'sessions that may outlive their connection are among all');
+    assert(this.durable <= this.size, 'persistent sessions must not exceed the total');
   }
 
   #remove(session: Session): void {
-    assert(this.#sessions.get(session.clientId) === session, 'an old session does not take away a newer one');
+    assert(this.#sessions.get(session.clientId) === session, 'an old session must not remove a newer one');
     this.#sessions.delete(session.clientId);
     this.#arriving.delete(session);
     this.#epochs.recordEpoch(session.epoch);
     if (session.lifetime === 'durable') this.durable--;
-    assert(this.durable >= 0, 'a session ends once');
+    assert(this.durable >= 0, 'a session must end only once');
   }
 
   /**
@@ -478,14 +478,14 @@ export class SessionRegistry implements LinkOwner {
   /** Detaches a connection from its session. If the session continues, the caller must write its record. */
   async #leave(link: LinkToClient, reason: DetachReason): Promise<void> {
     const { session } = link;
-    assert(session.link === link, 'a connection leaves its session once');
+    assert(session.link === link, 'a connection must be retired only once');
     // The client never learned of this session, and would mistake a later Session Present for its previous session.
     const isUntold = !link.isStarted && session.epoch === session.born;
     if (isUntold || (!link.isStarted && link.port.version !== 5)) this.#wills.discard(session); // MQTT3 §3.1.2.5
     link.retire();
     session.link = undefined;
     this.online--;
-    assert(this.online >= 0, 'who leaves was here');
+    assert(this.online >= 0, 'the online count must not be negative');
     session.delivery.detach();
     if (reason.kind === 'disconnect') {
       session.expirySeconds = reason.sessionExpirySeconds ?? session.expirySeconds;
@@ -502,8 +502,8 @@ export class SessionRegistry implements LinkOwner {
 
   /** Schedules the will and the session expiry. `offlineMs` have already elapsed. */
   async #goOffline(session: Session, offlineMs: number): Promise<void> {
-    assert(session.link === undefined, 'who is connected is not away');
-    assert(session.state === 'open', 'who is away has a session that goes on');
+    assert(session.link === undefined, 'an offline session must have no connection');
+    assert(session.state === 'open', 'an offline session must be open');
     if (this.#arriving.has(session)) return; // a peer may own it: see SessionMoves.giveBack()
     const leftMs = remainingMs(session, offlineMs);
     if (session.lifetime === 'transient' || leftMs <= 0) {
@@ -531,7 +531,7 @@ export class SessionRegistry implements LinkOwner {
   /** Ends an expired session. It is erased after its will is published and its record is deleted. */
   async #end(session: Session, link: LinkToClient | undefined): Promise<void> {
     if (session.state === 'ended') return;
-    assert(session.link === undefined, 'a session is over when nobody is connected to it');
+    assert(session.link === undefined, 'an expired session must have no connection');
     session.expiryTimer?.cancel();
     // [MQTT-3.1.2-8]
     const will = session.will && (await this.#wills.publish(session, () => this.#onWillDone(session)));
@@ -577,7 +577,7 @@ export class SessionRegistry implements LinkOwner {
 
   async #erase(session: Session, link: LinkToClient | undefined): Promise<void> {
     if (session.state === 'ended') return;
-    assert(session.link === undefined, 'a session ends after its connection');
+    assert(session.link === undefined, 'a session must end after its connection');
     session.expiryTimer?.cancel();
     session.state = 'ended';
     this.#remove(session);

@@ -185,14 +185,14 @@ export class SessionServices {
 
   /** Prefetches permissions before a client resumes its session. Returns undefined if there is nothing to wait for. */
   beforeReturn(session: Session, port: SessionPort): Promise<void> | undefined {
-    assert(session.link === undefined, 'rights are asked for before the client is here');
+    assert(session.link === undefined, 'the precheck must run before the client attaches');
     return this.recheck.precheck(session, port);
   }
 
   /** Called once CONNACK is queued, so that the session may send. */
   onStarted(session: Session): void {
     const { index, pendingRetained: pendingRetained, retainedOnSubscribe } = this.deps.messages;
-    assert(session.link !== undefined, 'who is noted as here has a connection');
+    assert(session.link !== undefined, 'an online session must have a connection');
     index.recordLink(session); // no packet may precede CONNACK [MQTT-3.2.0-1]
     void retainedOnSubscribe.send(session, pendingRetained.started(session));
     this.groups.connected(session);
@@ -207,7 +207,7 @@ export class SessionServices {
 
   /** Called when a session outlives its connection. Commits its cursors. */
   async onDetached(session: Session, link: LinkToClient): Promise<void> {
-    assert(session.link === undefined, 'who is noted as away has none');
+    assert(session.link === undefined, 'an offline session must have no connection');
     const { index, changed, replays, cursors } = this.deps.messages;
     index.recordLink(session);
     this.#recordUnanswered(link);
@@ -226,7 +226,7 @@ export class SessionServices {
    * wait for.
    */
   onEnded(session: Session, link: LinkToClient | undefined): Promise<void> | undefined {
-    assert(session.state === 'ended', 'nothing is removed of a session that goes on');
+    assert(session.state === 'ended', 'only an ended session can be removed');
     if (link !== undefined) this.#recordUnanswered(link);
     this.forwarded.onDisconnected(session);
     if (session.subscriptionCount > 0 || session.hasRecord || session.durable !== undefined)
@@ -248,7 +248,7 @@ export class SessionServices {
 
   /** Removes a session that a peer owns from all local indexes. Its stored state remains. */
   onReleased(session: Session, others: MigrationKnowledge): void {
-    assert(session.state === 'ended', 'a session that another broker has is over here');
+    assert(session.state === 'ended', 'a released session must have ended locally');
     const { retainedReader, cursors } = this.deps.messages;
     session.writer.close();
     this.subscriptions.release(session, others);

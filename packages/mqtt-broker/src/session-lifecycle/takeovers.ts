@@ -44,7 +44,7 @@ export class Takeovers {
    */
   lastPackets(link: LinkToClient): Promise<DetachReason | undefined> | undefined {
     if (link.port.isBehind !== true) return undefined;
-    assert(!this.#served.has(link), 'one connection at a time takes a client id over');
+    assert(!this.#served.has(link), 'only one takeover can run per connection');
     return new Promise((resolve) => {
       const settle = (reason: DetachReason | undefined) => {
         timer.cancel();
@@ -67,7 +67,7 @@ export class Takeovers {
     const addresses = { address, before: addressOf(port.peer) };
     this.#log.say({ clientId, username, ...addresses }, 'a client id was taken over by a new connection');
     const client = { client: clientId, user: username, address };
-    this.#reached.events.add('taken over', { ...client, reason: `before it came from ${addresses.before}` });
+    this.#reached.events.add('taken over', { ...client, reason: `previously connected from ${addresses.before}` });
     return { kind: 'lost', cause: 'the session was taken over' };
   }
 }

@@ -44,7 +44,7 @@ export class UnreleasedPackets {
   release(session: Session, packetId: number, then: () => void): void {
     const { incoming, lifetime } = session;
     const packet = incoming.get(packetId);
-    assert(packet !== undefined && packet.kind !== 'storing', 'a packet is released when PUBREC has answered it');
+    assert(packet !== undefined && packet.kind !== 'storing', 'PUBREL requires an earlier PUBREC');
     const at = positionOf(packet) ?? releasedAt(packet);
     // A packet without a position was never stored, so recovery cannot find it.
     if (at === undefined || lifetime === 'transient') {

@@ -65,7 +65,10 @@ const COMMIT_CONCURRENCY = 64;
  */
 const PAUSE_MS_MIN = 250;
 const PAUSE_MS_PER_OFFSET = 4;
-assert(PAUSE_MS_MIN < SESSION_OPTIONS.cursorCommitIntervalMs.standard, 'few cursors are committed sooner than many');
+assert(
+  PAUSE_MS_MIN < SESSION_OPTIONS.cursorCommitIntervalMs.standard,
+  'the minimum pause must be below the commit interval',
+);
 /** Startup scans a million messages in a few seconds, once for all sessions (backlog-scan.ts). */
 const COMMIT_LAG_MIN = 1_000_000;
 /** Limit on the lagging cursors committed per trim round. More would cost seconds of CPU per minute. */
@@ -124,7 +127,7 @@ export class CursorCommitter {
   }
 
   start(owners: CursorOwners): void {
-    assert(this.#state === 'new', 'cursors are committed from one start on');
+    assert(this.#state === 'new', 'the committer must start only once');
     this.#owners = owners;
     this.#state = 'open';
     this.#armInterval();
@@ -135,7 +138,7 @@ export class CursorCommitter {
   /** Marks a cursor as moved. Called for every ack, so it must be cheap. */
   moved(owner: CursorOwner, shard: number): void {
     if (owner.cursorState !== 'kept') return;
-    assert(shard < this.#trimmedTo.length, 'a cursor moves in a message shard');
+    assert(shard < this.#trimmedTo.length, 'a cursor must be in a message shard');
     const shards = this.#moved.get(owner);
     if (shards === undefined) this.#moved.set(owner, new Set([shard]));
     else shards.add(shard);
@@ -173,7 +176,7 @@ export class CursorCommitter {
 
   async #findAll(consumers: readonly StoredConsumer[]) {
     const found = await this.#deps.storage.committedOffsetsOf(consumers.map(({ consumer }) => consumer));
-    assert(found.length === consumers.length, 'storage says of each consumer how far it has come');
+    assert(found.length === consumers.length, 'storage must return offsets for each consumer');
     return consumers.map((one, i) => {
       const offsets = found[i] ?? [];
       const places = this.#cursorsOf(one, offsets);
@@ -212,7 +215,7 @@ export class CursorCommitter {
 
   /** Sets the owner's committed cursors to those read from storage. */
   restored(owner: CursorOwner, cursors: readonly number[]): void {
-    assert(cursors.length === this.#trimmedTo.length, 'a place names an offset of each message shard');
+    assert(cursors.length === this.#trimmedTo.length, 'a commit must have a cursor for each shard');
     owner.committedAt = cursors;
     owner.committed(cursors);
   }
@@ -239,7 +242,7 @@ export class CursorCommitter {
   }
 
   #begin(owner: CursorOwner, moved: Iterable<number>): Promise<void> {
-    assert(!this.#writing.has(owner), 'a place is written by one at a time');
+    assert(!this.#writing.has(owner), 'an owner can have only one commit in flight');
     const writing = this.#write(owner, moved).finally(() => this.#writing.delete(owner));
     this.#writing.set(owner, writing);
     return writing;
@@ -250,7 +253,7 @@ export class CursorCommitter {
     if (owner.cursorState !== 'kept') return;
     const { storage, shards, options, logger } = this.#deps;
     const now = owner.cursors();
-    assert(now.length === shards.ids.length, 'a place names an offset of each message shard');
+    assert(now.length === shards.ids.length, 'a commit must have a cursor for each shard');
     const before = owner.committedAt; // write only changed offsets
     const changed = [...moved].filter((n) => before?.[n] !== now[n]);
     if (changed.length === 0) {
@@ -272,7 +275,7 @@ export class CursorCommitter {
       this.#written += options.cursorCommitIntervalMs; // back off: storage is unavailable
       for (const n of changed) this.moved(owner, n);
       const { consumer } = owner;
-      logger.warn({ consumer, error: errorMessage(error) }, 'a cursor could not be committed; trying again');
+      logger.warn({ consumer, error: errorMessage(error) }, 'a cursor could not be committed; retrying');
     }
   }
 
@@ -291,14 +294,14 @@ export class CursorCommitter {
 
   /** Suspends commits for an owner that is being handed to a peer. */
   suspend(owner: CursorOwner): void {
-    assert(owner.cursorState !== 'forgotten', 'what has ended here goes nowhere');
+    assert(owner.cursorState !== 'forgotten', 'a forgotten owner must not migrate');
     owner.cursorState = 'lent';
     this.#moved.delete(owner);
   }
 
   /** Resumes commits after a failed handover. */
   resume(owner: CursorOwner): void {
-    assert(owner.cursorState === 'lent', 'what comes back was given');
+    assert(owner.cursorState === 'lent', 'only a suspended owner can be resumed');
     owner.cursorState = 'kept';
     for (const shard of this.#deps.shards.ids.keys()) this.moved(owner, shard);
   }
@@ -335,7 +338,7 @@ export class CursorCommitter {
   #pause(): void {
     if (this.#state !== 'open') return;
     const { cursorCommitIntervalMs } = this.#deps.options;
-    assert(this.#pace === 'busy', 'who rests has worked: there is one round at a time');
+    assert(this.#pace === 'busy', 'a pause must follow a commit round');
     const pauseMs = Math.min(Math.max(this.#written * PAUSE_MS_PER_OFFSET, PAUSE_MS_MIN), cursorCommitIntervalMs);
     this.#pauseTimer = this.#deps.clock.setTimer(pauseMs, () => {
       this.#pace = 'quiet';
@@ -375,14 +378,14 @@ export class CursorCommitter {
     lowWatermarks.beginTrim();
     // Read first, so that an owner created meanwhile starts above these offsets.
     const lowest = this.#owners.settledEnds().map((end, shard) => Math.min(end, endOf(shard)));
-    assert(lowest.length === shards.ids.length, 'every message shard has an end below which all is settled');
+    assert(lowest.length === shards.ids.length, 'each shard must have a settled end offset');
     const lagging: CursorOwner[] = [...this.#owners.groups()]; // few, and each reads the log itself after a restart
     await this.#lower(lowest, { owners: lagging, onLag: () => {} });
     const onLag = (owner: CursorOwner) => lagging.length < LAGGING_COMMITS_MAX && lagging.push(owner);
     await this.#lower(lowest, { owners: this.#owners.sessions(), onLag });
     await this.#inBatches(lagging, (owner) => this.commitAllShards(owner));
     const failed = (error: unknown, shard?: ShardId) =>
-      logger.warn({ shard, error: errorMessage(error) }, 'messages that everybody has stay for now: trying again');
+      logger.warn({ shard, error: errorMessage(error) }, 'consumed messages could not be trimmed; retrying');
     let unneeded: readonly number[];
     try {
       unneeded = await this.#owners.beforeTrim(lowest);
@@ -394,7 +397,7 @@ export class CursorCommitter {
     for (const [n, id] of shards.ids.entries()) {
       const before = unneeded[n] as Offset | undefined; // all were offsets
       if (before === undefined || !shards.trimmed.has(n)) continue;
-      assert(before <= at(lowest, n), 'nothing is trimmed that somebody here needs');
+      assert(before <= at(lowest, n), 'trimming must not remove needed messages');
       await storage.trim(id, before).then(
         () => {
           this.#trimmedTo[n] = Math.max(before, this.#trimmedTo[n] ?? 0);

@@ -75,7 +75,7 @@ class DelayedWrites<Session> {
   }
 
   add(session: Session): void {
-    assert(this.#timer !== 'closed', 'who leaves while the broker ends is written at once');
+    assert(this.#timer !== 'closed', 'writes must not be deferred after close');
     this.#due.delete(session); // move to the end
     this.#due.set(session, Math.ceil(this.#clock.now() + this.#delayMs)); // an integer needs no heap allocation
     this.#timer ??= this.#clock.setTimer(this.#delayMs, () => void this.#writeDue());

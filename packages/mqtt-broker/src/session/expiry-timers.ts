@@ -115,6 +115,6 @@ export function warnIfClockIsBehind(
   if (newestMs <= nowMs + CLOCK_BACK_MS_MAX) return;
   logger.warn(
     { clock: new Date(nowMs).toISOString(), newest: new Date(newestMs).toISOString() },
-    'the clock of this machine is behind that of the newest session: sessions and messages may expire late, or early when it is set. Have NTP set it',
+    'the system clock is behind the newest session timestamp: sessions and messages may expire late, or early once it is corrected. Set it with NTP',
   );
 }

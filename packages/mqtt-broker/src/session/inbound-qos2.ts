@@ -60,7 +60,7 @@ export class IncomingPackets {
   }
 
   set(packetId: number, packet: IncomingPacket): void {
-    assert(packetId !== 0, 'a packet of QoS 2 has a packet id');
+    assert(packetId !== 0, 'a QoS 2 packet must have a packet id');
     this.#packets ??= new Map();
     this.#packets.set(packetId, packet);
   }
@@ -94,7 +94,7 @@ export class IncomingPackets {
     this.#inherited?.delete(packetId);
     this.#contents?.delete(packetId);
     if (this.#contents?.size === 0) this.#contents = undefined; // most sessions have nothing in flight
-    assert(this.ofThisConnection >= 0, 'what an earlier connection has left is among all');
+    assert(this.ofThisConnection >= 0, 'inherited packets must not exceed the total');
     return packet;
   }
 

@@ -7,16 +7,16 @@ export function wholeNumber(value: unknown, name: string, highest = Number.MAX_S
 }
 
 export function text(value: unknown, name: string): string {
-  if (typeof value !== 'string') throw new TypeError(`${name} is no text`);
+  if (typeof value !== 'string') throw new TypeError(`${name} is not a string`);
   return value;
 }
 
 export function list(value: unknown, name: string): readonly unknown[] {
-  if (!Array.isArray(value)) throw new TypeError(`${name} is no list`);
+  if (!Array.isArray(value)) throw new TypeError(`${name} is not a list`);
   return value;
 }
 
 export function object(value: unknown, name: string): Readonly<Record<string, unknown>> {
-  if (typeof value !== 'object' || value === null) throw new TypeError(`${name} is no object`);
+  if (typeof value !== 'object' || value === null) throw new TypeError(`${name} is not an object`);
   return value as Readonly<Record<string, unknown>>; // an object has string keys
 }

@@ -39,7 +39,7 @@ class QueuedOffsets extends FilterOffsets {
 export function queuedOffsetsOf(subscribers: FilterSubscribers<Session>): FilterOffsets | undefined {
   if (subscribers.storedCount === 0) return undefined;
   subscribers.attachment ??= new QueuedOffsets(subscribers);
-  assert(subscribers.attachment instanceof FilterOffsets, 'nobody else attaches anything to those who have a filter');
+  assert(subscribers.attachment instanceof FilterOffsets, 'the attachment must be a FilterOffsets');
   return subscribers.attachment;
 }
 

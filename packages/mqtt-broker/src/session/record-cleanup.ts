@@ -47,7 +47,7 @@ export class RecordCleanup {
     if (this.#pending.size >= PENDING_MAX) {
       this.#abandoned.say(
         { bound: PENDING_MAX },
-        'the metadata takes no changes: records of sessions that ended stay, and the next start publishes their wills',
+        'the metadata rejects writes: records of ended sessions remain, and the next startup publishes their wills',
       );
       return;
     }

@@ -251,7 +251,7 @@ export class RecordWriter {
 
   #retryLater(delayMs: number): void {
     if (this.#retry === 'closed') return;
-    assert(this.#retry === undefined, 'a record that could not be written has one attempt ahead');
+    assert(this.#retry === undefined, 'a failed write must have only one retry scheduled');
     this.#retry = this.#deps.clock.setTimer(delayMs, () => {
       this.#retry = undefined;
       // The first failure was already reported.
@@ -279,7 +279,7 @@ export class RecordWriter {
   }
 
   async #attempt(revision: number, change: (revision: number) => Promise<number>, attempts: number): Promise<number> {
-    assert(attempts > 0, 'the last attempt says what became of the record');
+    assert(attempts > 0, 'the last attempt must decide the outcome');
     try {
       return await change(revision);
     } catch (error) {

@@ -76,10 +76,10 @@ const SNAPSHOT = 5;
 const STATE = 6;
 
 for (const kind of ['sent', 'received', 'completed', 'released'] as const)
-  assert(STEP_KINDS[STEP_CODES[kind]] === kind, 'a step is read as what it was written as', kind);
+  assert(STEP_KINDS[STEP_CODES[kind]] === kind, 'step codes must round-trip', kind);
 /** Encodes a step. Hand-optimized, because every QoS 2 message of a persistent session writes three steps. */
 export function encodeStep({ kind, epoch, packetId, at, clientId }: SessionStep): Buffer {
-  assert(packetId !== 0, 'a step of a handshake has a packet id');
+  assert(packetId !== 0, 'a handshake step must have a packet id');
   const clientIdBytes = Buffer.byteLength(clientId);
   const bytes = Buffer.allocUnsafe(STEP_HEAD_BYTES + clientIdBytes);
   bytes[0] = STEP_CODES[kind];
@@ -128,7 +128,7 @@ export function decodeSessionLogEntry(bytes: Buffer): SessionLogEntry {
     const at = { shard: reader.u16(), offset: reader.u64() };
     return { kind: step, epoch, packetId, at, clientId: reader.string() };
   } catch (cause) {
-    if (cause instanceof UnexpectedEnd) throw corrupt('it ends too early');
+    if (cause instanceof UnexpectedEnd) throw corrupt('it is truncated');
     if (cause instanceof RangeError) throw corrupt(cause.message);
     throw cause;
   }
@@ -160,5 +160,5 @@ function decodeState(reader: ByteReader): SessionState {
 }
 
 function corrupt(why: string): MqttError {
-  return new MqttError('CORRUPT_SESSION_RECORD', `the bytes are no entry of the session log: ${why}`);
+  return new MqttError('CORRUPT_SESSION_RECORD', `the bytes are not a session log entry: ${why}`);
 }

@@ -64,7 +64,7 @@ const PAGE = { maxRecords: 4096, maxBytes: 4 * 1024 * 1024 } as const;
 
 /** Errors: StorageError. */
 export async function recoverSessionLog(id: ShardId, deps: RecoveryDeps): Promise<RecoveredLog> {
-  assert(deps.messageShards.length === deps.ends.length, 'each message shard has an end');
+  assert(deps.messageShards.length === deps.ends.length, 'each message shard must have an end offset');
   const recovery = new Recovery(deps);
   await recovery.readLog(id);
   recovery.dropLost();

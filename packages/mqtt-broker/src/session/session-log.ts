@@ -93,9 +93,9 @@ export class SessionLog {
 
   /** Appends a step and calls `outcome.then` once it is stored. If the write fails, the client is disconnected. */
   appendStep(session: Session, step: Omit<SessionStep, 'clientId' | 'epoch'>, outcome?: StepOutcome): void {
-    assert(session.lifetime === 'durable', 'the session log is of sessions that outlive their connections');
+    assert(session.lifetime === 'durable', 'only persistent sessions use the session log');
     const { clientId, epoch } = session;
-    assert(epoch >= session.born, 'a step of a lower epoch would be taken for one of an ended session');
+    assert(epoch >= session.born, 'a step must not predate its session');
     const { kind, packetId, at } = step;
     const payload = encodeStep({ kind, packetId, at, clientId, epoch });
     this.#log.enqueue(0, { payload }, { session, outcome });
@@ -137,7 +137,7 @@ export class SessionLog {
     try {
       await this.snapshot(now, states());
     } catch (error) {
-      this.#deps.logger.warn({ error: errorMessage(error) }, 'a snapshot of the session log failed; trying again');
+      this.#deps.logger.warn({ error: errorMessage(error) }, 'a snapshot of the session log failed; retrying');
     } finally {
       this.#snapshot = 'idle';
     }
@@ -155,14 +155,14 @@ export class SessionLog {
 
   /** Errors: StorageError. */
   async snapshot({ ends, delayedEnd }: LogEnds, states: Iterable<SessionState>): Promise<void> {
-    assert(ends.length > 0, 'a snapshot says from where on messages are to be read');
+    assert(ends.length > 0, 'a snapshot must have message end offsets');
     const records = [{ payload: encodeSnapshotStart({ kind: 'snapshot', ends, delayedEnd }) }];
     for (const state of states) {
       if (records.length > STATES_MAX) {
         this.#pausedUntilMs = this.#deps.clock.now() + OVERSIZE_BACKOFF_MS;
         this.#deps.logger.warn(
           { sessionsMax: STATES_MAX },
-          'too many sessions are in a QoS 2 handshake for a snapshot of the session log: it grows until they are fewer',
+          'too many sessions are in a QoS 2 handshake to snapshot the session log: it grows until their number drops',
         );
         return;
       }
@@ -170,7 +170,7 @@ export class SessionLog {
     }
     this.#log.flush(0); // pending steps are in the states, so they must precede the snapshot
     const { firstOffset } = await this.#deps.storage.append(this.#id, records, RECLAIM);
-    assert(firstOffset >= this.#snapshotAt, 'a snapshot takes the place of the one before');
+    assert(firstOffset >= this.#snapshotAt, 'a snapshot must follow the previous one');
     this.#snapshotAt = firstOffset;
     this.#snapshotEnds = sum(ends);
     await this.#deps.storage.trim(this.#id, firstOffset); // the snapshot supersedes earlier entries
@@ -182,7 +182,7 @@ export class SessionLog {
       { error: errorMessage(error), clientId: session?.clientId },
       'the session log could not be written',
     );
-    session?.link?.port.disconnect(ReasonCode.implementationSpecificError, 'the session could not be kept');
+    session?.link?.port.disconnect(ReasonCode.implementationSpecificError, 'the session could not be stored');
   }
 }
 

@@ -174,9 +174,13 @@ export function decodeSessionRecord(clientId: string, bytes: Buffer): WrittenRec
     };
     return { record, subscriptions };
   } catch (cause) {
-    throw new MqttError('CORRUPT_SESSION_RECORD', `the session of client "${clientId}" cannot be read from meta`, {
-      cause,
-    });
+    throw new MqttError(
+      'CORRUPT_SESSION_RECORD',
+      `the session of client "${clientId}" cannot be read from the metadata`,
+      {
+        cause,
+      },
+    );
   }
 }
 

@@ -382,11 +382,11 @@ export class SessionStore {
   async write(clientId: string, changes: SessionChanges, revision: number): Promise<number> {
     const key = this.#prefix + clientId;
     if (Buffer.byteLength(key) > KEY_BYTES_MAX) {
-      const why = `a client whose session outlives its connection has a client id of at most ${KEY_BYTES_MAX - this.#prefix.length} bytes`;
+      const why = `the client id of a persistent session must have at most ${KEY_BYTES_MAX - this.#prefix.length} bytes`;
       throw new MqttError('CLIENT_IDENTIFIER_NOT_VALID', why);
     }
     const { born, record, subscriptions } = changes;
-    assert(record !== undefined || revision !== NO_REVISION, 'a start removes subscriptions that have no session');
+    assert(record !== undefined || revision !== NO_REVISION, 'orphaned subscriptions are removed only at startup');
     const operations = Array.from(subscriptions, ([number, subscription]): Operation => {
       const own = this.#subscriptionKey(clientId, number);
       return subscription === undefined
@@ -394,7 +394,7 @@ export class SessionStore {
         : { put: { key: own, value: encodeSubscription(born, subscription) } };
     });
     if (record !== undefined) operations.push({ put: { key, value: encodeSessionRecord(record) } });
-    assert(operations.length > 0, 'a write changes something: it learns nothing of another owner otherwise');
+    assert(operations.length > 0, 'an empty write cannot detect another owner');
     let written = revision;
     for (const [i, then] of inChunks(operations).entries()) {
       const isWanted = i === 0 ? changes.isWanted : undefined; // a started write is always completed
@@ -419,7 +419,7 @@ export class SessionStore {
   }
 
   #subscriptionKey(clientId: string, number: number): string {
-    assert(number >= 0, 'subscriptions are counted from 0');
+    assert(number >= 0, 'a subscription number must not be negative');
     return `${this.#subscriptionsPrefix}${clientId}/${number.toString(RADIX)}`;
   }
 
@@ -434,13 +434,13 @@ export class SessionStore {
   }
 
   #limit(call: InFlightCall): void {
-    assert(call.limit === undefined, 'a call to the metadata has one limit');
+    assert(call.limit === undefined, 'a metadata call must have only one timeout');
     call.limit = this.#expedited?.clock.setTimer(RESPONSE_MS, () => this.#abandon());
   }
 
   #abandon(): void {
     if (this.#state === 'given up') return;
-    assert(this.#expedited !== undefined, 'only a broker that ends gives up');
+    assert(this.#expedited !== undefined, 'calls are abandoned only during shutdown');
     this.#state = 'given up';
     this.#expedited.onUnresponsive();
     const error = abandoned();
@@ -487,8 +487,8 @@ export class SessionStore {
       throw error;
     } finally {
       const next = this.#waiting.shift();
-      assert(this.#inFlight > 0, 'a call ends once');
-      assert(next === undefined || this.#inFlight === IN_FLIGHT_MAX, 'a call waits only while there is no room');
+      assert(this.#inFlight > 0, 'a call must end only once');
+      assert(next === undefined || this.#inFlight === IN_FLIGHT_MAX, 'calls are queued only at the in-flight limit');
       if (next === undefined) this.#inFlight--;
       else next.begin(); // pass the slot on
     }
@@ -589,7 +589,7 @@ function inChunks(operations: readonly Operation[]): Operation[][] {
   return parts;
 }
 
-const abandoned = () => new MetaError('UNAVAILABLE', 'The broker ends, and the metadata does not answer.');
+const abandoned = () => new MetaError('UNAVAILABLE', 'The broker is stopping, and the metadata does not respond.');
 
 /** The metadata client retries internally, and returns these errors only after its timeout. */
 function isUnavailable(error: unknown): boolean {

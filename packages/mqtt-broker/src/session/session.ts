@@ -167,7 +167,7 @@ export class Session implements GroupMember {
 
   get writer(): RecordWriter {
     this.#writer ??= this.#makeWriter?.(this);
-    assert(this.#writer, 'a session has a writer or makes one');
+    assert(this.#writer, 'a session must have a writer');
     return this.#writer;
   }
 
@@ -182,12 +182,15 @@ export class Session implements GroupMember {
     try {
       await (changed === 'record' ? this.writer.save() : this.writer.saveSubscriptions());
     } catch (error) {
-      log.error({ clientId: this.clientId, error: errorMessage(error) }, 'a session could not be noted in meta');
+      log.error(
+        { clientId: this.clientId, error: errorMessage(error) },
+        'a session could not be stored in the metadata',
+      );
     }
   }
 
   onFenced(): void {
-    this.link?.port.disconnect(ReasonCode.sessionTakenOver, 'another broker has the session now');
+    this.link?.port.disconnect(ReasonCode.sessionTakenOver, 'another broker owns the session now');
   }
 
   /** The subscriptions by topic filter, as sent by the client. */
@@ -243,7 +246,7 @@ export class Session implements GroupMember {
     if (this.#subscriptions instanceof Map) this.#subscriptions.delete(topicFilter);
     else this.#subscriptions = undefined;
     this.subscriptionsAtQoS0 -= countAtQoS0(held.record);
-    assert(this.subscriptionsAtQoS0 >= 0, 'a subscription is dropped after it was held');
+    assert(this.subscriptionsAtQoS0 >= 0, 'the QoS 0 subscription count must not be negative');
     this.#freeNumbers?.push(held.record.number);
     this.#markUnsaved(held.record.number, undefined);
     this.#grants = undefined;
@@ -328,8 +331,8 @@ export class Session implements GroupMember {
   record(): Required<SessionRecord> {
     const { username, born, beginnings, epoch, expirySeconds, offlineSinceMs, will, lateWills, holder } = this;
     const isUntold = this.ticket === 0 ? this.isUntold : undefined;
-    assert(epoch >= born, 'the newest connection of a session is not older than the session');
-    assert(holder === undefined || holder.since <= epoch, 'a broker has a session since one of its connections');
+    assert(epoch >= born, 'the epoch must not predate the session');
+    assert(holder === undefined || holder.since <= epoch, 'ownership must not start after the current epoch');
     return { username, born, beginnings, epoch, expirySeconds, offlineSinceMs, will, lateWills, holder, isUntold };
   }
 
@@ -364,7 +367,7 @@ export class Session implements GroupMember {
     const found = this.#findGrant(message, at, index);
     if (this.#grants === undefined || this.#grants.size >= GRANT_CACHE_SIZE) this.#grants = new Map();
     this.#grants.set(topicName, found);
-    assert(this.#grants.size <= GRANT_CACHE_SIZE, 'so many topics are remembered of a session');
+    assert(this.#grants.size <= GRANT_CACHE_SIZE, 'the grant cache must stay bounded');
     return found;
   }
 

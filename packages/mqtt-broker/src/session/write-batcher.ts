@@ -24,8 +24,11 @@ import { closedBecause } from '../transport/connection-closed-error.js';
 export const OPERATIONS_MAX = 127;
 /** A third of the metadata service's request limit. A larger write is sent alone. */
 export const OPERATION_BYTES_MAX = 512 * 1024;
-assert(OPERATIONS_MAX < DEFAULT_REQUEST_LIMITS.operationsMax, 'the metadata takes the condition of the broker, too');
-assert(3 * OPERATION_BYTES_MAX <= DEFAULT_REQUEST_LIMITS.requestBytesMax, 'keys and conditions have room beside it');
+assert(OPERATIONS_MAX < DEFAULT_REQUEST_LIMITS.operationsMax, 'a transaction must have space for the broker fence');
+assert(
+  3 * OPERATION_BYTES_MAX <= DEFAULT_REQUEST_LIMITS.requestBytesMax,
+  'a request must have space for keys and conditions',
+);
 /** Limit on in-flight transactions. Further writes are batched meanwhile. */
 const IN_FLIGHT_MAX = 1;
 
@@ -79,8 +82,8 @@ export class WriteBatcher {
   }
 
   write(write: SessionWrite): Promise<Outcome> {
-    assert(write.then.length <= OPERATIONS_MAX, 'a write of one session fits a transaction');
-    assert(write.then.length > 0, 'a write changes something');
+    assert(write.then.length <= OPERATIONS_MAX, 'a session write must fit in a transaction');
+    assert(write.then.length > 0, 'a write must not be empty');
     return new Promise((resolve, reject) => {
       this.#waiting.push({ sinceMs: this.#clock.now(), bytes: bytesOf(write.then), resolve, reject, ...write });
       if (this.#state === 'gathering' || this.#inFlight >= IN_FLIGHT_MAX) return;
@@ -100,7 +103,7 @@ export class WriteBatcher {
       this.#inFlightSinceMs = at(group, 0).sinceMs;
       void this.#run(group).finally(() => {
         this.#inFlight--;
-        assert(this.#inFlight >= 0, 'a transaction ends once');
+        assert(this.#inFlight >= 0, 'a transaction must end only once');
         this.#send();
       });
     }
@@ -126,7 +129,7 @@ export class WriteBatcher {
       clientIds.add(next.clientId);
       group.push(next);
     }
-    assert(group.length === clientIds.size, 'a transaction has one write of a session: both conditions would hold');
+    assert(group.length === clientIds.size, 'a transaction must have only one write per session');
     return group;
   }
 
@@ -148,7 +151,7 @@ export class WriteBatcher {
   }
 
   async #runEach(group: readonly Waiting[]): Promise<void> {
-    assert(group.length > 1, 'who was tried alone has an answer');
+    assert(group.length > 1, 'only a batch of several writes can be split');
     await Promise.all(group.map((one) => this.#run([one])));
   }
 
@@ -158,7 +161,7 @@ export class WriteBatcher {
   }
 }
 
-const unsent = () => closedBecause('the client has gone, and nothing was written for it');
+const unsent = () => closedBecause('the client disconnected before its session was written');
 
 /** Returns whether the error means that the write was dropped because it was no longer needed. */
 export function isUnsent(error: unknown): boolean {

@@ -80,7 +80,7 @@ export class ForwardedMessages {
   onCapacity(session: Session): void {
     if (this.#waiting.size === 0) return;
     const waiting = this.#waiting.get(session);
-    assert(waiting === undefined || waiting.length > 0, 'who waits for room has messages to take');
+    assert(waiting === undefined || waiting.length > 0, 'a waiting member must have queued messages');
     for (let next = waiting?.[0]; next !== undefined; next = waiting?.[0]) {
       if (this.#deliver(session, next) === 'refused') return;
       waiting?.shift();

@@ -177,7 +177,7 @@ export class GroupCoordinator {
     await this.#readHandover();
     const groups = [...new Set(Array.from(this.#own.values(), ({ membership }) => index.groupOf(membership)))];
     for (const [done, group] of groups.entries()) {
-      assert(group !== undefined, 'the index has the group of every member');
+      assert(group !== undefined, 'each member’s group must be in the index');
       onProgress?.(`reading the cursors of share groups, ${done} of ${groups.length} so far`);
       if (!shares.needsCursor(group)) continue;
       const backlog = shares.backlogOf(group);
@@ -249,7 +249,7 @@ export class GroupCoordinator {
     else if (type === FrameType.counted) this.#onCounted(decodeMembership(content));
     else if (type === FrameType.member) this.#onUpdate(decodeGroupUpdate(content), from);
     else {
-      assert(type === FrameType.returned, 'five frames are about share groups', type);
+      assert(type === FrameType.returned, 'unexpected share group frame type', type);
       const { number, outcome } = decodeOutcome(content);
       const member = this.#remote.get(from.epoch)?.onOutcome(number, outcome);
       if (member !== undefined) this.#deps.shares.onCapacity(member);
@@ -301,7 +301,7 @@ export class GroupCoordinator {
         }
         await pause(clock, RETRY_MS, signal);
       } catch (error) {
-        logger.debug({ error: errorMessage(error) }, 'the messages of share groups cannot be handed out yet');
+        logger.debug({ error: errorMessage(error) }, 'share group messages cannot be dispatched yet');
         await pause(clock, RETRY_MS, signal);
       }
     if (signal.aborted) return;
@@ -325,7 +325,7 @@ export class GroupCoordinator {
     this.#uncounted++;
     await this.#resolveCursor(name, age);
     this.#uncounted--;
-    assert(this.#uncounted >= 0, 'a member is counted once');
+    assert(this.#uncounted >= 0, 'a member must be counted only once');
   }
 
   /** Determines the group's cursor and stores it. A failed write is retried. */
@@ -374,7 +374,7 @@ export class GroupCoordinator {
         onTaken();
         return;
       } catch (error) {
-        logger.warn({ ...name, error: errorMessage(error) }, 'a share group cannot go on yet: trying again');
+        logger.warn({ ...name, error: errorMessage(error) }, 'a share group cannot be resumed yet; retrying');
         await pause(clock, RETRY_MS, signal);
       }
   }
@@ -391,7 +391,7 @@ export class GroupCoordinator {
         await persisted.add(backlog.name);
         await cursors.commitAllShards(backlog);
       } catch (error) {
-        logger.debug({ ...backlog.name, error: errorMessage(error) }, 'a share group cannot be noted yet');
+        logger.debug({ ...backlog.name, error: errorMessage(error) }, 'a share group cannot be stored yet');
       }
       if (cursors.committedOf(backlog) !== undefined || backlog.cursorState === 'forgotten' || signal.aborted) return;
       if (!shares.needsCursor(backlog.group)) return;
@@ -440,7 +440,7 @@ export class GroupCoordinator {
       .catch((error: unknown) => {
         this.#emptied.set(consumer, name);
         const fields = { ...name, error: errorMessage(error) };
-        logger.warn(fields, 'the place of a share group could not be deleted: trying again');
+        logger.warn(fields, 'the cursor of a share group could not be deleted; retrying');
       })
       .finally(() => this.#taking.delete(consumer));
     this.#taking.set(consumer, deleting);
@@ -464,7 +464,7 @@ export class GroupCoordinator {
       member.groups.set(keyOf(update), { group, filter });
       const subscription = { session: member, qos, retainAsPublished, subscriptionIdentifier };
       if (index.addShared({ group, filter }, subscription) === 'added') this.foreign++;
-      assert(this.foreign <= index.sharedSize, 'members elsewhere are some of all');
+      assert(this.foreign <= index.sharedSize, 'remote members must not exceed the total');
       void this.#ensureCursor(update, age).then(() => {
         if (shares.isCoordinator === 'elsewhere') return;
         if (this.#ended.signal.aborted && !this.#hasCursor(update)) return; // left to the next coordinator
@@ -488,7 +488,7 @@ export class GroupCoordinator {
     const member = members.get(clientId);
     if (member === undefined || !this.#deps.index.removeShared({ group, filter }, member)) return;
     this.foreign--;
-    assert(this.foreign >= 0, 'a member leaves a group once');
+    assert(this.foreign >= 0, 'a member must leave a group only once');
     member.groups.delete(keyOf(membership));
     members.forget(member);
     this.#forgetIfEmpty(membership);

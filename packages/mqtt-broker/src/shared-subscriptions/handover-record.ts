@@ -65,7 +65,7 @@ export class HandoverRecord {
       await this.#meta.put(this.#key, Buffer.from(`{${groups.join()}}`));
     } catch (error) {
       const fields = { error: errorMessage(error) };
-      this.#logger.warn(fields, 'messages of share groups may come again: it could not be noted who has had them');
+      this.#logger.warn(fields, 'share group messages may be redelivered: the delivered offsets could not be stored');
     }
   }
 }

@@ -39,7 +39,7 @@ it('says of members and lent messages what it was told', () => {
   for (const one of news) expect(decodeGroupUpdate(encodeGroupUpdate(one))).toEqual(one);
   expect(decodeMembership(encodeMembership(MEMBER))).toEqual(MEMBER);
   expect(decodeOutcome(encodeOutcome(0xffff_ffff, 'declined'))).toEqual({ number: 0xffff_ffff, outcome: 'declined' });
-  expect(() => decodeOutcome(Buffer.from([0, 0, 0, 1, 9]))).toThrow('not understood here');
+  expect(() => decodeOutcome(Buffer.from([0, 0, 0, 1, 9]))).toThrow('unknown outcome');
 });
 
 it('lends a client no more than it takes, and has back what its broker does not confirm', () => {

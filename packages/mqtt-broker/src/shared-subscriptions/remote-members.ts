@@ -65,12 +65,12 @@ export class RemoteMembers {
   /** Removes the member if it no longer belongs to any group. */
   forget(member: RemoteMember): void {
     const { clientId, groups } = member;
-    assert(this.#members.get(clientId) === member, 'an older member does not take away a newer one');
+    assert(this.#members.get(clientId) === member, 'an old member must not remove a newer one');
     if (groups.size === 0) this.#members.delete(clientId);
   }
 
   forward(member: RemoteMember, assignment: Assignment): void {
-    assert(this.state !== 'ended', 'nothing is lent to a broker that has ended');
+    assert(this.state !== 'ended', 'messages must not be forwarded to a stopped broker');
     const { message, terms, at } = assignment;
     const { clientId } = member;
     if (lowerQoS(message.qos, terms.qos) === 0) {
@@ -82,11 +82,11 @@ export class RemoteMembers {
     // When the number wraps around, the oldest loan has long ended.
     this.#lastNumber = this.#lastNumber === NUMBER_MAX ? 1 : this.#lastNumber + 1;
     const number = this.#lastNumber;
-    assert(!this.#forwardings.has(number), 'a number is free when it is given');
+    assert(!this.#forwardings.has(number), 'a forwarding number must be unique');
     this.#forwardings.set(number, { member, assignment });
     member.heldBytes += message.heldBytes;
     member.inflightCount++;
-    assert(member.inflightCount <= member.room, 'no more is lent to a client than it takes at one time');
+    assert(member.inflightCount <= member.room, 'forwarding must stay within the client’s window');
     this.#peer.send(FrameType.lent, encodeForwarded(message, { number, clientId, terms, at }));
   }
 
@@ -108,14 +108,14 @@ export class RemoteMembers {
     const forwardings = [...this.#forwardings.values()];
     this.#forwardings.clear();
     for (const forwarding of forwardings) this.#end(forwarding, 'returned');
-    assert(this.#forwardings.size === 0, 'what comes back is lent to others');
+    assert(this.#forwardings.size === 0, 'all forwarded messages must be returned');
   }
 
   #end({ member, assignment }: Forwarding, how: 'settled' | 'returned'): void {
     member.heldBytes -= assignment.message.heldBytes;
-    assert(member.heldBytes >= 0, 'bytes that come back were lent');
+    assert(member.heldBytes >= 0, 'forwarded bytes must not be negative');
     member.inflightCount--;
-    assert(member.inflightCount >= 0, 'what was lent comes back once');
+    assert(member.inflightCount >= 0, 'a forwarded message must end only once');
     if (how === 'settled') assignment.owner.settled(assignment.at);
     else assignment.owner.returned(assignment);
   }
@@ -160,7 +160,7 @@ export class RemoteMember implements GroupMember {
   decline(topicName: string): void {
     if (this.#declined === undefined || this.#declined.size >= DECLINED_MAX) this.#declined = new Set();
     this.#declined.add(topicName);
-    assert(this.#declined.size <= DECLINED_MAX, 'so many topics are remembered of a client');
+    assert(this.#declined.size <= DECLINED_MAX, 'declined topics must stay bounded');
   }
 
   /** Called when the client connects or disconnects. Clears the cached authorization failures. */

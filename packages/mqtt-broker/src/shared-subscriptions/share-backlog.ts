@@ -101,7 +101,7 @@ export class ShareBacklog implements CursorOwner {
    */
   becomeDurable(positions: readonly number[], ahead = NONE_DELIVERED): void {
     const { log, offlineIndex } = this.#deps;
-    assert(this.#positions === undefined, 'a group that has its place goes on from there');
+    assert(this.#positions === undefined, 'the group must not have a cursor yet');
     this.#positions = new LogPositions(positions, { ...log, places: offlineIndex.of(() => [this.places]) });
     this.#since = positions;
     this.cursorState = 'kept';
@@ -130,7 +130,7 @@ export class ShareBacklog implements CursorOwner {
   }
 
   becomeTransient(): void {
-    assert(this.#positions !== undefined, 'a group gives up the place that it has');
+    assert(this.#positions !== undefined, 'the group must have a cursor');
     this.#positions = undefined;
   }
 
@@ -153,7 +153,7 @@ export class ShareBacklog implements CursorOwner {
   }
 
   markUnread(at: StoredAt): void {
-    assert(this.#positions !== undefined, 'what is put off lies in the log');
+    assert(this.#positions !== undefined, 'unread messages require a durable group');
     this.#positions.markUnread(at);
   }
 

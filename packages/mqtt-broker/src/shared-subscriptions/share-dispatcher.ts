@@ -273,7 +273,7 @@ export class ShareDispatcher {
         return 'refused';
       }
       if (next.at !== undefined) this.#deps.cursors.moved(backlog, next.at.shard);
-      assert(returned.shift() === next, 'what was handed out is the first that was given back');
+      assert(returned.shift() === next, 'returned messages must be dispatched in order');
     }
     return 'taken';
   }

@@ -181,7 +181,7 @@ export class ReplaySubscriptions {
     if (replay.session.lifetime !== 'durable' || replay.state !== 'open') return;
     await cursors.commitAllShards(replay);
     if (replay.state === 'open' && cursors.committedOf(replay) === undefined)
-      throw new StorageError('UNAVAILABLE', 'the place of a replay could not be stored');
+      throw new StorageError('UNAVAILABLE', 'the replay cursor could not be stored');
   }
 
   /** Starts delivery. Called once SUBACK is in the outbox. */
@@ -237,7 +237,7 @@ export class ReplaySubscriptions {
     this.#drop(replay);
     if (session.lifetime === 'transient') return;
     this.#deps.cursors.forget(replay).catch((error: unknown) => {
-      this.#deps.logger.warn({ topicFilter, error: errorMessage(error) }, 'the place of a replay could not be deleted');
+      this.#deps.logger.warn({ topicFilter, error: errorMessage(error) }, 'the replay cursor could not be deleted');
     });
   }
 
@@ -293,7 +293,7 @@ export class ReplaySubscriptions {
     replay.cursorState = 'kept';
     replay.committedAt = undefined; // the stored cursor may belong to another replay
     const ofSession = this.#bySession.get(session) ?? new Map<string, Replay>();
-    assert(!ofSession.has(record.topicFilter), 'a subscription has one replay: another would get each message again');
+    assert(!ofSession.has(record.topicFilter), 'a subscription must have only one replay');
     this.#bySession.set(session, ofSession.set(record.topicFilter, replay));
     this.#byShard.set(shard, (this.#byShard.get(shard) ?? new Set()).add(replay));
     this.#size++;
@@ -302,7 +302,7 @@ export class ReplaySubscriptions {
 
   #drop(replay: Replay): void {
     const { session, shard, record } = replay;
-    assert(replay.state === 'open', 'a replay ends once');
+    assert(replay.state === 'open', 'a replay must end only once');
     replay.state = 'ended';
     replay.reader?.cancelRetry();
     replay.cursorState = 'forgotten'; // a restarted replay reuses the stored cursor
@@ -311,7 +311,7 @@ export class ReplaySubscriptions {
     const ofShard = this.#byShard.get(shard);
     if (ofShard?.delete(replay) && ofShard.size === 0) this.#byShard.delete(shard);
     this.#size--;
-    assert(this.#size >= 0, 'each replay is counted');
+    assert(this.#size >= 0, 'the replay count must not be negative');
     if (replay.until !== undefined) this.#onRangesChanged(session);
   }
 
@@ -342,7 +342,7 @@ export class ReplaySubscriptions {
   async #findPosition(replay: Replay, start: ReplayStart, how: 'anew' | 'resume'): Promise<void> {
     const position = await this.#startOf(replay, start, how);
     if (replay.state === 'ended') return;
-    assert(Number.isSafeInteger(position) && position >= 0, 'a place is an offset', position);
+    assert(Number.isSafeInteger(position) && position >= 0, 'a position must be a valid offset', position);
     replay.position = position;
     replay.findPosition = undefined;
     if (replay.until === undefined) return;

@@ -101,8 +101,8 @@ export class Replay implements AssignmentOwner, CursorOwner {
    * packet id. [MQTT-4.4.0-1]
    */
   assignment(message: OutgoingMessage, offset: number): Assignment {
-    assert(!this.#unacknowledged.has(offset), 'a message is handed out once');
-    assert(offset >= (this.position ?? 0), 'a replay hands out nothing that lies behind it');
+    assert(!this.#unacknowledged.has(offset), 'a message must be dispatched only once');
+    assert(offset >= (this.position ?? 0), 'an offset must not precede the position');
     this.#unacknowledged.add(offset);
     return { owner: this, message, terms: this.terms, at: { shard: this.shard, offset }, onDetach: 'keep' };
   }
@@ -113,7 +113,7 @@ export class Replay implements AssignmentOwner, CursorOwner {
   }
 
   moveTo(position: number): void {
-    assert(position >= (this.position ?? 0), 'a replay never goes back');
+    assert(position >= (this.position ?? 0), 'the position must not decrease');
     this.position = position;
     this.#onProgress(this);
   }

@@ -81,7 +81,7 @@ export class StreamConsumers {
     const { storage, clock, reader, streams, ids, endOf, knownEndOf } = this.#deps;
     const target = parseTopicFilter(topicFilter, LIMITS);
     if (target.kind !== 'plain')
-      throw new MqttError('TOPIC_FILTER_INVALID', `${JSON.stringify(topicFilter)} is no plain topic filter`);
+      throw new MqttError('TOPIC_FILTER_INVALID', `${JSON.stringify(topicFilter)} is not a plain topic filter`);
     const { shard } = streams.coveringOrThrow(topicFilter);
     signal?.throwIfAborted();
     const id = at(ids, shard);
@@ -102,7 +102,7 @@ export class StreamConsumers {
         yield { topicName, payload, qos, retain, properties, publisherId, publishedAtMs, position: offset };
         signal?.throwIfAborted();
       }
-      assert(page.next >= position, 'a shard is read forwards');
+      assert(page.next >= position, 'the read position must not decrease');
       position = Math.min(page.next, end);
     }
   }
@@ -122,7 +122,7 @@ export class StreamConsumers {
   }
 
   #more(shard: number, signal: AbortSignal | undefined): Promise<void> {
-    assert(this.#state === 'open', 'who waits for more after the end waits for ever');
+    assert(this.#state === 'open', 'a closed consumer must not wait');
     return new Promise((resolve) => {
       const waiting = this.#waiting.get(shard) ?? new Set();
       this.#waiting.set(shard, waiting);

@@ -19,7 +19,7 @@ import { TopicTrie } from '../routing/topic-trie.js';
 import type { Session } from '../session/session.js';
 import type { Subscriptions } from './subscriptions.js';
 
-const WITHDRAWN = 'its subscription has ended, because it has lost the right';
+const WITHDRAWN = 'its subscription has ended because its permission was revoked';
 /** Subscriptions of one session that are checked between two clock reads. */
 const STEP_SUBSCRIPTIONS = 256;
 /**

@@ -92,7 +92,7 @@ interface Activated {
 
 /** Subscriptions that each session may have regardless of the node-wide limit. */
 const OWN_SUBSCRIPTIONS = 1000;
-assert(OWN_SUBSCRIPTIONS < SESSION_OPTIONS.subscriptionsMax.standard, 'a session may have more than its own');
+assert(OWN_SUBSCRIPTIONS < SESSION_OPTIONS.subscriptionsMax.standard, 'the session limit must be higher');
 
 const LATEST = { kind: 'latest' } as const;
 
@@ -116,7 +116,7 @@ export class Subscriptions {
     refusals: readonly (ReasonCode | undefined)[] | undefined,
   ): Promise<void> {
     const { session } = link;
-    assert(session.link === link, 'who subscribes has the session');
+    assert(session.link === link, 'the subscriber must own the session');
     if (packet.subscriptions.some((asked) => this.#isLocalShare(asked))) {
       link.port.disconnect(ReasonCode.protocolError, 'No Local is set on a shared subscription'); // [MQTT-3.8.3-4]
       return;
@@ -163,7 +163,7 @@ export class Subscriptions {
         codes.push(outcome.record.qos);
       }
     }
-    assert(codes.length === subscriptions.length, 'each filter has its reason code [MQTT-3.8.4-6]');
+    assert(codes.length === subscriptions.length, 'each filter needs a reason code [MQTT-3.8.4-6]');
     return { codes, granted, reasonString };
   }
 
@@ -181,7 +181,7 @@ export class Subscriptions {
 
   async unsubscribe(link: LinkToClient, packet: UnsubscribePacket): Promise<void> {
     const { session } = link;
-    assert(session.link === link, 'who unsubscribes has the session');
+    assert(session.link === link, 'the unsubscriber must own the session');
     const reasonCodes: ReasonCode[] = packet.topicFilters.map((topicFilter) =>
       this.#withdraw(session, topicFilter) ? ReasonCode.success : ReasonCode.noSubscriptionExisted,
     );
@@ -203,7 +203,7 @@ export class Subscriptions {
    * StorageError.
    */
   async restore(session: Session, subscriptions: readonly SubscriptionRecord[]): Promise<readonly number[]> {
-    assert(session.subscriptionCount === 0, 'the subscriptions of a session come back once');
+    assert(session.subscriptionCount === 0, 'subscriptions must be restored only once');
     const dropped: number[] = [];
     const activated: Promise<void>[] = [];
     for (const subscription of subscriptions) {
@@ -211,7 +211,7 @@ export class Subscriptions {
       if (target.kind === 'invalid') {
         this.#deps.logger.warn(
           { clientId: session.clientId, why: target.why },
-          'a stored subscription is not valid now; dropped',
+          'a stored subscription is no longer valid; dropped',
         );
         dropped.push(subscription.number);
         continue;
@@ -219,7 +219,7 @@ export class Subscriptions {
       if (target.kind === 'replay' && this.#deps.replays.shardOf(session, target, subscription) === undefined) {
         this.#deps.logger.warn(
           { clientId: session.clientId, topicFilter: subscription.topicFilter },
-          'a replay reads what no stream keeps now; dropped',
+          'a replay is no longer covered by a stream; dropped',
         );
         dropped.push(subscription.number);
         continue;
@@ -266,7 +266,7 @@ export class Subscriptions {
           return (await exclusive.acquire(filter, session)) === 'refused' ? ReasonCode.quotaExceeded : undefined;
         } catch (error) {
           const fields = { clientId: session.clientId, topicFilter: one.topicFilter, error: errorMessage(error) };
-          logger.error(fields, 'it could not be found out whether another client has a filter to itself');
+          logger.error(fields, 'the owner of an exclusive filter could not be determined');
           return ReasonCode.unspecifiedError;
         }
       }),
@@ -310,12 +310,12 @@ export class Subscriptions {
     try {
       if ((await exclusive.acquire(filter, session)) === 'taken') return;
     } catch (error) {
-      logger.error({ ...fields, error: errorMessage(error) }, 'an exclusive subscription could not be noted in meta');
+      logger.error({ ...fields, error: errorMessage(error) }, 'an exclusive subscription could not be stored');
       return;
     }
     if (this.#exclusive.get(filter) !== session) return;
     this.#withdraw(session, topicFilter, 'elsewhere');
-    logger.warn(fields, 'a subscription has ended: another client has it to itself by now');
+    logger.warn(fields, 'a subscription has ended: another client now holds it exclusively');
     await session.writeChanges(logger, 'subscriptions');
   }
 
@@ -339,10 +339,7 @@ export class Subscriptions {
       const held = session.subscriptions.get(topicFilter);
       if (held === undefined || !matches(held)) continue;
       this.#withdraw(session, topicFilter);
-      this.#deps.logger.warn(
-        { clientId: session.clientId, topicFilter },
-        'a subscription is not allowed any more: ended',
-      );
+      this.#deps.logger.warn({ clientId: session.clientId, topicFilter }, 'a subscription is no longer allowed: ended');
       withdrawn.push(held.target.filter);
     }
     return withdrawn;
@@ -376,10 +373,10 @@ export class Subscriptions {
     const why = target.kind === 'replay' && before === undefined ? whyImplausible(target.start) : undefined;
     if (why !== undefined) return { reasonCode: ReasonCode.topicFilterInvalid, why };
     if (target.kind === 'replay' && this.#deps.replays.shardOf(session, target) === undefined)
-      return { reasonCode: ReasonCode.implementationSpecificError, why: 'no stream keeps all of it' };
+      return { reasonCode: ReasonCode.implementationSpecificError, why: 'no single stream covers it' };
     if (before === undefined && this.#isFull(session)) return refused(ReasonCode.quotaExceeded);
     if (target.kind === 'exclusive' && this.#isHeldByAnother(target.filter, session))
-      return { reasonCode: ReasonCode.quotaExceeded, why: 'another client has it to itself' };
+      return { reasonCode: ReasonCode.quotaExceeded, why: 'another client holds it exclusively' };
     return undefined;
   }
 
@@ -467,7 +464,7 @@ export class Subscriptions {
 
   /** Activates a subscription immediately. Resolves when its state outside the session record is stored. */
   async #activate(session: Session, { target, record, replay }: Activated): Promise<void> {
-    assert(session.state === 'open', 'a session that has ended subscribes to nothing');
+    assert(session.state === 'open', 'an ended session must not subscribe');
     const before = subscriptionInEitherForm(session, record.topicFilter, target);
     const kindBefore = before && this.#kindOf(session, before);
     if (before !== undefined && before.record.topicFilter !== record.topicFilter) this.#dropOtherForm(session, before);
@@ -517,16 +514,16 @@ export class Subscriptions {
     if (held === undefined) return false;
     session.drop(topicFilter);
     if (session.subscriptionCount >= OWN_SUBSCRIPTIONS) this.#beyondOwn--;
-    assert(this.#beyondOwn >= 0, 'a subscription is withdrawn once');
+    assert(this.#beyondOwn >= 0, 'a subscription must be withdrawn only once');
     const { target } = held;
     if (target.kind === 'shared') {
-      assert(this.#deps.index.removeShared(target, session), 'a subscription that is held is in the index');
+      assert(this.#deps.index.removeShared(target, session), 'an active subscription must be in the index');
       this.#deps.groups.left(target, session);
       this.#deps.announcer.release(target.filter, this.#kindOf(session, held));
     } else if (target.kind === 'replay') this.#deps.replays.end(session, topicFilter);
     else {
       this.#dropExclusive(session, target, continues);
-      assert(this.#deps.index.remove(target.filter, session), 'a subscription that is held is in the index');
+      assert(this.#deps.index.remove(target.filter, session), 'an active subscription must be in the index');
       const kind = this.#kindOf(session, held);
       this.#deps.announcer.release(target.filter, kind);
       if (kind === 'kept') this.#deps.changed.ended(session, held);
@@ -547,7 +544,7 @@ export class Subscriptions {
     if (session.subscriptions.get(taken.topicFilter)?.record !== taken) return;
     const fields = { clientId: session.clientId, topicFilter: before?.record.topicFilter };
     const isLost = before?.target.kind === 'exclusive' && this.#isHeldByAnother(before.target.filter, session);
-    if (isLost) this.#deps.logger.warn(fields, 'a subscription has ended: another client has it to itself by now');
+    if (isLost) this.#deps.logger.warn(fields, 'a subscription has ended: another client now holds it exclusively');
     if (before === undefined || isLost || session.state === 'ended') {
       this.#withdraw(session, taken.topicFilter);
       return;
@@ -563,7 +560,7 @@ export class Subscriptions {
     } catch (error) {
       this.#deps.logger.error(
         { ...fields, error: errorMessage(error) },
-        'a subscription is in force, but its place could not be kept',
+        'a subscription is active, but its cursor could not be stored',
       );
     }
   }
@@ -588,7 +585,7 @@ export class Subscriptions {
       );
       return 'kept';
     } catch (error) {
-      this.#deps.logger.error({ clientId: session.clientId, error: errorMessage(error) }, `${what} could not be kept`);
+      this.#deps.logger.error({ clientId: session.clientId, error: errorMessage(error) }, `${what} was not stored`);
       return 'failed';
     }
   }

@@ -24,7 +24,7 @@ export class LoadAverages {
   /** Returns the averages by `<name>/<span>`, with two decimals. `totals` are cumulative counts since startup. */
   readings(totals: Readonly<Record<string, number>>, nowMs: number): Record<string, string> {
     const passedMs = nowMs - this.#atMs;
-    assert(passedMs >= 0, 'averages are asked for by one monotonic clock');
+    assert(passedMs >= 0, 'the clock must be monotonic');
     this.#atMs = nowMs;
     const readings: Record<string, string> = {};
     for (const [name, total] of Object.entries(totals)) {

@@ -44,7 +44,7 @@ export class SysTopics {
 
   start(): void {
     if (this.#deps.intervalMs === 0) return;
-    assert(this.#timer === undefined, 'the topics are published from one start on');
+    assert(this.#timer === undefined, '$SYS publishing must start only once');
     this.#round();
   }
 

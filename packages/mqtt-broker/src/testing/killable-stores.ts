@@ -73,7 +73,7 @@ export class KillableStorage extends ShardStorage {
     options: AppendOptions,
   ): Promise<AppendResult> {
     const { failAppends } = this;
-    if (failAppends !== undefined) throw new StorageError(failAppends, 'a test said so');
+    if (failAppends !== undefined) throw new StorageError(failAppends, 'failure injected by a test');
     return await this.#pass(async () => {
       if (this.appendsWaitFor !== undefined) await this.appendsWaitFor;
       const appended = this.#inner.append(shard, records, options);
@@ -171,7 +171,7 @@ export class KillableMeta implements MetaClient {
     if (this.#life === 'killed') return never();
     if (this.majority === 'lost') {
       await this.patience();
-      if (this.majority !== ('there' as string)) throw new MetaError('UNAVAILABLE', 'a test said so');
+      if (this.majority !== ('there' as string)) throw new MetaError('UNAVAILABLE', 'failure injected by a test');
     }
     const result = await call();
     return this.#life === ('killed' as string) ? never() : result; // it may have been killed during the call
@@ -187,13 +187,13 @@ export class KillableMeta implements MetaClient {
   delete: MetaClient['delete'] = (...given) => this.#pass(() => this.#inner.delete(...given));
   transact: MetaClient['transact'] = (...given) =>
     this.#pass(async () => {
-      if (this.answers === 'refused') throw new MetaError('UNAVAILABLE', 'a test said so');
+      if (this.answers === 'refused') throw new MetaError('UNAVAILABLE', 'failure injected by a test');
       if (this.answers === 'late') {
         this.#late.push(() => this.#inner.transact(...given));
-        throw new MetaError('DEADLINE', 'a test said so');
+        throw new MetaError('DEADLINE', 'failure injected by a test');
       }
       const result = await this.#inner.transact(...given);
-      if (this.answers === 'lost') throw new MetaError('DEADLINE', 'a test said so');
+      if (this.answers === 'lost') throw new MetaError('DEADLINE', 'failure injected by a test');
       return result;
     });
   grantLease: MetaClient['grantLease'] = (...given) => this.#pass(() => this.#inner.grantLease(...given));

@@ -42,12 +42,12 @@ export function attachTo(
   if (typeof path !== 'string' || !path.startsWith('/'))
     throw new MqttError(
       'INVALID_OPTION',
-      `the path of attachWebSocket() is ${String(path)}: one such as /mqtt is legal`,
+      `the path of attachWebSocket() is ${String(path)}: expected a path such as /mqtt`,
     );
   if (!isWebServer(server))
     throw new MqttError(
       'INVALID_OPTION',
-      'attachWebSocket() takes a server of node:http or node:https: app.server of Fastify, and of Express what app.listen() returns',
+      'attachWebSocket() takes a server of node:http or node:https: app.server in Fastify, or the result of app.listen() in Express',
     );
   const asked = withoutSlash(path);
   const paths = taken.get(server) ?? new Set();

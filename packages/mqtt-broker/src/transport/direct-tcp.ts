@@ -158,7 +158,7 @@ class DirectTransport implements ClientTransport {
   }
 
   open(receiver: TransportReceiver): void {
-    assert(this.#receiver === undefined, 'a transport is opened once');
+    assert(this.#receiver === undefined, 'a transport must be opened only once');
     this.#receiver = receiver;
     if (this.#output === 'destroyed') return;
     const handle = this.#handle;

@@ -79,19 +79,19 @@ const KINDS: readonly string[] = ['tcp', 'tls', 'ws', 'wss', 'quic'] satisfies L
 export function resolveListener(listener: ListenerOptions, place: string): ResolvedListener {
   const refused = (problem: string) => new MqttError('INVALID_OPTION', problem);
   if (typeof listener !== 'object' || listener === null)
-    throw refused(`${place} is ${String(listener)}: an object such as { kind: 'tcp', port: 1883 } is legal`);
+    throw refused(`${place} is ${String(listener)}: expected an object such as { kind: 'tcp', port: 1883 }`);
   const { kind } = listener;
   const host: unknown = listener.host ?? DEFAULT_HOST;
   const port = portOf(listener.port);
   const prefix = place === '' ? '' : `${place}.`;
-  if (!KINDS.includes(kind)) throw refused(`${prefix}kind is ${String(kind)}: ${KINDS.join(', ')} are legal`);
+  if (!KINDS.includes(kind)) throw refused(`${prefix}kind is ${String(kind)}: expected one of ${KINDS.join(', ')}`);
   if (!Number.isInteger(port) || port < 0 || port > 65_535)
     throw refused(
-      `${prefix}port is ${numberInWords(listener.port)}: a whole number from 0 (any free port) to 65535 is legal`,
+      `${prefix}port is ${numberInWords(listener.port)}: expected an integer from 0 (any free port) to 65535`,
     );
   if (typeof host !== 'string' || !(isIP(host) > 0 || /^[^\s:/[\]]+$/.test(host)))
     throw refused(
-      `${prefix}host is ${JSON.stringify(host)}: a name or an address alone, such as ${DEFAULT_HOST}, is legal, and 0.0.0.0 or :: for all`,
+      `${prefix}host is ${JSON.stringify(host)}: expected only a name or an address, such as ${DEFAULT_HOST}, or 0.0.0.0 or :: for all interfaces`,
     );
   if (kind === 'tls' || kind === 'wss' || kind === 'quic') {
     const certificates: unknown = listener.tls?.certificates;

@@ -66,7 +66,7 @@ const INCOMPLETE: ProxyHeader = { kind: 'incomplete' };
 export function parseProxyHeader(bytes: Buffer): ProxyHeader {
   if (beginsAs(bytes, SIGNATURE)) return bytes.length < FIXED_BYTES ? INCOMPLETE : parseBinary(bytes);
   if (beginsAs(bytes, TEXT)) return parseText(bytes);
-  return malformed('it begins with neither PROXY nor the signature of version 2');
+  return malformed('it begins with neither PROXY nor the version 2 signature');
 }
 
 function beginsAs(bytes: Buffer, start: Buffer): boolean {
@@ -81,7 +81,7 @@ function parseText(bytes: Buffer): ProxyHeader {
   const [, family, from = '', to = '', port = '', toPort = '', ...rest] = bytes.toString('latin1', 0, end).split(' ');
   if (family === 'UNKNOWN') return { kind: 'header', length, source: 'unknown' };
   const isAddress = family === 'TCP4' ? isIPv4 : family === 'TCP6' ? isIPv6 : undefined;
-  if (!isAddress?.(from) || !isAddress(to)) return malformed('its addresses are not of the family it names');
+  if (!isAddress?.(from) || !isAddress(to)) return malformed('its addresses do not match the declared family');
   if (!isPort(port) || !isPort(toPort) || rest.length > 0) return malformed('its ports are not numbers up to 65535');
   return { kind: 'header', length, source: { address: plainAddress(from), port: Number(port) } };
 }
@@ -89,7 +89,7 @@ function parseText(bytes: Buffer): ProxyHeader {
 const isPort = (text: string): boolean => /^(0|[1-9]\d{0,4})$/.test(text) && Number(text) <= 65_535;
 
 function parseBinary(bytes: Buffer): ProxyHeader {
-  assert(bytes.length >= FIXED_BYTES, 'the fixed part says how long the rest is: it is there');
+  assert(bytes.length >= FIXED_BYTES, 'the fixed part must be complete');
   const command = bytes.readUInt8(12);
   const family = bytes.readUInt8(13);
   const rest = bytes.readUInt16BE(14);
@@ -98,7 +98,7 @@ function parseBinary(bytes: Buffer): ProxyHeader {
   if (family >> 4 > 3 || (family & 0x0f) > 2) return malformed('its family or transport is not known');
   const addressBytes = family === 0x11 ? 4 : family === 0x21 ? 16 : undefined;
   if (command === 0x21 && addressBytes !== undefined && rest < addressBytes * 2 + 4) {
-    return malformed('it is too short for the addresses it names');
+    return malformed('it is too short for the declared addresses');
   }
   const length = FIXED_BYTES + rest;
   if (bytes.length < length) return INCOMPLETE;
@@ -130,7 +130,7 @@ function firstOfType(type: number, values: Buffer): Buffer | undefined {
 }
 
 function textOf(address: Buffer): string {
-  assert(address.length === 4 || address.length === 16, 'an address is one of IPv4 or of IPv6');
+  assert(address.length === 4 || address.length === 16, 'an address must be IPv4 or IPv6');
   if (address.length === 4) return address.join('.');
   if (address.subarray(0, MAPPED.length).equals(MAPPED)) return address.subarray(MAPPED.length).join('.');
   const groups = Array.from({ length: 8 }, (_, group) => address.readUInt16BE(group * 2).toString(16));

@@ -41,7 +41,10 @@ export async function listenQuic(
 ): Promise<Listener> {
   const { host, port, tls } = options;
   if (tls.certificates.length > 1) {
-    throw new MqttError('INVALID_OPTION', 'a QUIC listener shows one certificate: give it one that names every host');
+    throw new MqttError(
+      'INVALID_OPTION',
+      'a QUIC listener presents only one certificate: use one that covers every host',
+    );
   }
   const quic = await loadQuic();
   const credentials = await TlsCredentials.load(tls, deps);
@@ -126,7 +129,7 @@ class QuicClients {
       (event: InstanceType<Quic['events']['EventQUICConnectionStream']>) => {
         const stream = event.detail;
         if (isServed || stream.type !== 'bidi')
-          stream.cancel(new MqttError('PROTOCOL_ERROR', 'one stream carries MQTT'));
+          stream.cancel(new MqttError('PROTOCOL_ERROR', 'only one stream may carry MQTT'));
         else {
           deadline.cancel(); // the CONNECT timeout applies from here
           this.#serve(stream, { connection, peer });
@@ -236,7 +239,7 @@ async function loadQuic(): Promise<Quic> {
   } catch (cause) {
     throw new MqttError(
       'PACKAGE_MISSING',
-      `MQTT over QUIC needs the package @matrixai/quic, which cannot be loaded (${errorMessage(cause).split('\n', 1)[0]}): run \`npm install "@matrixai/quic@^2.0.9"\` in the folder of the program or in one above it, on a platform it is built for (linux-x64 with glibc, macOS, Windows), or take the QUIC listener out of the configuration`,
+      `MQTT over QUIC needs the package @matrixai/quic, which cannot be loaded (${errorMessage(cause).split('\n', 1)[0]}): run \`npm install "@matrixai/quic@^2.0.9"\` in the application directory or a parent directory, on a platform it is built for (linux-x64 with glibc, macOS, Windows), or remove the QUIC listener from the configuration`,
       { cause },
     );
   }

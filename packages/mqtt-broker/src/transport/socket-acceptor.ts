@@ -48,7 +48,7 @@ export class SocketAcceptor {
 
   /** `behind` is the inner TCP, TLS or HTTP server, which must not be listening. */
   constructor(inner: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: 'yes' | 'no' }) {
-    assert(!inner.listening, 'clients come to a server through its acceptor, which counts them');
+    assert(!inner.listening, 'the inner server must not listen');
     this.#inner = inner;
     this.#options = options;
     const { sockets, trusted } = options;
@@ -100,7 +100,7 @@ export class SocketAcceptor {
     const { clock, timeoutMs } = this.#options;
     let read: Buffer = Buffer.alloc(0);
     const timer = clock.setTimer(timeoutMs, () =>
-      this.#refuse(socket, 'it did not come in time (mqtt.limits.connect_timeout_ms)'),
+      this.#refuse(socket, 'it did not arrive in time (mqtt.limits.connect_timeout_ms)'),
     );
     const onReadable = (): void => {
       for (let chunk = take(socket); chunk !== undefined; chunk = take(socket)) {
@@ -109,7 +109,7 @@ export class SocketAcceptor {
       const header = parseProxyHeader(read);
       if (header.kind === 'incomplete') return;
       settled();
-      assert(header.kind !== 'header' || header.length <= read.length, 'a header is read when all of it is there');
+      assert(header.kind !== 'header' || header.length <= read.length, 'a parsed header must be complete');
       if (header.kind === 'malformed') this.#refuse(socket, header.why);
       else this.#pass(socket, header, read.subarray(header.length));
     };
@@ -141,7 +141,7 @@ export class SocketAcceptor {
 
   #refuse(socket: Socket, why: string): void {
     const address = plainAddress(socket.remoteAddress);
-    this.#options.refusals.say({ address }, `a connection from a trusted proxy has no PROXY header we accept: ${why}`);
+    this.#options.refusals.say({ address }, `a connection from a trusted proxy has no valid PROXY header: ${why}`);
     socket.destroy();
   }
 }

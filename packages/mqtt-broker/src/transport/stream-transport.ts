@@ -35,7 +35,7 @@ export class StreamTransport implements ClientTransport {
   }
 
   open(receiver: TransportReceiver): void {
-    assert(this.receiver === undefined, 'a transport is opened once');
+    assert(this.receiver === undefined, 'a transport must be opened only once');
     this.receiver = receiver;
     const socket: BoundSocket = this.#socket;
     socket[transportOf] = this;

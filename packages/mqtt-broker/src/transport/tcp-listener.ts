@@ -44,7 +44,7 @@ function plainServer({ accept, peerOf }: Clients): Server {
 
 function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients, isSilent: (socket: Socket) => boolean): Server {
   const { credentials, handshakeTimeoutMs: handshakeTimeout, refusals } = deps;
-  assert(credentials !== undefined, 'a server of TLS has certificates');
+  assert(credentials !== undefined, 'a TLS server must have credentials');
   const server = createTlsServer({ ...credentials.serverOptions, handshakeTimeout }, (socket) => {
     const peer = withCertificate(peerOf(socket), socket);
     if (peer !== undefined) accept(new StreamTransport(socket, 'tls', peer));
@@ -117,7 +117,7 @@ export function boundHost(server: Server, asked: string): string {
 }
 
 export function boundPort(server: Server, asked: number): number {
-  assert(server.listening, 'a server has a port while it listens');
+  assert(server.listening, 'the server must be listening');
   const address = server.address();
   return typeof address === 'object' && address !== null ? address.port : asked;
 }

@@ -82,7 +82,7 @@ export class TlsCredentials {
     if (options.certificates.length === 0 && options.pskFile === undefined)
       throw new MqttError('INVALID_OPTION', 'a TLS listener needs a certificate, or pre-shared keys');
     if (asks && options.ca === undefined) {
-      throw new MqttError('INVALID_OPTION', 'client certificates are asked for, and ca names nobody who signs them');
+      throw new MqttError('INVALID_OPTION', 'client certificates are requested, but ca is not set');
     }
     return new TlsCredentials(options, deps, build(options, await readAll(options), deps.ticketKeys));
   }
@@ -104,7 +104,7 @@ export class TlsCredentials {
 
   /** Starts polling the files. After a reload, `onReplaced` receives the new default context options. */
   watch(onReplaced: (standard: SecureContextOptions) => void): void {
-    assert(this.#timer === undefined, 'certificates are of one listener, which is told when there are new ones');
+    assert(this.#timer === undefined, 'credentials must be watched by only one listener');
     this.#onReplaced = onReplaced;
     this.#arm();
   }
@@ -127,7 +127,10 @@ export class TlsCredentials {
       this.#loaded = build(this.#options, bytes, this.#deps.ticketKeys);
     } catch (error) {
       if (this.#refused === undefined || !areEqual(bytes, this.#refused)) {
-        logger.error({ error: errorMessage(error) }, 'the new TLS files do not load: those before stay in force');
+        logger.error(
+          { error: errorMessage(error) },
+          'the new TLS files cannot be loaded: the previous ones remain in use',
+        );
       }
       this.#refused = bytes;
       return 'refused';
@@ -137,7 +140,10 @@ export class TlsCredentials {
     this.#report();
     const validTo = this.#loaded.contexts[0]?.certificate.validTo;
     const { certificates, pskFile = [] } = this.#options;
-    logger.info({ files: certificates.map(({ cert }) => cert).concat(pskFile), validTo }, 'new TLS files are in force');
+    logger.info(
+      { files: certificates.map(({ cert }) => cert).concat(pskFile), validTo },
+      'the TLS files were reloaded',
+    );
     return 'replaced';
   }
 
@@ -149,9 +155,10 @@ export class TlsCredentials {
     const pem = this.#loaded.bytes[this.#loaded.files.indexOf(ca)] ?? Buffer.alloc(0);
     const mistake = mistakeInCertificates({ file: ca, pem });
     if (mistake !== undefined)
-      this.#deps.logger.warn({ file: ca }, `each client that shows a certificate is refused: ${mistake}`);
+      this.#deps.logger.warn({ file: ca }, `every client that presents a certificate is refused: ${mistake}`);
     for (const authority of withoutIssuer(pem)) {
-      const message = 'ca lacks the root above an authority: clients whose certificate leads to it are refused';
+      const message =
+        'ca lacks the root certificate of an intermediate CA: clients whose certificate chain includes it are refused';
       this.#deps.logger.warn({ file: ca, authority }, message);
     }
     if (crl === undefined) return;
@@ -161,7 +168,7 @@ export class TlsCredentials {
     for (const { name, ofWhom } of authorities) {
       if (listed.has(ofWhom)) continue;
       const message =
-        'the file of revocation lists has none of an authority: clients whose certificate leads to it are refused';
+        'the crl file has no revocation list for a CA: clients whose certificate chain includes it are refused';
       this.#deps.logger.warn({ file: crl, authority: name }, message);
     }
   }
@@ -207,7 +214,7 @@ async function readAll(options: TlsOptions): Promise<readonly Buffer[]> {
 
 function build(given: TlsOptions, bytes: readonly Buffer[], ticketKeys: Buffer | undefined): Loaded {
   const { certificates, ca, crl, pskFile, minVersion = 'TLSv1.2' } = given;
-  assert(bytes.length === filesOf(given).length, 'each file of the options was read, in their order');
+  assert(bytes.length === filesOf(given).length, 'each configured file must have been read');
   let next = certificates.length * 2;
   const common: SecureContextOptions = {
     minVersion, // a new context resets omitted options
@@ -226,7 +233,7 @@ function build(given: TlsOptions, bytes: readonly Buffer[], ticketKeys: Buffer |
         { file: cert, pem: options.cert ?? Buffer.alloc(0) },
         { file: key, pem: options.key ?? Buffer.alloc(0) },
       );
-      const why = mistake ?? `${cert} with ${key} is no certificate with its key: ${errorMessage(error)}`;
+      const why = mistake ?? `${cert} and ${key} are not a matching certificate and key: ${errorMessage(error)}`;
       throw new MqttError('INVALID_OPTION', why, { cause: error });
     }
   });

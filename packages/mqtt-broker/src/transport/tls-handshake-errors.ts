@@ -45,24 +45,23 @@ function verificationErrorOf(socket: Socket): string | undefined {
  * Messages by verification error. An expired or missing revocation list refuses all clients, so the operator must act.
  */
 const REASONS: Readonly<Record<string, string>> = {
-  CRL_HAS_EXPIRED:
-    'the revocation list of the authority that signed its TLS certificate is over (crl): put a new one there',
-  UNABLE_TO_GET_CRL: 'crl has no revocation list of an authority in the chain of its TLS certificate: add it',
+  CRL_HAS_EXPIRED: 'the revocation list of the CA that signed its TLS certificate has expired (crl): replace it',
+  UNABLE_TO_GET_CRL: 'crl has no revocation list for a CA in the chain of its TLS certificate: add it',
   CERT_REVOKED: 'its TLS certificate is revoked',
-  CERT_HAS_EXPIRED: 'its TLS certificate is over',
+  CERT_HAS_EXPIRED: 'its TLS certificate has expired',
   UNABLE_TO_GET_ISSUER_CERT:
-    'ca has the authority that signed its TLS certificate, but not the root above it: add the whole chain to ca',
+    'ca has the CA that signed its TLS certificate, but not the root certificate: add the whole chain to ca',
 };
 
 const whyDistrusted = (error = ''): string =>
-  REASONS[error] ?? 'its TLS certificate is signed by no authority of ours, or is not good';
+  REASONS[error] ?? 'its TLS certificate is invalid or not signed by a trusted CA';
 
 const DISTRUSTS =
   'a client ended the TLS handshake: it does not trust the certificate of this server. ' +
-  'Give the client the certificate of the authority that signed it (mosquitto_pub: --cafile), or have one signed that it knows';
+  'Give the client the certificate of the signing CA (mosquitto_pub: --cafile), or use a certificate from a CA that it trusts';
 const NOT_TLS =
-  'a client was refused: it speaks without TLS, and this port is for TLS (a load balancer that sends PROXY headers must be in proxy_protocol)';
-const NO_CERTIFICATE = 'a client was refused: it showed no TLS certificate, and client_certificate is "required"';
+  'a client was refused: it does not use TLS, and this port is for TLS (a load balancer that sends PROXY headers must be in proxy_protocol)';
+const NO_CERTIFICATE = 'a client was refused: it presented no TLS certificate, and client_certificate is "required"';
 
 /** Messages by Node error code. Clients that distrust the server send various alerts, or none. */
 const FAILURES: Readonly<Record<string, string>> = {
@@ -73,12 +72,12 @@ const FAILURES: Readonly<Record<string, string>> = {
   ERR_SSL_SSLV3_ALERT_BAD_CERTIFICATE: DISTRUSTS,
   ERR_SSL_SSLV3_ALERT_CERTIFICATE_UNKNOWN: DISTRUSTS,
   ERR_SSL_SSLV3_ALERT_CERTIFICATE_EXPIRED:
-    'a client ended the TLS handshake: for its clock the certificate of this server is over. Renew it, or set the clock of the client',
+    'a client ended the TLS handshake: by its clock the certificate of this server has expired. Renew it, or set the clock of the client',
   ECONNRESET:
-    'a client closed during the TLS handshake, as many do that do not trust the certificate of this server: look at what it says itself',
+    'a client closed during the TLS handshake, often because it does not trust the certificate of this server: check the client’s log',
   ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE: NO_CERTIFICATE,
-  ERR_SSL_UNSUPPORTED_PROTOCOL: 'a client was refused: it speaks only versions of TLS that are older than min_version',
+  ERR_SSL_UNSUPPORTED_PROTOCOL: 'a client was refused: it supports only TLS versions older than min_version',
   ERR_SSL_NO_SHARED_CIPHER:
-    'a client was refused: it has no cipher in common with this server and the kind of its private key',
+    'a client was refused: it has no cipher in common with this server for the type of the server’s private key',
   ERR_TLS_HANDSHAKE_TIMEOUT: connectTimedOut('its TLS handshake'),
 };

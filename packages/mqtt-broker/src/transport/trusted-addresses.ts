@@ -31,7 +31,7 @@ export class TrustedAddresses {
     const bitsMax = version === 4 ? 32 : 128;
     const prefix = bits === undefined ? bitsMax : /^\d{1,3}$/.test(bits) ? Number(bits) : -1;
     if (version === 0 || rest.length > 0 || prefix < 0 || prefix > bitsMax) {
-      throw new MqttError('INVALID_OPTION', `"${network}" is no address or network, such as 10.0.0.0/8 or ::1`);
+      throw new MqttError('INVALID_OPTION', `"${network}" is not an address or network, such as 10.0.0.0/8 or ::1`);
     }
     this.#list.addSubnet(address, prefix, version === 4 ? 'ipv4' : 'ipv6');
   }

@@ -66,5 +66,5 @@ export class WebStreamDuplex extends Duplex {
 }
 
 function toError(reason: unknown): Error {
-  return reason instanceof Error ? reason : closedBecause('the stream was given up');
+  return reason instanceof Error ? reason : closedBecause('the stream was aborted');
 }

@@ -97,7 +97,9 @@ function httpServer({ credentials, handshakeTimeoutMs }: WebSocketListenerOption
       : createTlsServer({ ...limits, ...credentials.serverOptions, handshakeTimeout: handshakeTimeoutMs });
   if ('setSecureContext' in server) credentials?.watch((standard) => server.setSecureContext(standard));
   server.on('request', (_request, response) => {
-    response.writeHead(426, { connection: 'close', upgrade: 'websocket' }).end('MQTT is spoken here over WebSocket\n');
+    response
+      .writeHead(426, { connection: 'close', upgrade: 'websocket' })
+      .end('This endpoint serves MQTT over WebSocket\n');
   });
   return server;
 }

@@ -30,7 +30,7 @@ const PONG_PENDING_BYTES_MAX = 256 * 1024;
 /** The interval of the idle check. A ping is sent at most two intervals after the last message. */
 const IDLE_CHECK_MS = 25_000;
 const PROXY_SILENCE_MS_MAX = 60_000;
-assert(2 * IDLE_CHECK_MS < PROXY_SILENCE_MS_MAX, 'the broker pings each client before a proxy closes its connection');
+assert(2 * IDLE_CHECK_MS < PROXY_SILENCE_MS_MAX, 'pings must be more frequent than the proxy timeout');
 /**
  * Linux closes a connection whose data is unacknowledged for 15 minutes (tcp_retries2). With a longer keep alive than
  * this, a ping to a sleeping client would end the connection before MQTT does.
@@ -75,7 +75,7 @@ export class WebSocketTransport implements ClientTransport {
   readonly #count = (chunk: Buffer): void => {
     this.#unauthenticatedBytes += chunk.length;
     if (this.#unauthenticatedBytes > this.#carrier.unauthenticatedBytesMax)
-      this.#tooLarge('more than a CONNECT came before it was let in');
+      this.#tooLarge('too much data arrived before the client was admitted');
   };
 
   constructor(socket: WebSocket, carrier: WebSocketCarrier) {
@@ -100,7 +100,7 @@ export class WebSocketTransport implements ClientTransport {
   }
 
   open(receiver: TransportReceiver): void {
-    assert(this.#receiver === undefined, 'a transport is opened once');
+    assert(this.#receiver === undefined, 'a transport must be opened only once');
     this.#receiver = receiver;
     const socket = this.#socket;
     this.#carrier.stream.on('data', this.#count);

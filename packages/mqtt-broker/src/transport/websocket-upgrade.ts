@@ -140,7 +140,7 @@ const UNTRUSTED: Refusal = { status: '403 Forbidden', why: 'the client certifica
 
 export const notSpokenHere = (path: string): Refusal => ({
   status: '404 Not Found',
-  why: `MQTT is spoken at ${path}, and not at the path of this URL`,
+  why: `MQTT is served at ${path}, not at the path of this URL`,
 });
 
 function refusalOf(request: IncomingMessage, { path, origins }: UpgradeOptions): Refusal | undefined {
@@ -151,7 +151,7 @@ function refusalOf(request: IncomingMessage, { path, origins }: UpgradeOptions):
     return { status: '403 Forbidden', why: 'pages of this origin may not connect' };
   const offered = (request.headers['sec-websocket-protocol'] ?? '').split(',').map((name) => name.trim());
   if (PROTOCOLS.some((name) => offered.includes(name))) return undefined;
-  const asks = 'the client has to ask for the WebSocket subprotocol "mqtt" (header Sec-WebSocket-Protocol)';
+  const asks = 'the client must request the WebSocket subprotocol "mqtt" (header Sec-WebSocket-Protocol)';
   return { status: '400 Bad Request', why: asks }; // [MQTT-6.0.0-3]
 }
 

@@ -57,7 +57,7 @@ const LATE_WILLS_MAX = 8;
  * append.
  */
 const BLOCKING_MS_MAX = 250;
-assert(BLOCKING_MS_MAX < RETRY_MS, 'nobody waits for a will that is tried again');
+assert(BLOCKING_MS_MAX < RETRY_MS, 'a retried will must not block its client');
 
 /**
  * `gone`: published, abandoned, or there was no will. `waits`: not appended yet, so the session still holds the will.
@@ -100,7 +100,7 @@ export class WillPublisher {
       return;
     }
     if (session.will === undefined || this.#state === 'closed') return;
-    assert(session.willTimer === undefined, 'a will waits for its delay once');
+    assert(session.willTimer === undefined, 'a will must have only one delay timer');
     const { clock } = this.#deps;
     const dueMs = clock.now() + delayMs - elapsedMs;
     const publish = () => {
@@ -134,7 +134,7 @@ export class WillPublisher {
   /** Sets the will of a new connection. The previous will moves to `lateWills` if it is due but not appended yet. */
   replace(session: Session, next: WillRecord | undefined): void {
     const last = session.will;
-    assert(!last || !next || next.epoch > last.epoch, 'a will is told from the last one of its client by its epoch');
+    assert(!last || !next || next.epoch > last.epoch, 'will epochs must increase');
     session.will = next && { ...next, will: ownWill(next.will) };
     if (last === undefined || this.#outcomes.get(last) !== 'waits') return;
     const late = [...(session.lateWills ?? []), last];
@@ -143,7 +143,7 @@ export class WillPublisher {
     if (late.length > LATE_WILLS_MAX)
       this.#deps.logger.warn(
         { clientId, wills: late.length, bound: LATE_WILLS_MAX },
-        'storage takes no wills: the oldest of this client ends with this broker',
+        'storage rejects wills: the oldest will of this client is lost if this broker stops',
       );
   }
 
@@ -155,7 +155,7 @@ export class WillPublisher {
   /** Publishes the wills that a peer or a previous broker instance could not publish. `onGone` is called for each. */
   resumeLate(session: Session, onDone: () => void): void {
     for (const record of session.lateWills ?? []) {
-      assert(record !== session.will, 'a late will is of an earlier connection');
+      assert(record !== session.will, 'a late will must be from an earlier connection');
       if (!this.#outcomes.has(record))
         void notifyWhenDone(this.#begin({ session, record, sinceMs: 0, onDone }), onDone);
     }
@@ -176,7 +176,7 @@ export class WillPublisher {
 
   async #begin(given: Omit<DueWill, 'producer'>): Promise<WillOutcome> {
     const { session, record } = given;
-    assert(!this.#outcomes.has(record), 'a will comes due once');
+    assert(!this.#outcomes.has(record), 'a will must become due only once');
     this.#outcomes.set(record, 'waits');
     const { clientId, born } = session;
     // The producer id is unique to this will and the same for all attempts.
@@ -205,7 +205,7 @@ export class WillPublisher {
     if (this.#deps.rights.mayPublish({ clientId, username, due: 'will' }, will) === 'allow') return true;
     this.#deps.stats.drop('revoked', { client: clientId, topic: will.topicName });
     const fields = { clientId, username, topic: will.topicName };
-    this.#refusals.say(fields, 'a will is not published: its client may not any more');
+    this.#refusals.say(fields, 'a will is not published: its client no longer has permission');
     return false;
   }
 
@@ -222,18 +222,18 @@ export class WillPublisher {
     } catch (error) {
       const fields = { clientId, topic: will.topicName, retries, error: errorMessage(error) };
       if (retries > 0) {
-        logger.warn(fields, 'a will could not be published; trying again');
+        logger.warn(fields, 'a will could not be published; retrying');
         this.#sendLater(due, retries - 1);
         return 'waits';
       }
-      logger.error(fields, 'a will could not be published, and is given up');
+      logger.error(fields, 'a will could not be published and is discarded');
     }
     return this.#settle(due);
   }
 
   /** Schedules a retry. Storage deduplicates the attempts. */
   #sendLater(due: DueWill, retries: number): void {
-    assert(retries >= 0 && retries < RETRIES_MAX, 'a will is tried so often and no more');
+    assert(retries >= 0 && retries < RETRIES_MAX, 'will retries must stay bounded');
     if (this.#state === 'closed') return;
     const timer = this.#deps.clock.setTimer(RETRY_MS, () => {
       this.#retries.delete(timer);
@@ -243,7 +243,7 @@ export class WillPublisher {
   }
 
   #settle({ session, record }: DueWill): WillOutcome {
-    assert(this.#outcomes.get(record) === 'waits', 'a will ends once');
+    assert(this.#outcomes.get(record) === 'waits', 'a will must end only once');
     this.#outcomes.set(record, 'gone');
     if (session.will === record) session.will = undefined; // otherwise a later connection set it
     const late = session.lateWills?.filter((one) => one !== record);

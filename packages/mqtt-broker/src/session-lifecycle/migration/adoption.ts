@@ -136,7 +136,7 @@ export class Adoption {
 
   /** `places` is undefined if the cursors have not been read yet. */
   async #take(stored: StoredSession, epoch: number, cursors?: readonly number[]): Promise<Session | undefined> {
-    assert(epoch !== this.#deps.others.epoch, 'a broker takes no session over from itself');
+    assert(epoch !== this.#deps.others.epoch, 'a broker must not adopt its own sessions');
     if (!this.#isOrphanOf(stored.record.holder, epoch)) return undefined;
     const orphaned = await this.#orphanedBy(epoch);
     const session = refersToLostMessages(stored, orphaned.ends)
@@ -189,7 +189,7 @@ export class Adoption {
         this.#orphaned.delete(epoch); // reload on retry
         logger.warn(
           { epoch, error: errorMessage(error) },
-          'sessions of a broker that has ended could not be taken over: trying again',
+          'sessions of a stopped broker could not be taken over; retrying',
         );
       }
       await pause(clock, RETRY_MS.longest, signal);

@@ -34,7 +34,7 @@ export class CatchUp {
     const { clock, messages } = this.#deps;
     for (const [shard, end] of ends.entries()) messages.path.onGrown(shard, end);
     const isReached = () => ends.every((end, shard) => messages.dispatched.endOf(shard) >= end);
-    await waitUntil(clock, isReached, 'this node is behind with reading messages');
+    await waitUntil(clock, isReached, 'this node is lagging behind the message log');
   }
 }
 
@@ -43,7 +43,7 @@ export async function waitUntil(clock: Clock, condition: () => boolean, why: str
   const endMs = clock.now() + SETTLED_MS_MAX;
   while (!condition()) {
     if (clock.now() >= endMs)
-      throw new MqttError('SESSION_ELSEWHERE', `a session cannot go on at another node now: ${why}`);
+      throw new MqttError('SESSION_ELSEWHERE', `a session cannot migrate to another node now: ${why}`);
     await pause(clock, CHECK_MS);
   }
 }

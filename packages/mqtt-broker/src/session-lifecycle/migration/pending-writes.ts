@@ -43,7 +43,7 @@ export class PendingWrites {
     if (restMs > 0 && (await waitAtMost(this.#clock, restMs, left.all)) === 'done') return;
     this.#failures.say(
       { clientId, waitedMs: PENDING_WRITES_MS_MAX },
-      'a client goes to another node before its last messages are stored: they may come behind its next ones',
+      'a client moves to another node before its last messages are stored: they may be ordered after its next ones',
     );
   }
 }

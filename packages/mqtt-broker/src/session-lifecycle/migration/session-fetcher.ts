@@ -51,9 +51,9 @@ const FETCH_MS_MAX = 14_000;
 const RETRY_MS = 250;
 /** A whole fleet may be waiting for one broker, so the metadata service is polled less often than the peers. */
 const POLL_MS = 2000;
-assert(REPLY_MS_MAX < FETCH_MS_MAX, 'a client waits longer than for one broker that does not answer');
-assert(LEASE_MS < FETCH_MS_MAX, 'a client waits until the broker that had its session is off the list');
-assert(FETCH_MS_MAX < CONNECTION_OPTIONS.admissionTimeoutMs.standard, 'a client hears why it has no session');
+assert(REPLY_MS_MAX < FETCH_MS_MAX, 'a fetch must outlast one peer timeout');
+assert(LEASE_MS < FETCH_MS_MAX, 'a fetch must outlast the broker lease');
+assert(FETCH_MS_MAX < CONNECTION_OPTIONS.admissionTimeoutMs.standard, 'a fetch must time out before admission does');
 
 const NOTHING: Fetched = { settle: () => {} };
 
@@ -147,7 +147,7 @@ export class SessionFetcher implements RemoteSessions {
       if (clock.now() >= endMs)
         throw new MqttError(
           'SESSION_ELSEWHERE',
-          `the node that has the session of client "${clientId}" does not answer`,
+          `the node that owns the session of client "${clientId}" does not respond`,
         );
       await pause(clock, RETRY_MS);
     }

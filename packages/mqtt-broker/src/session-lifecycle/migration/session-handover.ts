@@ -66,14 +66,14 @@ export async function handOverSession(
   } catch (error) {
     if (isFenced(error)) return 'gone';
     const why = { clientId, error: errorMessage(error) };
-    logger.warn(why, 'it is not known yet who has a session that another broker asked for');
+    logger.warn(why, 'the owner of a session that a peer requested is not known yet');
     return 'unknown';
   }
 }
 
 /** Logs a failed handover. The peer gets no response and refuses its client. */
 export function logHandoverFailure(logger: Logger, clientId: string, error: unknown): void {
-  logger.warn({ clientId, error: errorMessage(error) }, 'a session could not be given to another broker');
+  logger.warn({ clientId, error: errorMessage(error) }, 'a session could not be handed over to a peer');
 }
 
 /**
@@ -85,15 +85,18 @@ export async function pack(
   { clock, messages }: Omit<HandoverDeps, 'logger'>,
 ): Promise<TransferredSession> {
   const { durable, incoming, writer } = session;
-  assert(durable, 'a session that goes on elsewhere outlives its connection');
-  assert(session.link === undefined, 'a session goes on elsewhere when its client has left');
+  assert(durable, 'a migrating session must be persistent');
+  assert(session.link === undefined, 'a migrating session must be disconnected');
   const isStoring = () =>
     Array.from(incoming.entries()).some(([, { kind }]) => kind === 'storing' || kind === 'releasing');
-  await waitUntil(clock, () => !isStoring(), 'messages of the client are still on their way to storage');
+  await waitUntil(clock, () => !isStoring(), 'messages of the client are still being stored');
   await waitUntil(clock, () => !durable.holdsReplays, 'the session log does not have all messages for the client yet');
   await messages.replays.commit(session); // the peer reads the replay cursors from storage
   if (messages.hasAbandonedAppend())
-    throw new MqttError('SESSION_ELSEWHERE', 'this broker ends, and only its log tells which messages are stored');
+    throw new MqttError(
+      'SESSION_ELSEWHERE',
+      'this broker is stopping, and only its log shows which messages are stored',
+    );
   await writer.whenIdle();
   if (writer.revision === undefined) await writer.save(); // the peer needs a revision to replace
   messages.cursors.suspend(durable);

@@ -52,10 +52,7 @@ export interface StoppedBrokerState {
 }
 
 const CLAIM_RETRY_MS = 500;
-assert(
-  PENDING_WRITES_MS_MAX + SETTLED_MS_MAX < REPLY_MS_MAX,
-  'who asks for a session waits until its messages are settled',
-);
+assert(PENDING_WRITES_MS_MAX + SETTLED_MS_MAX < REPLY_MS_MAX, 'the reply timeout must cover pending writes');
 
 export class SessionMigration {
   readonly #deps: SessionMigrationDeps;
@@ -75,7 +72,7 @@ export class SessionMigration {
     const positions = messages.dispatched.ends();
     assert(
       endsThere.every((end, shard) => (positions[shard] ?? 0) >= end),
-      'what the other broker has handed out does not come twice',
+      'messages dispatched by the peer must not be repeated',
     );
     const since = positions.map((to, shard) => ({ shard, offset: endsThere[shard] ?? to, to }));
     const unread = [...moved.unread, ...since];

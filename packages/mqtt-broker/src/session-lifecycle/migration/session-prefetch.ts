@@ -96,7 +96,7 @@ export class SessionPrefetch {
       return { consumer: consumerOf(clientId), beginnings, generation: holder?.since };
     });
     const found = await cursors.peekAll(consumers);
-    assert(found.length === durable.length, 'each session that reads the log has its places');
+    assert(found.length === durable.length, 'each persistent session must have cursors');
     for (const stored of sessions)
       if (stored.record.beginnings.length === 0) this.#sessions.set(stored.clientId, { stored, places: [] });
     for (const [i, stored] of durable.entries()) {
