@@ -157,11 +157,14 @@ module.exports = {
       'the broker knows the contract of storage, not the journal',
     ),
     {
-      name: 'mqtt-broker-own-stores',
+      name: 'mqtt-broker-default-stores',
       severity: 'error',
       comment:
         'only a broker that is given no metadata, or has no peers, opens its own; all other files use the client',
-      from: { path: inside('mqtt-broker'), pathNot: [production.pathNot, '/(own-stores|cluster-of-one)\\.ts$'] },
+      from: {
+        path: inside('mqtt-broker'),
+        pathNot: [production.pathNot, '/(default-stores|single-node-cluster)\\.ts$'],
+      },
       to: { path: OWN_META.map((one) => `^packages/${one}`) },
     },
     ...order('mqtt-broker', [

@@ -13,7 +13,7 @@ import { ignoredOptions, limitsOf, splitOptions } from './aedes/options.js';
 import type { Broker } from './broker.js';
 import { createBroker } from './create-broker.js';
 import type { CreateBrokerOptions } from './create-broker-options.js';
-import { defaultLogger, loggerOf } from './program-log.js';
+import { defaultLogger, loggerOf } from './logger-adapter.js';
 
 export type {
   AedesPublishPacket,

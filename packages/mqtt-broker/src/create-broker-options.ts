@@ -1,5 +1,5 @@
+import type { BrokerLogger } from './logger-adapter.js';
 import type { BrokerOptions } from './options.js';
-import type { BrokerLogger } from './program-log.js';
 import type { StartBrokerDeps } from './start-broker.js';
 
 export interface CreateBrokerOptions

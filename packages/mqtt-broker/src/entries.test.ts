@@ -8,7 +8,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import fc from 'fast-check';
 import { allowRuleFor, parseAclRule, parseConfiguredRule, parseStoredRule } from './access/acl-rule.js';
 import { ruleWarnings } from './access/rule-warnings.js';
-import { checkBroker } from './check-broker.js';
+import { checkBroker } from './check-broker-options.js';
 import { parseAutoSubscription } from './connection/auto-subscribe.js';
 import { TopicRewrite } from './connection/topic-rewrite.js';
 import { resolveStorageRules } from './log/storage-rules.js';

@@ -5,9 +5,9 @@ export type { Authorizer, ClientIdentity, Verdict } from './access/authorizer.js
 export { hashPassword } from './access/password-hash.js';
 export { installPlugins } from './aedes/plugins.js';
 export type { Broker, Broker as RunningBroker } from './broker.js';
-export { type CheckBrokerDeps, checkBroker } from './check-broker.js';
+export { type CheckBrokerDeps, checkBroker } from './check-broker-options.js';
 export { BrokerPort, type BrokerPortOptions } from './cluster/broker-port.js';
-export type { BrokerNetwork, ClusterPlace } from './cluster/cluster-view.js';
+export type { BrokerNetwork, ClusterPlace } from './cluster/cluster-facade.js';
 export type {
   AedesHooks,
   BrokerHooks,
@@ -21,9 +21,9 @@ export type { DeliveredMessage, LocalMessage, MessageListener } from './delivery
 export type { EngineStats } from './engine-api/engine-contract.js';
 export type { EngineOptions } from './engine-api/engine-options.js';
 export type { ProgramMessage } from './in-process-pubsub.js';
+export type { BrokerLogger } from './logger-adapter.js';
 export type { BrokerOptions, LimitOptions, ListenerOptions } from './options.js';
 export { type BrokerSettings, CHANGEABLE_SETTINGS, optionsFromSettings } from './options-from-settings.js';
-export type { BrokerLogger } from './program-log.js';
 export { MQTT_ERRORS, MqttError, type MqttErrorCode } from './protocol/errors.js';
 export type { MessageProperties, PublishPacket, QoS, SubscriptionRequest } from './protocol/packets.js';
 export { ReasonCode } from './protocol/reason-codes.js';

@@ -4,13 +4,13 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { ShardStorage } from '@robustmq/storage-adapter';
-import { type Access, openAccess } from './access/access.js';
+import { type Access, openAccess } from './access/auth-setup.js';
 import { Bans } from './access/bans.js';
 import { PolicyPermissions } from './access/permission-recheck.js';
 import { Broker } from './broker.js';
 import type { BrokerDeps } from './broker-deps.js';
-import { singleNodeCluster } from './cluster/cluster-of-one.js';
-import { type ClusterPlace, ClusterView } from './cluster/cluster-view.js';
+import { ClusterFacade, type ClusterPlace } from './cluster/cluster-facade.js';
+import { singleNodeCluster } from './cluster/single-node-cluster.js';
 import { OutboundMemory } from './delivery/outbound-memory.js';
 import type { ObservedEngine } from './engine/engine.js';
 import { createEngine } from './engine/engine.js';
@@ -109,7 +109,7 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
   // A single-node cluster uses the caller's clock even if that clock is not set, because `soleUntilWallMs` refers to
   // it.
   const others = deps.cluster
-    ? new ClusterView(deps.cluster, { meta, sessions, storages, clock, logger, reached })
+    ? new ClusterFacade(deps.cluster, { meta, sessions, storages, clock, logger, reached })
     : singleNodeCluster({ ...given, logger, reached });
   const ownership = others.ownershipCheck();
   const waiting = new OutboundMemory(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));

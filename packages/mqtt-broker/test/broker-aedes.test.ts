@@ -288,7 +288,7 @@ describe('Anonymous clients', () => {
         "new AccessStore(meta).setUser(name, password); to allow all clients: the option auth: { anonymous: 'everywhere' }",
     );
     await broker.open({ peer: remote }).connect({ username: 'ann', password: 'secret' });
-    expect(lines.at(-1)).toMatch(/: no users exist yet, so "ann", and only .*; to add a user: new/);
+    expect(lines.at(-1)).toMatch(/: no users exist yet, so "ann" cannot be verified, and only .*; to add a user: new/);
     await broker.open({ peer: { ...remote, through: 'an HTTP proxy' } }).connect();
     expect(lines.at(-1)).toMatch(/anonymous, and it connected through an HTTP proxy; to add a user/);
     lines.length = 0;

@@ -126,11 +126,11 @@ it('whose broker cannot find out whether it was stored is the same message when 
   b.storage.append = async (...given) => {
     await append.apply(b.storage, given);
     Object.assign(b.storage, { append });
-    throw new StorageError('UNKNOWN_OUTCOME', 'a test said so');
+    throw new StorageError('UNKNOWN_OUTCOME', 'failure injected by a test');
   };
   b.storage.describeShard = async () => {
     Object.assign(b.storage, { describeShard });
-    throw new StorageError('FAILED', 'a test said so');
+    throw new StorageError('FAILED', 'failure injected by a test');
   };
   const packetId = first.publish('t/x', 'x', { qos: 2, terms: in5s });
   for (let i = 0; i < 12; i++) await cluster.pass(500);
@@ -148,11 +148,11 @@ it('of which nobody knows whether it was stored is not called lost, and so many 
   const { append } = b.storage;
   let failure: 'UNKNOWN_OUTCOME' | 'DISK_FULL' = 'UNKNOWN_OUTCOME';
   b.storage.append = async (...given) => {
-    if (given[0].endsWith('/delayed')) throw new StorageError(failure, 'a test said so');
+    if (given[0].endsWith('/delayed')) throw new StorageError(failure, 'failure injected by a test');
     return append.apply(b.storage, given);
   };
   b.storage.describeShard = async () => {
-    throw new StorageError('FAILED', 'a test said so');
+    throw new StorageError('FAILED', 'failure injected by a test');
   };
   const said = (text: string) => cluster.logged.filter((line) => line.includes(text)).length;
   for (const [before, clientId] of ['p', 'q', 'r'].entries()) {

@@ -5,7 +5,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../src/access/permission-recheck.js';
-import { ClusterView } from '../src/cluster/cluster-view.js';
+import { ClusterFacade } from '../src/cluster/cluster-facade.js';
 import { createEngine } from '../src/engine/engine.js';
 import type { SessionEngine } from '../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
@@ -20,7 +20,7 @@ import { type ClientOptions, ScriptedClient } from './scripted-client.js';
 export interface Life {
   readonly node: number;
   readonly engine: SessionEngine;
-  readonly others: ClusterView;
+  readonly others: ClusterFacade;
   readonly storage: KillableStorage;
   readonly meta: KillableMeta;
   readonly transports: Set<ClientTransport>;
@@ -63,7 +63,7 @@ export class Cluster {
     const logger = this.#logger(node);
     const later = (deliver: () => void) => clock.setImmediate(deliver);
     const address = `node${node}`;
-    const others = new ClusterView(
+    const others = new ClusterFacade(
       {
         ...{ clusterName: 'test', node, address, secret: 's', unconfirmedBytesMax: 1 << 24 },
         network: {

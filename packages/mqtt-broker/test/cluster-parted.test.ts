@@ -73,9 +73,9 @@ it('A session gets what is published at a broker that does not hear where it is,
   const { transact } = b.meta;
   b.meta.transact = () => {
     b.meta.transact = transact;
-    return Promise.reject(new MetaError('UNAVAILABLE', 'a test said so'));
+    return Promise.reject(new MetaError('UNAVAILABLE', 'failure injected by a test'));
   };
-  await expect(cluster.connect(b, durable('dev'))).rejects.toThrow('a test said so');
+  await expect(cluster.connect(b, durable('dev'))).rejects.toThrow('failure injected by a test');
   await cluster.pass(1_000); // it has the session all the same
   publisher.publish('t', 'x');
   await cluster.pass(100);

@@ -54,7 +54,7 @@ it('a replay goes on at another broker that cannot ask for its place at first', 
   await cluster.during(reader.disconnect());
   await say(c, ['2']);
   const { committedOffsets } = b.storage;
-  b.storage.committedOffsets = () => Promise.reject(new StorageError('UNAVAILABLE', 'a test said so'));
+  b.storage.committedOffsets = () => Promise.reject(new StorageError('UNAVAILABLE', 'failure injected by a test'));
   const moved = await cluster.connect(b, durable('reader'));
   await cluster.pass(100);
   b.storage.committedOffsets = committedOffsets;

@@ -32,7 +32,7 @@ it.each([
 ])('a shared subscription at %s is refused while its cursor cannot be stored', async (_, life, withinMs) => {
   const attempt = await subscribe(life(), '$share/g/jobs', withinMs);
   const commit = jest.spyOn(first.storage, 'commitOffsets');
-  commit.mockRejectedValue(new StorageError('UNAVAILABLE', 'a test said so'));
+  commit.mockRejectedValue(new StorageError('UNAVAILABLE', 'failure injected by a test'));
   expect(await attempt()).toBe('0x80');
   expect(life().engine.stats.sharedSubscriptions).toBe(0);
   commit.mockRestore();

@@ -155,7 +155,9 @@ describe('A client id', () => {
     };
     const there = await cluster.connect(b, brief);
     const { transact } = a.meta;
-    const refused = jest.fn<typeof transact>().mockRejectedValueOnce(new MetaError('UNAVAILABLE', 'a test said so'));
+    const refused = jest
+      .fn<typeof transact>()
+      .mockRejectedValueOnce(new MetaError('UNAVAILABLE', 'failure injected by a test'));
     refused.mockImplementation(transact);
     a.meta.transact = (transaction, options) =>
       JSON.stringify(transaction).includes('sessions/dev')
@@ -339,7 +341,7 @@ it.each([1, 2])('A will with a delay comes when its client was refused at node %
   await cluster.connect(a, device);
   const next = node === 1 ? a : b;
   next.meta.answers = 'refused';
-  await expect(cluster.connect(next, device)).rejects.toThrow('a test said so');
+  await expect(cluster.connect(next, device)).rejects.toThrow('failure injected by a test');
   next.meta.answers = 'given';
   for (let second = 0; second < 4; second++) await cluster.pass(1_000);
   expect(watcher.payloads).toEqual([]);

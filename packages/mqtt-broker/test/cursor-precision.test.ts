@@ -114,7 +114,7 @@ it('A message shard that cannot be trimmed keeps no other from it [alone: counts
   class Stubborn extends MemoryShardStorage {
     protected override async _trim(shard: ShardId, before: Offset): Promise<void> {
       asked.add(shard);
-      if (shard.endsWith('/messages/0')) throw new StorageError('UNAVAILABLE', 'a test said so');
+      if (shard.endsWith('/messages/0')) throw new StorageError('UNAVAILABLE', 'failure injected by a test');
       await super._trim(shard, before);
     }
   }

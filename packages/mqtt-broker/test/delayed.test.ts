@@ -282,7 +282,7 @@ it('A delayed message that no disk has any more waits no longer', async () => {
   await client.subscribe('a');
   for (const payload of ['1', '2']) client.publish({ topicName: '$delayed/60/a', payload });
   await broker.idle();
-  storage.failure = new StorageError('FAILED', 'a test said so', { goOnAt: 1 });
+  storage.failure = new StorageError('FAILED', 'failure injected by a test', { goOnAt: 1 });
   await broker.advance('60s');
   expect(topicsOf(client)).toEqual(['a 2']);
   expect(broker.broker.stats.delayedMessages).toBe(0);
@@ -297,7 +297,7 @@ it.each([1, 300])('Delayed messages that cannot be read hold up their topic, and
   for (const payload of payloads) client.publish({ topicName: '$delayed/60/a', payload });
   client.publish({ topicName: '$delayed/61/b', payload: 'last' });
   await broker.idle();
-  storage.failure = new StorageError('UNAVAILABLE', 'a test said so');
+  storage.failure = new StorageError('UNAVAILABLE', 'failure injected by a test');
   await broker.advance('65s');
   expect(topicsOf(client)).toEqual(['b last']);
   storage.failure = undefined;

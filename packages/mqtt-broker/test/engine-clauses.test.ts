@@ -292,7 +292,7 @@ describe('QoS 2 from a client', () => {
       const { subscriber } = await pair(1);
       let fail = () => {};
       run.storage.appendsWaitFor = new Promise((_, reject) => {
-        fail = () => reject(new StorageError('UNAVAILABLE', 'a test said so'));
+        fail = () => reject(new StorageError('UNAVAILABLE', 'failure injected by a test'));
       });
       const first = await run.connect(durable('device'));
       first.publish('a', 'm', { qos: 2, packetId: 5 });

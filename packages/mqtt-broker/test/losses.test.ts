@@ -123,7 +123,9 @@ it('A loss that the metadata did not take is noted later', async () => {
   await publishAndDamage(at);
   const put = at.meta.put.bind(at.meta);
   at.meta.put = (key, ...given) =>
-    key.includes('/losses/') ? Promise.reject(new MetaError('UNAVAILABLE', 'a test said so')) : put(key, ...given);
+    key.includes('/losses/')
+      ? Promise.reject(new MetaError('UNAVAILABLE', 'failure injected by a test'))
+      : put(key, ...given);
   await at.broker.connect(sleeper);
   await at.broker.advance('2s');
   const store = new LossStore(at.meta, at.broker.clock);

@@ -128,7 +128,7 @@ describe('A QoS 2 message that a session took over from its group', () => {
 /** Messages are kept, and places are not. */
 class NoPlaces extends MemoryShardStorage {
   protected override async _commitOffsets(): Promise<void> {
-    throw new StorageError('UNAVAILABLE', 'a test said so');
+    throw new StorageError('UNAVAILABLE', 'failure injected by a test');
   }
 }
 
@@ -142,7 +142,7 @@ it('A group that queues in memory continues when a persistent member is refused,
   const worker = await run.connect({ clientId: 'worker' });
   worker.subscribe('$share/g/jobs');
   const commit = jest.spyOn(run.storage, 'commitOffsets');
-  commit.mockRejectedValue(new StorageError('UNAVAILABLE', 'a test said so'));
+  commit.mockRejectedValue(new StorageError('UNAVAILABLE', 'failure injected by a test'));
   const refused = await run.connect(durable('refused'));
   for (const attempt of [1, 2]) {
     refused.subscribe('$share/g/jobs');

@@ -11,10 +11,10 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import mqtt, { type IConnackPacket } from 'mqtt';
 import { WebSocket } from 'ws';
+import { BROKER_VERSION } from '../src/broker-version.js';
 import { encodeConnect, encodePublish } from '../src/client/index.js';
 import { createBroker, MqttError } from '../src/index.js';
 import type { BrokerOptions } from '../src/options.js';
-import { BROKER_VERSION } from '../src/protocol/version.js';
 import { unsentBytesOf } from '../src/transport/stream-transport.js';
 
 const loopback = { host: '127.0.0.1', port: 0 } as const;

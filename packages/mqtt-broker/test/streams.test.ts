@@ -375,7 +375,7 @@ describe('A stream and sessions', () => {
     const publisher = await fixture.connect({ clientId: 'p' });
     const reader = await fixture.connect(durable('r'));
     const { commitOffsets, describeShard } = fixture.storage;
-    const fail = () => Promise.reject(new StorageError('UNAVAILABLE', 'a test said so'));
+    const fail = () => Promise.reject(new StorageError('UNAVAILABLE', 'failure injected by a test'));
     fixture.storage.commitOffsets = fail;
     reader.subscribe('$replay/earliest/sensors/#');
     await settle();
@@ -408,7 +408,7 @@ describe('A stream and sessions', () => {
     await settle();
     for (const { packetId } of reader.received.slice(0, 2)) reader.link.onPuback(packetId, 0);
     await fixture.clock.advanceAndSettle(1000);
-    const refuse = () => Promise.reject(new StorageError('UNAVAILABLE', 'a test said so'));
+    const refuse = () => Promise.reject(new StorageError('UNAVAILABLE', 'failure injected by a test'));
     const { commitOffsets, describeShard } = fixture.storage;
     for (const refused of [{ commitOffsets: refuse }, { describeShard: refuse }]) {
       Object.assign(fixture.storage, refused);

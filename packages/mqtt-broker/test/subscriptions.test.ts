@@ -71,7 +71,7 @@ describe('Subscriptions of one client', () => {
     const client = await broker.connect(DURABLE);
     await client.subscribe('t', { qos: 1, ...identified(1) });
     const { transact } = meta;
-    meta.transact = () => Promise.reject(new Error('a test said so'));
+    meta.transact = () => Promise.reject(new Error('failure injected by a test'));
     expect((await client.subscribe('t', { qos: 0 })).reasonCodes).toEqual([ReasonCode.unspecifiedError]);
     meta.transact = transact;
     await publish('a');
@@ -83,13 +83,13 @@ describe('Subscriptions of one client', () => {
     const error = jest.fn();
     await start({ meta, logger: { ...nullLogger, error } });
     const client = await broker.connect(DURABLE);
-    meta.transact = () => Promise.reject(new Error('a test said so'));
+    meta.transact = () => Promise.reject(new Error('failure injected by a test'));
     await client.subscribe('t');
     await client.unsubscribe('t');
-    const fields = { clientId: 'x', error: 'a test said so' };
+    const fields = { clientId: 'x', error: 'failure injected by a test' };
     expect(error.mock.calls).toEqual([
-      [fields, 'a subscription could not be stored'],
-      [fields, 'the end of a subscription could not be stored'],
+      [fields, 'a subscription was not stored'],
+      [fields, 'the end of a subscription was not stored'],
     ]);
   });
 
@@ -102,7 +102,7 @@ describe('Subscriptions of one client', () => {
       let client = await broker.connect(stays);
       await client.subscribe('t', { qos: 1 });
       const { transact } = meta;
-      meta.transact = () => Promise.reject(new Error('a test said so'));
+      meta.transact = () => Promise.reject(new Error('failure injected by a test'));
       const answer = client.unsubscribe('t');
       if (version === 5) expect((await answer).reasonCodes).toEqual([ReasonCode.unspecifiedError]);
       else await expect(answer).rejects.toThrow('the connection was closed'); // its UNSUBACK has no codes
@@ -122,7 +122,7 @@ describe('Subscriptions of one client', () => {
       meta.transact = transact;
       return new Promise((_, reject) => (fail = reject));
     };
-    return () => fail(new Error('a test said so'));
+    return () => fail(new Error('failure injected by a test'));
   }
 
   it('stay as the client has made them since, where an earlier change cannot be kept', async () => {
@@ -181,7 +181,7 @@ describe('Subscriptions of one client', () => {
       asked.push(client.subscribe('t', { qos: 1, ...identified(identifier) }));
       await broker.idle();
     }
-    fail(new Error('a test said so'));
+    fail(new Error('failure injected by a test'));
     await Promise.all(asked);
     meta.transact = transact;
     await publish('a');
@@ -217,7 +217,7 @@ describe('Subscriptions of one client', () => {
     meta.transact = transact;
     const again = broker.connect({ clientId: 'x', cleanStart: true });
     await broker.idle();
-    fail(new Error('a test said so'));
+    fail(new Error('failure injected by a test'));
     await again;
     await broker.idle();
     expect(broker.broker.stats).toMatchObject({ sessions: 1, subscriptions: 0 });
@@ -229,7 +229,7 @@ describe('Subscriptions of one client', () => {
     const client = await broker.connect(DURABLE);
     await client.subscribe('t', { qos: 1 });
     const { transact } = meta;
-    meta.transact = () => Promise.reject(new Error('a test said so'));
+    meta.transact = () => Promise.reject(new Error('failure injected by a test'));
     expect((await client.subscribe('t', { qos: 1 })).reasonCodes).toEqual([1]);
     meta.transact = transact;
   });

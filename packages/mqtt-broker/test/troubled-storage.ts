@@ -39,17 +39,17 @@ export class TroubledStorage extends MemoryShardStorage {
     if (held !== undefined && trouble === 'none') await held;
     for (const late of this.#late.splice(0)) await super._append(...late);
     if (trouble === 'none' || !given[0].includes(this.shards)) return super._append(...given);
-    if (trouble === 'refused') throw new StorageError('DISK_FULL', 'a test said so');
+    if (trouble === 'refused') throw new StorageError('DISK_FULL', 'failure injected by a test');
     this.trouble = 'none';
     if (trouble === 'stored, answer lost') await super._append(...given);
     if (trouble === 'stored later, answer lost') this.#late.push(given);
     await this.#silent;
-    throw new StorageError('UNKNOWN_OUTCOME', 'a test said so');
+    throw new StorageError('UNKNOWN_OUTCOME', 'failure injected by a test');
   }
 
   protected override async _describeShard(shard: ShardId) {
     if (shard.includes(this.shards)) this.asked++;
-    if (this.reads === 'refused') throw new StorageError('UNAVAILABLE', 'a test said so');
+    if (this.reads === 'refused') throw new StorageError('UNAVAILABLE', 'failure injected by a test');
     return super._describeShard(shard);
   }
 

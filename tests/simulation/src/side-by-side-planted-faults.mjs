@@ -17,7 +17,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'handshakes-die-with-their-machine',
     what: 'what was under way at QoS 2 is forgotten with the machine that had the session',
     from: 1018,
-    file: `${MIGRATION}/session-moves.ts`,
+    file: `${MIGRATION}/session-receiver.ts`,
     changes: [['recovered: recovered.get(clientId) });', 'recovered: undefined });']],
   },
   {
@@ -219,7 +219,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
       [
         'else if (type === FrameType.removed) this.#joined.removed();',
         'else if (type === FrameType.removed) void 0;',
-        `${CLUSTER}/cluster-view.ts`,
+        `${CLUSTER}/cluster-facade.ts`,
       ],
     ],
   },

@@ -29,7 +29,7 @@ const PLACES: readonly OnePlace[] = [
   },
   {
     names: new Set(['console.log', 'console.error', 'console.warn', 'console.info', 'console.debug']),
-    files: /^packages\/mqtt-broker\/src\/program-log\.ts$/,
+    files: /^packages\/mqtt-broker\/src\/logger-adapter\.ts$/,
     instead: 'take a Logger as an argument',
   },
 ];

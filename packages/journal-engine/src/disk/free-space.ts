@@ -11,7 +11,7 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { Ballast, type Disk, nextSpaceLookMs } from '@robustmq/wal';
 import type { DiskState } from '../model/disk-state.js';
-import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
+import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 
 /** Appends resume only at this multiple of the reserve, so that the state does not flap. */
 const RESUME_FACTOR = 1.25;

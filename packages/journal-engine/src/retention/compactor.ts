@@ -20,7 +20,7 @@ import { StoredProducers } from '../batch/producer-table.js';
 import type { JournalDisk } from '../disk/journal-disk.js';
 import type { JournalDisks } from '../disk/journal-disks.js';
 import { JournalError } from '../model/errors.js';
-import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
+import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import type { JournalRegistry, RegisteredSegment } from '../registry/journal-registry.js';
 import { countPerTransaction } from '../registry/meta-operations.js';
 import type { NodeInstance } from '../registry/replica-sets.js';

@@ -5,7 +5,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { Rounds } from '@robustmq/stdx/rounds';
-import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
+import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import type { Roller } from '../shard/segment-roller.js';
 import type { ShardHandle, ShardMap } from '../shard/shard-map.js';
 import type { Compactor } from './compactor.js';

@@ -13,7 +13,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { Rounds } from '@robustmq/stdx/rounds';
-import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
+import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import type { Segment } from '../segment/segment.js';
 
 /**

@@ -17,7 +17,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
-import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
+import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import { closedRecord } from '../segment/closed-segment-record.js';
 import type { Segment } from '../segment/segment.js';
 import type { ShardLog } from './shard-log.js';

@@ -16,7 +16,7 @@ import { StoredProducers } from '../batch/producer-table.js';
 import { JournalError } from '../model/errors.js';
 import type { SegmentRecord } from '../model/meta-records.js';
 import { isSameDisk } from '../model/placement.js';
-import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
+import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import type { JournalRegistry, RegisteredShard } from '../registry/journal-registry.js';
 import { closedRecord } from '../segment/closed-segment-record.js';
 import { Segment } from '../segment/segment.js';

@@ -20,7 +20,7 @@ import { Rounds } from '@robustmq/stdx/rounds';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { JournalDisks } from '../disk/journal-disks.js';
 import type { TierLocation } from '../model/meta-records.js';
-import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
+import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import type { JournalRegistry, RegisteredSegment } from '../registry/journal-registry.js';
 import type { ShardTrimmer } from '../retention/shard-trimmer.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';

@@ -2,8 +2,8 @@
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Authentication, type Authenticator, credentialsOf } from '../access/authenticator.js';
+import type { AuthenticatedIdentity, ExtendedConnection, TrackedClient } from '../connection/aedes-extension-point.js';
 import type { ConnectionDeps } from '../connection/connection-deps.js';
-import type { AuthenticatedIdentity, ExtendedConnection, TrackedClient } from '../connection/extension.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
 import type { ConnectPacket } from '../protocol/packets.js';
 import { connectReturnCode, ReasonCode, reasonOfReturnCode } from '../protocol/reason-codes.js';

@@ -8,7 +8,7 @@ import { at } from '@robustmq/stdx/at';
 import { systemClock } from '@robustmq/stdx/clock';
 import type { AedesPublishPacket, Subscription } from 'aedes';
 import type { Decision } from '../access/authorizer.js';
-import type { ExtendedConnection } from '../connection/extension.js';
+import type { ExtendedConnection } from '../connection/aedes-extension-point.js';
 import type { ClientObserver } from '../delivery/client-observer.js';
 import type { DeliveredMessage } from '../delivery/local-message.js';
 import { type LinkToSession, NO_PACKET } from '../engine-api/engine-contract.js';

@@ -2,7 +2,7 @@
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import { BrokerPort } from '../cluster/broker-port.js';
-import type { ClusterPlace } from '../cluster/cluster-view.js';
+import type { ClusterPlace } from '../cluster/cluster-facade.js';
 import { MqttError } from '../protocol/errors.js';
 
 export interface AedesCluster {

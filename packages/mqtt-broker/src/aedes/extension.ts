@@ -1,14 +1,14 @@
 // Connects an aedes instance to the connections of a broker.
 
 import type { ClientIdentity } from '../access/authorizer.js';
-import { HookRunner, type HookRunnerDeps } from '../connection/client-hooks.js';
+import type { Authorize, Checked, Extension } from '../connection/aedes-extension-point.js';
 import type { ConnectionDeps } from '../connection/connection-deps.js';
-import type { Authorize, Checked, Extension } from '../connection/extension.js';
+import { HookRunner, type HookRunnerDeps } from '../connection/hook-runner.js';
 import type { PeerAddress } from '../transport/transport.js';
 import { Client, type ClientOwner } from './client.js';
+import { placeholderSocket } from './client-address.js';
 import { ClientLifecycle } from './client-lifecycle.js';
 import { andThen, betweenRules, hooksFor, isExempt } from './packet-handlers.js';
-import { placeholderSocket } from './peer.js';
 
 export interface ExtensionDeps
   extends Omit<HookRunnerDeps, 'hooks'>,

@@ -1,4 +1,4 @@
-// Calls authorizePublish, authorizeSubscribe and authorizeForward. They run as hooks (connection/client-hooks.ts),
+// Calls authorizePublish, authorizeSubscribe and authorizeForward. They run as hooks (connection/hook-runner.ts),
 // which gives them a timeout and keeps a failure from losing an acknowledged message.
 
 import type { Subscription } from 'aedes';
@@ -6,8 +6,8 @@ import type { Authorizer, ClientIdentity, Verdict } from '../access/authorizer.j
 import { isBridge } from '../access/bridge-client-id.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
 import { isThenable, notify } from '../access/safe-callbacks.js';
+import type { Authorize, Checked } from '../connection/aedes-extension-point.js';
 import type { BrokerHooks, DeliveryAnswer, PublishAnswer, SubscribeAnswer } from '../connection/broker-hooks.js';
-import type { Authorize, Checked } from '../connection/extension.js';
 import { changedDelivery, changedPacket } from '../connection/hook-results.js';
 import type { DeliveredMessage } from '../delivery/local-message.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';

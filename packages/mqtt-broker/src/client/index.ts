@@ -1,5 +1,5 @@
 // Codec for MQTT clients such as the load generator, bridges and tests. It handles bytes only and opens no sockets.
-export { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-path.js';
+export { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-loop-detection.js';
 export type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-sessions.js';
 export { ClientFrameDecoder } from '../protocol/client-frame-decoder.js';
 export { type EntrySyntax, quoteTopic, readEntry, type Warn, warnOfShadowed } from '../protocol/config-entry-parser.js';
@@ -17,7 +17,7 @@ export {
 } from '../protocol/encode.js';
 export { MqttError } from '../protocol/errors.js';
 export { PROPERTY_COUNT_MAX } from '../protocol/frame-decoder.js';
-export type { PacketReader } from '../protocol/packet-reader.js';
+export type { PacketReader } from '../protocol/packet-field-reader.js';
 export {
   type AckType,
   type ClientPacketHandler,

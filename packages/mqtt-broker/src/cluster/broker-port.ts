@@ -8,7 +8,7 @@ import { stillListens } from '@robustmq/stdx/still-listening';
 import { peerOfSocket } from '../transport/socket-acceptor.js';
 import { StreamTransport } from '../transport/stream-transport.js';
 import type { ClientTransport } from '../transport/transport.js';
-import type { BrokerNetwork } from './cluster-view.js';
+import type { BrokerNetwork } from './cluster-facade.js';
 import { SILENCE_MS } from './peer-connections.js';
 
 export interface BrokerPortOptions {

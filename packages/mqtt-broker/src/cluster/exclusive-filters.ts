@@ -23,7 +23,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { ClientLock } from '../session/client-lock.js';
 import { object, text, wholeNumber } from '../session/json-field-validators.js';
-import type { ClusterView } from './cluster-view.js';
+import type { ClusterFacade } from './cluster-facade.js';
 
 /** The session that requests a filter. */
 export interface FilterOwner {
@@ -36,7 +36,7 @@ export interface ExclusiveFiltersDeps {
   readonly tenant: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly others: Pick<ClusterView, 'fencedMeta' | 'epoch' | 'mayAct'>;
+  readonly others: Pick<ClusterFacade, 'fencedMeta' | 'epoch' | 'mayAct'>;
   /**
    * Returns whether the client has a persistent session that subscribes to `$exclusive/<filter>`. Errors: MetaError.
    */

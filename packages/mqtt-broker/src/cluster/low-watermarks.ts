@@ -12,12 +12,12 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { CommonLog } from '../session/cursor-committer.js';
 import { list, wholeNumber } from '../session/json-field-validators.js';
-import type { ClusterView } from './cluster-view.js';
+import type { ClusterFacade } from './cluster-facade.js';
 
 export interface LowWatermarksDeps {
   readonly meta: MetaClient;
   readonly tenant: string;
-  readonly others: Pick<ClusterView, 'fencedMeta' | 'epoch' | 'listed' | 'isSettled'>;
+  readonly others: Pick<ClusterFacade, 'fencedMeta' | 'epoch' | 'listed' | 'isSettled'>;
 }
 
 export class LowWatermarks implements CommonLog {

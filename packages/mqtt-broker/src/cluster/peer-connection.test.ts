@@ -5,7 +5,7 @@ import { type Clock, ManualClock } from '@robustmq/stdx/clock';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
-import { backlogKinds, type PausablePublisher } from '../limits/backlog.js';
+import { backlogKinds, type PausablePublisher } from '../limits/publisher-backpressure.js';
 import { transportPair } from '../testing/transport-pair.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { encodeFrame, FrameType } from './broker-frames.js';
@@ -135,7 +135,7 @@ it('frames arrive once and in order, however often the connection breaks', async
 it('two brokers stay together when a frame behind the greeting is not understood', async () => {
   let frames = 0;
   const onFrame = () => {
-    if (++frames === 1) throw new TypeError('a test said so');
+    if (++frames === 1) throw new TypeError('failure injected by a test');
   };
   const { older, younger } = pair({}, { onFrame });
   for (const name of ['a', 'b']) older.send(FrameType.filter, Buffer.from(name));

@@ -18,7 +18,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { later, type Moment, momentOf } from '@robustmq/stdx/moment';
-import { Backlog, type BacklogKinds, NO_LIMITS, type PausablePublisher } from '../limits/backlog.js';
+import { Backlog, type BacklogKinds, NO_LIMITS, type PausablePublisher } from '../limits/publisher-backpressure.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { type BrokerFrame, encodeFrame, FrameType, isNumbered } from './broker-frames.js';

@@ -1,11 +1,11 @@
 // Applies backpressure to publishers on a peer that fill the queue of a local subscriber.
 //
-// The subscriber's broker decides which publishers to pause, as it does for local publishers (limits/backlog.ts), and
-// asks the peer to stop reading from them. The queue has headroom for messages that are already in flight
-// (subscriber-queue.ts).
+// The subscriber's broker decides which publishers to pause, as it does for local publishers
+// (publisher-backpressure.ts), and asks the peer to stop reading from them. The queue has headroom for messages that
+// are already in flight (subscriber-queue.ts).
 
 import type { Clock } from '@robustmq/stdx/clock';
-import type { Backlog, PausablePublisher } from '../limits/backlog.js';
+import type { Backlog, PausablePublisher } from '../limits/publisher-backpressure.js';
 import { FrameType } from './broker-frames.js';
 
 /**

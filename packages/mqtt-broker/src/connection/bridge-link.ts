@@ -6,8 +6,8 @@ import { Permission } from '../access/fail-closed-authorizer.js';
 import type { DeliveryContext } from '../delivery/client-port.js';
 import type { DeliveredAs, DeliveredMessage } from '../delivery/local-message.js';
 import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
-import { HookRunner, type HookRunnerDeps, type Recipient } from './client-hooks.js';
 import type { ConnectionDeps } from './connection-deps.js';
+import { HookRunner, type HookRunnerDeps, type Recipient } from './hook-runner.js';
 import { TopicResolver } from './topic-resolver.js';
 
 /** User property with the publish time, in Unix milliseconds. */

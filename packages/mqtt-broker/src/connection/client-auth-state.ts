@@ -7,9 +7,9 @@ import { encodeAuth, type WireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import type { AuthPacket, Properties } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
+import type { AuthenticatedIdentity } from './aedes-extension-point.js';
 import { type ConnectionDeps, countUp } from './connection-deps.js';
 import { type AuthExchangeOwner, type Authenticated, EnhancedAuthExchange } from './enhanced-auth-exchange.js';
-import type { AuthenticatedIdentity } from './extension.js';
 
 /** The connection methods that ClientAuthState needs. */
 export interface AuthStateOwner extends SessionPort {

@@ -8,7 +8,7 @@ import type { ClientIdentity } from '../access/authorizer.js';
 import type { EventKind, EventLog } from '../diagnostics/event-log.js';
 import type { MqttError } from '../protocol/errors.js';
 import { addressOf } from '../transport/transport.js';
-import type { End } from './connection-end.js';
+import type { End } from './close-cause.js';
 
 /**
  * Lines per kind in ten seconds: enough for a building that reconnects at once, but only a sample of a larger storm.

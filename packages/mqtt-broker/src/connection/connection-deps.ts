@@ -23,10 +23,10 @@ import type { OwnershipCheck } from '../metadata/ownership-check.js';
 import type { FrameDecoderOptions } from '../protocol/frame-decoder.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { TopicLimits } from '../protocol/topic-filter.js';
-import type { HookRunner } from './client-hooks.js';
+import type { ExtensionSlot } from './aedes-extension-point.js';
 import type { ClientLog } from './client-log.js';
 import type { ConnackLimits } from './connack-negotiation.js';
-import type { ExtensionSlot } from './extension.js';
+import type { HookRunner } from './hook-runner.js';
 import type { ReadScheduler } from './read-scheduler.js';
 import type { TopicResolver } from './topic-resolver.js';
 

@@ -1,8 +1,8 @@
 // The phases of a connection, and the data of each phase.
 
 import type { LinkToSession } from '../engine-api/engine-contract.js';
+import type { TrackedClient } from './aedes-extension-point.js';
 import type { ConnectSteps } from './connect-steps.js';
-import type { TrackedClient } from './extension.js';
 
 export type ConnectionState =
   | { readonly phase: 'awaiting-connect' }

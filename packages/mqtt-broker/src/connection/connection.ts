@@ -28,15 +28,15 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import { reasonText } from '../protocol/reason-text.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
 import type { ClientTransport, PeerAddress, TransportReceiver } from '../transport/transport.js';
+import { type AuthenticatedIdentity, trackConnected } from './aedes-extension-point.js';
 import { type AuthStateOwner, ClientAuthState, noMethod, offered } from './client-auth-state.js';
+import { type End, endByDisconnect } from './close-cause.js';
 import { lastPacket } from './closing-packet.js';
 import { type NegotiatedConnack, requestedExpiry } from './connack-negotiation.js';
 import { type ConnectingOwner, ConnectSteps } from './connect-steps.js';
 import { type ConnectPhase, reportConnectTimeout } from './connect-timeout.js';
 import { type ConnectionDeps, countUp } from './connection-deps.js';
-import { type End, endByDisconnect } from './connection-end.js';
 import { AWAITING, CLOSED, CLOSING, type ConnectionState } from './connection-state.js';
-import { type AuthenticatedIdentity, trackConnected } from './extension.js';
 import { Hold, PacketHandler, type PacketHandlerOwner } from './packet-handler.js';
 import { type Redirect, reasonOfRedirect } from './redirect.js';
 

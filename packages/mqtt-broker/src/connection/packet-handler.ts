@@ -38,7 +38,7 @@ import {
   refusalOf,
   reportDenied,
   reportRefused,
-} from './packet-permission.js';
+} from './packet-authorization.js';
 import { qosNotSupported } from './qos-not-supported.js';
 import { FREE_PACKETS, type ScheduledReader } from './read-scheduler.js';
 import { TopicAliases } from './topic-aliases.js';

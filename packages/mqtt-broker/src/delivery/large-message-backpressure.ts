@@ -4,7 +4,7 @@
 // So their publishers are paused until the client's socket has drained.
 
 import { MiB } from '@robustmq/stdx/byte-size';
-import { Backlog } from '../limits/backlog.js';
+import { Backlog } from '../limits/publisher-backpressure.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SessionPort } from './client-port.js';
 import type { QueueBudget } from './queue-budget.js';

@@ -22,7 +22,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 /** Rate (10 kbit/s) and round trip of the slowest link that can be distinguished from a client that withholds acks. */
 const SLOWEST_BYTES_PER_MS = 1.25;
 const SLOWEST_ROUND_TRIP_MS = 1500;
-/** Shorter than the one second for which publishers are paused for a full queue (limits/backlog.ts). */
+/** Shorter than the one second for which publishers are paused for a full queue (limits/publisher-backpressure.ts). */
 const EXPEDITED_MS = 600;
 const INITIAL_BYTES_MAX = 32 * KiB;
 /** Client libraries commonly wait ten seconds for a response, whatever their keep alive. */

@@ -17,7 +17,7 @@ import type { PeerSysStats } from '../cluster/peer-sys-stats.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { ListenedTo, LocalMessage, MessageListener } from '../delivery/local-message.js';
-import type { BacklogKinds } from '../limits/backlog.js';
+import type { BacklogKinds } from '../limits/publisher-backpressure.js';
 import type {
   ConnectPacket,
   PublishPacket,

@@ -13,7 +13,7 @@ import type { StoredSession } from '../session/session-store.js';
 import { MetaTimeout } from '../session-lifecycle/meta-timeout.js';
 import { Adoption } from '../session-lifecycle/migration/adoption.js';
 import { SessionFetcher } from '../session-lifecycle/migration/session-fetcher.js';
-import { SessionMigration } from '../session-lifecycle/migration/session-moves.js';
+import { SessionReceiver } from '../session-lifecycle/migration/session-receiver.js';
 import type { OpenedLog } from '../session-lifecycle/session-logs.js';
 import { SessionRegistry } from '../session-lifecycle/session-registry.js';
 import { SessionServices, type SessionServicesDeps } from '../session-lifecycle/session-services.js';
@@ -59,7 +59,7 @@ export class EngineSessions {
       subscriptions,
       catchUp,
     };
-    const moves = new SessionMigration({ ...parts, metaTimeout });
+    const moves = new SessionReceiver({ ...parts, metaTimeout });
     const onAdopted = () => void search.run(); // reports its own failures
     const adoption = new Adoption({
       ...parts,
@@ -137,7 +137,7 @@ export class EngineSessions {
   ): Promise<void> {
     const { clientId, record } = stored;
     const { positions, recovered } = found;
-    const { cursors, pendingRetained: pendingRetained, replays } = this.#deps.messages;
+    const { cursors, pendingRetained, replays } = this.#deps.messages;
     const subscriptions = await replays.pinned(clientId, stored.subscriptions);
     const session = this.registry.factory.restore(stored, { positions, recovered: recovered.get(clientId) });
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
@@ -219,7 +219,7 @@ export class EngineSessions {
 
   /** Skips the log search over ranges that no session needs. */
   #skipUnneeded(): void {
-    const { dispatched: dispatched, offlineIndex: offlineIndex } = this.#deps.messages;
+    const { dispatched, offlineIndex } = this.#deps.messages;
     const lowest = [...dispatched.ends()];
     const lower = (reader: Pick<DurableDelivery, 'offlineSince'>) => {
       for (let shard = 0; shard < lowest.length; shard++)

@@ -9,17 +9,17 @@ import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/permission-recheck.js';
 import { endClient } from '../admin/disconnect-client.js';
 import { EngineQueries } from '../admin/engine-queries.js';
-import { singleNodeCluster } from '../cluster/cluster-of-one.js';
-import type { ClusterView } from '../cluster/cluster-view.js';
+import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { JoinedCluster } from '../cluster/joined-cluster.js';
 import { LowWatermarks } from '../cluster/low-watermarks.js';
 import { ShardLayout } from '../cluster/shard-layout.js';
+import { singleNodeCluster } from '../cluster/single-node-cluster.js';
 import { DelayedStore } from '../delayed/delayed-store.js';
 import type { OutboundMemory } from '../delivery/outbound-memory.js';
 import type { EngineStats, SessionEngine } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import { Backlog, pauseCounts } from '../limits/backlog.js';
 import { LimitReport } from '../limits/limit-report.js';
+import { Backlog, pauseCounts } from '../limits/publisher-backpressure.js';
 import { type MessageShards, openMessageShards } from '../log/message-shards.js';
 import { allStorages } from '../log/shard-slots.js';
 import { LossReport } from '../losses/loss-report.js';
@@ -66,7 +66,7 @@ export interface EngineDeps {
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
   /** The peer brokers. The engine joins them at startup and leaves in close(). Default: a single-node cluster. */
-  readonly others?: ClusterView | undefined;
+  readonly others?: ClusterFacade | undefined;
 }
 
 const STAYS_ALLOWED: CurrentPermissions = {
@@ -142,7 +142,7 @@ export async function createEngine(
 async function openShardsAndJoin(
   options: ResolvedEngineOptions,
   deps: Pick<EngineDeps, 'storage' | 'meta' | 'sessions' | 'clock' | 'onProgress'> & {
-    readonly others: ClusterView;
+    readonly others: ClusterFacade;
     readonly logger: Logger;
     readonly storages: readonly string[];
   },

@@ -15,7 +15,7 @@ import {
   StorageError,
   type StoredRecord,
 } from '@robustmq/storage-adapter';
-import type { Backlog } from '../limits/backlog.js';
+import type { Backlog } from '../limits/publisher-backpressure.js';
 import { readRecords } from '../losses/read-records.js';
 import { FollowedShard, type FollowedShardDeps } from './followed-shard.js';
 import { ShardAppender, type ShardAppenderDeps } from './shard-appender.js';

@@ -68,7 +68,7 @@ it('gives storage nothing behind a refused record until its owner has heard of a
     answers.shift()?.(given);
     await clock.advanceAndSettle(1);
   };
-  const refusal = new StorageError('UNAVAILABLE', 'a test said so');
+  const refusal = new StorageError('UNAVAILABLE', 'failure injected by a test');
   send('first');
   send('second');
   appender.enqueue(0, record, 'gathered');
@@ -110,7 +110,7 @@ it('keeps the order of what is appended by who hears of a refusal', async () => 
     appender.enqueue(0, record, publication);
     appender.flush(0);
   }
-  const refusal = new StorageError('UNAVAILABLE', 'a test said so');
+  const refusal = new StorageError('UNAVAILABLE', 'failure injected by a test');
   await answer(refusal); // the second is in doubt: what comes now waits
   appender.enqueueOnce(0, record, will('will of another'));
   appender.enqueue(0, record, 'gathered');

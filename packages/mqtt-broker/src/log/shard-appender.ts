@@ -31,8 +31,8 @@ import type {
   ShardId,
   ShardStorage,
 } from '@robustmq/storage-adapter';
-import { Backlog, backlogKinds, NO_LIMITS } from '../limits/backlog.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
+import { Backlog, backlogKinds, NO_LIMITS } from '../limits/publisher-backpressure.js';
 import {
   type AppenderShard,
   type Batch,
@@ -171,7 +171,7 @@ export class ShardAppender<P> {
   }
 
   isBusy(shard: number): boolean {
-    const { accumulating: accumulating, inFlight: inFlight } = this.#at(shard);
+    const { accumulating, inFlight } = this.#at(shard);
     return accumulating !== undefined || inFlight.length > 0;
   }
 
@@ -224,9 +224,7 @@ export class ShardAppender<P> {
 
   /** Resolves when all currently pending batches are stored or have failed. A shard's newest batch settles last. */
   async settled(): Promise<void> {
-    const newest = this.#shards.flatMap(
-      ({ accumulating: accumulating, inFlight: inFlight }) => accumulating ?? inFlight.at(-1) ?? [],
-    );
+    const newest = this.#shards.flatMap(({ accumulating, inFlight }) => accumulating ?? inFlight.at(-1) ?? []);
     await Promise.all(newest.map((batch) => endOf(batch).promise));
   }
 
@@ -434,7 +432,7 @@ export class ShardAppender<P> {
 
   /** Returns the batches not yet sent to storage, except idempotent batches, which their owners retry. */
   #notSent(target: AppenderShard<P>): readonly Batch<P>[] {
-    const { accumulating: accumulating, inFlight: inFlight } = target;
+    const { accumulating, inFlight } = target;
     if (accumulating !== undefined) {
       target.accumulating = undefined;
       accumulating.outcome = { kind: 'waiting' };
@@ -473,7 +471,7 @@ export class ShardAppender<P> {
     else batch.orderedAfter.set(behind, [waiting]);
   }
 
-  #release(target: AppenderShard<P>, { orderedAfter: orderedAfter }: Batch<P>, behind: number): void {
+  #release(target: AppenderShard<P>, { orderedAfter }: Batch<P>, behind: number): void {
     const released = orderedAfter.get(behind);
     if (released === undefined) return;
     for (const { publication, bytes } of released) {

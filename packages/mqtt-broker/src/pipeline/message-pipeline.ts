@@ -18,8 +18,8 @@ import type { OutboundMemory } from '../delivery/outbound-memory.js';
 import { QueueBudget } from '../delivery/queue-budget.js';
 import { LiveTopics } from '../diagnostics/live-topics.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import type { Backlog, BacklogKinds } from '../limits/backlog.js';
 import type { LimitReport } from '../limits/limit-report.js';
+import type { Backlog, BacklogKinds } from '../limits/publisher-backpressure.js';
 import { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import { MessageReader } from '../log/message-reader.js';
 import type { MessageShards } from '../log/message-shards.js';
@@ -150,7 +150,7 @@ function createDelivery(deps: MessagePipelineDeps, log: ReturnType<typeof create
   });
   const listeners = new LocalListeners(new LimitedLog(clock, logger, { level: 'warn' }));
   const { others } = deps.cluster;
-  const { dispatched: dispatched } = log;
+  const { dispatched } = log;
   const changed = new ChangedSubscriptions({ clock, announcer: others.announcer, dispatched });
   const large = new LargeMessages(queueBudget);
   const dispatcher = new Dispatcher({

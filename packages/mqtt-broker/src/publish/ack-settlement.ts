@@ -11,8 +11,8 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { idOfPosition, type MessageDeduplicator } from '../cluster/message-deduplication.js';
-import { reasonOfFailure } from '../log/failure-reason.js';
 import { mayBeApplied } from '../log/lost-append.js';
+import { reasonOfFailure } from '../log/storage-reason-code.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import type { AckLatency } from './ack-latency.js';
 import type { PendingPublish } from './pending-publish.js';

@@ -20,16 +20,16 @@ import { ownCopy } from '@robustmq/stdx/packed-bytes';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { SharedPortions } from '@robustmq/stdx/portioned-loop';
 import type { ShardDescription } from '@robustmq/storage-adapter';
-import type { Backlog } from '../limits/backlog.js';
 import type { LimitReport } from '../limits/limit-report.js';
+import type { Backlog } from '../limits/publisher-backpressure.js';
 import { type KeyedAppend, type KeyedRecord, MirroredShard, type MirroredShardDeps } from '../log/mirrored-shard.js';
 import { encodeStoredMessage, StoredMessage } from '../log/stored-message.js';
 import type { Message } from '../protocol/message.js';
 import type { QoS } from '../protocol/packets.js';
 import { isTight } from '../protocol/publish-frame.js';
 import { deleteOldest } from './delete-oldest.js';
-import { type ExpiredRemoval, ExpiredRemovals } from './expired-removals.js';
 import { ExpirySweep } from './expiry-sweep.js';
+import { type ExpiredRemoval, PendingTombstones } from './pending-tombstones.js';
 import { RemovalTimes, removalRecord, timeOfRemoval } from './removal-times.js';
 import { RetainedInTransit } from './retained-in-transit.js';
 import { sizeOf } from './retained-size.js';
@@ -93,7 +93,7 @@ export class RetainedStore {
   readonly #changes = new Map<string, Changes>();
   /** Messages from peers that local subscribers have received, but that are not in the trie yet. */
   readonly #inTransit: RetainedInTransit;
-  readonly #expired: ExpiredRemovals;
+  readonly #expired: PendingTombstones;
   /** Resolves when the peers have stored their pending retained messages. */
   #awaitPeerWrites = () => Promise.resolve();
   #peerBarrier: Promise<void> | undefined;
@@ -124,7 +124,7 @@ export class RetainedStore {
     const expiryOf = (message: StoredMessage) => this.expiryOf(message);
     this.#sweep = new ExpirySweep({ clock: deps.clock, trie: this.#trie, expiryOf, onExpired });
     this.#inTransit = new RetainedInTransit(deps.clock, (topicName) => this.changedAtMs(topicName));
-    this.#expired = new ExpiredRemovals({
+    this.#expired = new PendingTombstones({
       clock: deps.clock,
       mirroredTo: () => this.#shard.mirroredTo,
       append: (removals) => this.#changeNext(removals.map(changeOfRemoval)),

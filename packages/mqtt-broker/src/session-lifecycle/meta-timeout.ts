@@ -8,14 +8,14 @@
 import { MetaError } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import type { ClusterView } from '../cluster/cluster-view.js';
+import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { SessionStore } from '../session/session-store.js';
 
 export interface MetaTimeoutDeps {
   readonly clock: Clock;
-  readonly others: Pick<ClusterView, 'isMetaUnresponsive' | 'probeMeta'>;
+  readonly others: Pick<ClusterFacade, 'isMetaUnresponsive' | 'probeMeta'>;
   readonly store: Pick<SessionStore, 'oldestCall' | 'endCalls' | 'writeWaitedMs'>;
 }
 

@@ -1,5 +1,5 @@
 import type { Clock } from '@robustmq/stdx/clock';
-import type { ClusterView } from '../cluster/cluster-view.js';
+import type { ClusterFacade } from '../cluster/cluster-facade.js';
 
 /**
  * Allocates the initial epochs of new sessions. Epochs increase across the sessions of a client id, although nothing is
@@ -9,9 +9,9 @@ import type { ClusterView } from '../cluster/cluster-view.js';
 export class SessionEpochs {
   readonly #clock: Clock;
   /** Shared with the peers, because a client's next session may start on another broker. */
-  readonly #tickets: ClusterView['tickets'];
+  readonly #tickets: ClusterFacade['tickets'];
 
-  constructor(clock: Clock, tickets: ClusterView['tickets']) {
+  constructor(clock: Clock, tickets: ClusterFacade['tickets']) {
     this.#clock = clock;
     this.#tickets = tickets;
   }

@@ -191,7 +191,7 @@ export class SessionServices {
 
   /** Called once CONNACK is queued, so that the session may send. */
   onStarted(session: Session): void {
-    const { index, pendingRetained: pendingRetained, retainedOnSubscribe } = this.deps.messages;
+    const { index, pendingRetained, retainedOnSubscribe } = this.deps.messages;
     assert(session.link !== undefined, 'an online session must have a connection');
     index.recordLink(session); // no packet may precede CONNACK [MQTT-3.2.0-1]
     void retainedOnSubscribe.send(session, pendingRetained.started(session));

@@ -12,7 +12,7 @@ import type { DetachReason } from '../engine-api/engine-contract.js';
 import type { LimitReport } from '../limits/limit-report.js';
 import type { LinkToClient } from '../session/session.js';
 import { addressOf } from '../transport/transport.js';
-import type { NewOwner } from './session-checks.js';
+import type { NewOwner } from './session-persistence-rules.js';
 
 /** The longest that this delays the new connection's CONNACK. */
 const LAST_PACKETS_MS = 1000;

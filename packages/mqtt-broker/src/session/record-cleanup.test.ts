@@ -11,7 +11,7 @@ it('EndedRecords holds so many that cannot be removed and no more, and says so',
   const logger: Logger = { ...nullLogger, warn: (fields: unknown) => void lines.push(fields) };
   const records = new RecordCleanup(clock, logger);
   let tried = 0;
-  const error = new MetaError('DEADLINE', 'a test said so');
+  const error = new MetaError('DEADLINE', 'failure injected by a test');
   const remove = () => {
     tried++;
     return Promise.reject(error);

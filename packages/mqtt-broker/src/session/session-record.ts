@@ -28,8 +28,8 @@ export interface WillRecord {
 }
 
 /**
- * The epoch of the broker instance that every single-broker cluster continues (cluster-of-one.ts). Also stands for an
- * unknown owner.
+ * The epoch of the broker instance that every single-broker cluster continues (single-node-cluster.ts). Also stands for
+ * an unknown owner.
  */
 export const BEFORE = 0;
 

@@ -12,7 +12,7 @@ import type { GroupMember } from '../delivery/group-member.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
 import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from '../delivery/session-delivery.js';
-import type { PausablePublisher } from '../limits/backlog.js';
+import type { PausablePublisher } from '../limits/publisher-backpressure.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { ReasonCode } from '../protocol/reason-codes.js';

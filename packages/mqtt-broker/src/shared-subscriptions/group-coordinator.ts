@@ -2,7 +2,7 @@
 // the messages of all share groups to their members on all brokers.
 //
 //   - QoS 1 and 2 messages for groups are stored, so the next coordinator resumes from the groups' cursors. The
-//     publisher's broker forwards QoS 0 messages to the coordinator (cluster-view.ts).
+//     publisher's broker forwards QoS 0 messages to the coordinator (cluster-facade.ts).
 //   - Each broker reports its members to the coordinator, and reports them all again when the coordinator changes.
 //   - SUBACK is delayed until the coordinator has persisted the group's cursor. The group therefore receives every
 //     message that is acknowledged after SUBACK.
@@ -21,7 +21,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
 import { StorageError } from '@robustmq/storage-adapter';
 import { type BrokerFrame, FrameType } from '../cluster/broker-frames.js';
-import type { ClusterView } from '../cluster/cluster-view.js';
+import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import {
   decodeGroupUpdate,
   decodeMembership,
@@ -50,7 +50,7 @@ export interface GroupCoordinatorDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly options: { readonly tenant: string; readonly inflightMax: number; readonly queuedBytesMax: number };
-  readonly others: ClusterView;
+  readonly others: ClusterFacade;
   readonly lowWatermarks: LowWatermarks;
   readonly index: SessionIndex;
   readonly shares: ShareDispatcher;

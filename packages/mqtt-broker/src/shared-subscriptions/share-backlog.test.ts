@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { QueueBudget } from '../delivery/queue-budget.js';
-import { backlogKinds } from '../limits/backlog.js';
+import { backlogKinds } from '../limits/publisher-backpressure.js';
 import { ShareBacklog } from './share-backlog.js';
 
 it('A group that has given up its place needs nothing of the log, whatever its members still have', () => {

@@ -3,7 +3,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import type { GroupMember } from '../delivery/group-member.js';
 import { QueueBudget } from '../delivery/queue-budget.js';
-import { backlogKinds } from '../limits/backlog.js';
+import { backlogKinds } from '../limits/publisher-backpressure.js';
 import { createShareStrategy } from '../routing/share-strategy.js';
 import { SubscriptionIndex } from '../routing/subscription-index.js';
 import { ShareDispatcher } from './share-dispatcher.js';

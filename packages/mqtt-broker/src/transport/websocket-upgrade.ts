@@ -71,7 +71,7 @@ export function upgradesTo(
   accept: Accept,
   options: UpgradeOptions & Pick<OpenListenerDeps, 'refusals' | 'clock'>,
 ): (upgrade: Upgrade, direct: PeerAddress) => void {
-  const { refusals, clock, unauthenticatedBytesMax: unauthenticatedBytesMax, onTooLarge, trustedProxies } = options;
+  const { refusals, clock, unauthenticatedBytesMax, onTooLarge, trustedProxies } = options;
   const sockets = new WebSocketServer({
     noServer: true,
     clientTracking: false,

@@ -23,7 +23,7 @@ import { ownCopy } from '@robustmq/stdx/packed-bytes';
 import type { Producer } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/permission-recheck.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
-import { isLate, READING_MS } from '../limits/late-timers.js';
+import { isLate, READING_MS } from '../limits/stall-detection.js';
 import type { Message } from '../protocol/message.js';
 import type { Will } from '../protocol/packets.js';
 import type { PublishPath } from '../publish/publish-path.js';

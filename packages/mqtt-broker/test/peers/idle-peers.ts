@@ -5,7 +5,7 @@ import type { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { Broker } from '../../src/broker.js';
 import { BROKER_KEYS } from '../../src/cluster/broker-list.js';
-import { type ClusterPlace, ClusterView } from '../../src/cluster/cluster-view.js';
+import { ClusterFacade, type ClusterPlace } from '../../src/cluster/cluster-facade.js';
 import { createEngine } from '../../src/engine/engine.js';
 import type { SessionEngine } from '../../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../../src/engine-api/engine-options.js';
@@ -68,7 +68,7 @@ export function engineBesidePeers(options: EngineOptions, shared: Shared): Promi
   const { storage, meta, clock } = shared;
   return startBesidePeers({ engine: options }, shared, (cluster) => {
     const reached = new LimitReport(clock, nullLogger);
-    const others = new ClusterView(cluster, {
+    const others = new ClusterFacade(cluster, {
       meta,
       sessions: meta,
       storages: [storage],

@@ -13,7 +13,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
-import type { ClusterView } from '../../cluster/cluster-view.js';
+import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import type { LowWatermarks } from '../../cluster/low-watermarks.js';
 import { capOffsets, refersToLostMessages } from '../../session/load-sessions.js';
 import { isFenced } from '../../session/record-writer.js';
@@ -23,15 +23,15 @@ import type { OwnedSession, SessionStore, StoredSession } from '../../session/se
 import type { SessionLogs } from '../session-logs.js';
 import type { SessionRegistry } from '../session-registry.js';
 import type { CatchUp } from './catch-up.js';
-import type { SessionMigration, StoppedBrokerState } from './session-moves.js';
 import { SessionPrefetch, type SessionPrefetchDeps } from './session-prefetch.js';
+import type { SessionReceiver, StoppedBrokerState } from './session-receiver.js';
 
 export interface AdoptionDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly others: ClusterView;
+  readonly others: ClusterFacade;
   readonly registry: Pick<SessionRegistry, 'withLock' | 'get'>;
-  readonly moves: SessionMigration;
+  readonly moves: SessionReceiver;
   readonly catchUp: CatchUp;
   readonly store: Pick<SessionStore, 'ownedBy' | 'read' | 'readWithSubscriptions' | 'readMany' | 'write'>;
   readonly cursors: SessionPrefetchDeps['cursors'];

@@ -8,8 +8,8 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { isOver, later } from '@robustmq/stdx/moment';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { isReading } from '../access/reserved-topics.js';
-import { type BacklogKinds, backlogKinds, type PausablePublisher } from '../limits/backlog.js';
 import type { LimitReport } from '../limits/limit-report.js';
+import { type BacklogKinds, backlogKinds, type PausablePublisher } from '../limits/publisher-backpressure.js';
 import { OwnershipCheck } from '../metadata/ownership-check.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { type BrokerFrame, FrameType, isNumbered } from './broker-frames.js';
@@ -48,14 +48,14 @@ export interface BrokerNetwork extends BrokerDialer {
   onTransport(accept: (transport: ClientTransport) => void): void;
 }
 
-export interface ClusterViewDeps {
+export interface ClusterFacadeDeps {
   readonly meta: MetaClient;
   readonly sessions: MetaClient;
   readonly storages: readonly ShardStorage[];
   readonly clock: Clock;
   readonly logger: Logger;
   readonly reached: LimitReport;
-  /** Replaces the list in the metadata (cluster-of-one.ts). */
+  /** Replaces the list in the metadata (single-node-cluster.ts). */
   readonly fixedList?: Membership;
 }
 
@@ -115,9 +115,9 @@ const LISTENS_MS = 4_000;
 assert(LEASE_MS + ISOLATED_MS <= SERVE_GRACE_MS, 'a partitioned broker must stop before its wills are published');
 assert(LISTENS_MS < ISOLATED_MS, 'the listening period must fit in the isolation timeout');
 
-export class ClusterView {
+export class ClusterFacade {
   readonly #identity: ClusterPlace;
-  readonly #deps: ClusterViewDeps;
+  readonly #deps: ClusterFacadeDeps;
   readonly #table = new FilterTable();
   /** Peers whose initial filter snapshot is complete. */
   readonly #known = new Set<PeerConnection>();
@@ -148,7 +148,7 @@ export class ClusterView {
   /** The time since which every check has found the lease expired and no peer reachable. */
   #isolatedSinceMs = Number.POSITIVE_INFINITY;
 
-  constructor(place: ClusterPlace, deps: ClusterViewDeps) {
+  constructor(place: ClusterPlace, deps: ClusterFacadeDeps) {
     this.#identity = place;
     this.#deps = deps;
     this.backlogs = backlogKinds(deps.clock);

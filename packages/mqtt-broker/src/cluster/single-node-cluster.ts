@@ -10,9 +10,9 @@
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import { BEFORE } from '../session/session-record.js';
 import type { ListedBroker } from './broker-list.js';
-import { type ClusterPlace, ClusterView, type ClusterViewDeps, type Membership } from './cluster-view.js';
+import { ClusterFacade, type ClusterFacadeDeps, type ClusterPlace, type Membership } from './cluster-facade.js';
 
-export interface SingleNodeClusterDeps extends Pick<ClusterViewDeps, 'clock' | 'logger' | 'reached'> {
+export interface SingleNodeClusterDeps extends Pick<ClusterFacadeDeps, 'clock' | 'logger' | 'reached'> {
   /** See StartBrokerDeps. */
   readonly soleUntilMs?: () => number;
   readonly soleUntilWallMs?: () => number;
@@ -30,7 +30,7 @@ const IDENTITY: ClusterPlace = {
   onLost: nothing,
 };
 
-export function singleNodeCluster(deps: SingleNodeClusterDeps): ClusterView {
+export function singleNodeCluster(deps: SingleNodeClusterDeps): ClusterFacade {
   const { clock, logger, reached, soleUntilMs = never, soleUntilWallMs = never } = deps;
   const meta = createMemoryMeta({ clock });
   const fixedList: Membership = {
@@ -51,5 +51,5 @@ export function singleNodeCluster(deps: SingleNodeClusterDeps): ClusterView {
     isListed: (epoch) => epoch === BEFORE,
     fencedMeta: (client) => client,
   };
-  return new ClusterView(IDENTITY, { meta, sessions: meta, storages: [], clock, logger, reached, fixedList });
+  return new ClusterFacade(IDENTITY, { meta, sessions: meta, storages: [], clock, logger, reached, fixedList });
 }

@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { ExpiredRemovals } from './expired-removals.js';
+import { PendingTombstones } from './pending-tombstones.js';
 
 let clock: ManualClock;
 /** The log end, and the offset that the mirror has reached. */
@@ -8,7 +8,7 @@ let end: number;
 let mirroredTo: number;
 let attempts: (readonly string[])[];
 let storage: 'there' | 'away';
-let removals: ExpiredRemovals;
+let removals: PendingTombstones;
 
 beforeEach(() => {
   clock = new ManualClock();
@@ -16,7 +16,7 @@ beforeEach(() => {
   mirroredTo = 10;
   attempts = [];
   storage = 'there';
-  removals = new ExpiredRemovals({
+  removals = new PendingTombstones({
     clock,
     mirroredTo: () => mirroredTo,
     append: async (batch, ifEnd) => {

@@ -30,7 +30,7 @@ import { stateOf } from '../unreleased-qos2.js';
 import { type CatchUp, SETTLED_MS_MAX } from './catch-up.js';
 import { PENDING_WRITES_MS_MAX } from './pending-writes.js';
 
-export interface SessionMigrationDeps {
+export interface SessionReceiverDeps {
   readonly clock: Clock;
   readonly registry: SessionRegistry;
   readonly factory: SessionFactory;
@@ -54,10 +54,10 @@ export interface StoppedBrokerState {
 const CLAIM_RETRY_MS = 500;
 assert(PENDING_WRITES_MS_MAX + SETTLED_MS_MAX < REPLY_MS_MAX, 'the reply timeout must cover pending writes');
 
-export class SessionMigration {
-  readonly #deps: SessionMigrationDeps;
+export class SessionReceiver {
+  readonly #deps: SessionReceiverDeps;
 
-  constructor(deps: SessionMigrationDeps) {
+  constructor(deps: SessionReceiverDeps) {
     this.#deps = deps;
   }
 

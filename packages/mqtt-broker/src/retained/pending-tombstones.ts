@@ -13,7 +13,7 @@ export interface ExpiredRemoval {
   readonly removedAtMs: number;
 }
 
-export interface ExpiredRemovalsDeps {
+export interface PendingTombstonesDeps {
   readonly clock: Clock;
   /** Returns the offset up to which the mirror is complete. */
   readonly mirroredTo: () => number;
@@ -28,8 +28,8 @@ const BATCH_SIZE_MAX = 1024;
 const TRIES_IN_A_ROW = 8;
 const PAUSE_MS = 1_000;
 
-export class ExpiredRemovals {
-  readonly #deps: ExpiredRemovalsDeps;
+export class PendingTombstones {
+  readonly #deps: PendingTombstonesDeps;
   /** Removal times by topic, oldest entry first. */
   readonly #topics = new Map<string, number>();
   #state: 'idle' | 'appending' | 'closed' = 'idle';
@@ -38,7 +38,7 @@ export class ExpiredRemovals {
   #triesLeft = TRIES_IN_A_ROW;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(deps: ExpiredRemovalsDeps) {
+  constructor(deps: PendingTombstonesDeps) {
     this.#deps = deps;
   }
 

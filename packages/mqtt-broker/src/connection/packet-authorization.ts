@@ -9,9 +9,9 @@ import type { PolicyPermissions } from '../access/permission-recheck.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import type { Changed } from './client-hooks.js';
+import type { Checked } from './aedes-extension-point.js';
 import type { ConnectionDeps } from './connection-deps.js';
-import type { Checked } from './extension.js';
+import type { Changed } from './hook-runner.js';
 
 /** The dependencies that take part in authorization. */
 type AuthorizationDeps = Pick<ConnectionDeps, 'hooks' | 'permission' | 'topics' | 'extension'>;
