@@ -1,35 +1,35 @@
-// The text of docs/reference/http-api.md, from the routes of the dashboard and the schemas that check what they are asked.
+// Generates docs/reference/http-api.md from the HTTP API routes and their request schemas.
 
 const HEAD = `# HTTP API
 
 <!-- Written from the routes of the dashboard by scripts/reference.mjs. Do not edit. -->
 
-All paths are below \`/api/v1\`. [How a program logs in](../dashboard.md#http-api). \`GET /openapi.json\` has every field of the answers.
+All paths are relative to \`/api/v1\`. See [authentication](../dashboard.md#http-api). \`GET /openapi.json\` describes the responses.
 
-\`GET\` and \`DELETE\` take their fields as a query, and \`POST\` takes them as JSON. A field with \`?\` may be left out.`;
+\`GET\` and \`DELETE\` take query parameters, and \`POST\` takes a JSON body. Fields marked \`?\` are optional.`;
 
 const ROUTE =
   /method: '(\w+)',\s*path: '([^']+)',\s*role: (\w+|'\w+'),[^}]*?about: '([^']+)'[^}]*\},?\s*\.\.\.\{ input: ([\w.]+)/g;
 
-/** `sources`: of the files with routes. `schemas`: what packages/roles/src/api-schemas exports. */
+/** `sources` is the text of the route files. `schemas` is the exports of packages/roles/src/api-schemas. */
 export function apiReference(sources, schemas) {
   const source = sources.join('\n');
   const routes = [...source.matchAll(ROUTE)];
   const all = source.match(/about: '/g)?.length;
-  if (routes.length !== all) throw new Error(`${routes.length} of ${all} routes were read: see ROUTE`);
+  if (routes.length !== all) throw new Error(`${routes.length} of ${all} routes were parsed: see ROUTE`);
   const rows = routes.map(([, method, path, role, about, input]) => {
     const fields = fieldsOf(schemas[input]).map(fieldOf);
     return [`\`${method} ${path}\``, role === 'undefined' ? '' : role.replaceAll("'", ''), about, fields.join('<br>')];
   });
   rows.sort(([one], [other]) => (pathOf(one) < pathOf(other) ? -1 : 1));
   const line = (cells) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
-  const table = [line(['route', 'role', 'what it does', 'fields']), '|---|---|---|---|', ...rows.map(line)];
+  const table = [line(['route', 'role', 'description', 'fields']), '|---|---|---|---|', ...rows.map(line)];
   return `${HEAD}\n\n${table.join('\n')}\n`;
 }
 
 const pathOf = (route) => route.split(' ').reverse().join(' ');
 
-/** Of a schema with several forms, the fields of each. */
+/** Returns the fields of a schema; for a union, the fields of every variant. */
 function fieldsOf(schema) {
   return schema?.options?.flatMap(fieldsOf) ?? Object.entries(schema?.shape ?? {});
 }

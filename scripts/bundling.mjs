@@ -1,17 +1,17 @@
-// What all bundles have in common.
+// Build options and plugins shared by all bundles.
 
-/** CommonJS packages inside an ESM bundle still ask for require, __filename and __dirname. */
+/** CommonJS packages in an ESM bundle still need require, __filename and __dirname. */
 const banner = [
   "import { createRequire as __createRequire } from 'node:module';",
   "import { fileURLToPath as __fileURLToPath, pathToFileURL as __pathToFileURL } from 'node:url';",
-  // A program that bundles this as CommonJS has no import.meta.
+  // import.meta is missing if an application bundles this as CommonJS.
   'const __bundleUrl = import.meta.url ?? __pathToFileURL(__filename).href;',
   'const require = __createRequire(__bundleUrl);',
   'const __bundleFile = __fileURLToPath(__bundleUrl);',
   "const __bundleFolder = __fileURLToPath(new URL('.', __bundleUrl));",
 ].join('\n');
 
-/** Options of esbuild. */
+/** The esbuild options. */
 export const BUNDLED = {
   bundle: true,
   platform: 'node',
@@ -21,25 +21,25 @@ export const BUNDLED = {
   mainFields: ['module', 'main'],
   banner: { js: banner },
   define: { __filename: '__bundleFile', __dirname: '__bundleFolder' },
-  // Names stay, and lines are short: a stack trace of the artefact can be read.
+  // Identifiers are preserved and lines are short, so that stack traces of the bundle are readable.
   minifySyntax: true,
   minifyWhitespace: true,
   lineLimit: 160,
   legalComments: 'none',
-  /** The package is a copy of the streams of Node, for browsers and old versions. */
+  /** This package is a copy of Node's streams for browsers and old Node versions. */
   alias: { 'readable-stream': 'node:stream' },
   external: [
-    // Clients of external engines, and QUIC: who configures one installs it beside the program (docs/backends.md).
+    // Optional dependencies for external storage and QUIC. Users install them next to the server (docs/backends.md).
     ...['@aws-sdk/client-s3', '@matrixai/quic', 'ioredis', 'pg'],
-    // Only channelz and ORCA of gRPC load it, which nothing here uses.
+    // Loaded only by gRPC's channelz and ORCA, which are not used.
     '@grpc/proto-loader',
   ],
   logLevel: 'warning',
 };
 
 /**
- * The library that lays out help texts measures the width of emoji with tables of ICU, which take 15 ms of each start to
- * load. Our help has letters that fill one column.
+ * The help layout library measures emoji widths with ICU tables, which add 15 ms to every startup. This plugin avoids
+ * them, because our help texts contain only single-column characters.
  */
 export const lettersOfOneColumn = {
   name: 'letters-of-one-column',
@@ -52,8 +52,8 @@ export const lettersOfOneColumn = {
 };
 
 /**
- * Loads the addon of classic-level from a folder beside the bundle. A missing or foreign one must not end the program
- * while it is being loaded, far from anybody who could explain it: the first use throws instead.
+ * Loads the classic-level addon from a directory next to the bundle. If the addon is missing or built for another
+ * platform, the first use throws instead of the import, so that the caller can explain the error.
  */
 export const nativeIn = (folder) => ({
   name: 'native-beside',
@@ -71,7 +71,7 @@ const loaderFor = (folder) => `
     process.dlopen(module, file);
   } catch (cause) {
     const refuse = () => {
-      throw Object.assign(new Error('the native part of the level database cannot be loaded from ' + file + ', which lies in the package: install it again, or leave it out of your bundle'), { code: 'NATIVE_BINDING', cause });
+      throw Object.assign(new Error('the native part of the level database cannot be loaded from ' + file + ', which is part of the package: reinstall it, or exclude it from your bundle'), { code: 'NATIVE_BINDING', cause });
     };
     module.exports = new Proxy({}, { get: () => refuse });
   }`;

@@ -1,12 +1,12 @@
-// The text of docs/reference/commands.md, from the tables that the command lines of our programs are.
+// Generates docs/reference/commands.md from the command definitions of the apps.
 
 const HEAD = `# Commands
 
 <!-- Written from the command lines of robust-server and robust-bench by scripts/reference.mjs. Do not edit. -->
 
-Each has \`--help\`. What they end with: [exit codes](errors.md#exit-codes).`;
+Every command accepts \`--help\`. See also the [exit codes](errors.md#exit-codes).`;
 
-/** `programs`: with their commands, flags and examples. */
+/** Each of `programs` lists its commands, flags and examples. */
 export function commandsReference(programs) {
   return `${[HEAD, ...programs.map(sectionOf)].join('\n\n')}\n`;
 }
@@ -25,13 +25,13 @@ function sectionOf({ name, about, commands }) {
   return [
     `## ${name}`,
     about,
-    table(['command', 'what it does', 'flags of its own'], rows),
-    'Flags of several commands:',
+    table(['command', 'description', 'flags'], rows),
+    'Common flags:',
     table(['flag', 'meaning', 'default'], flags),
   ].join('\n\n');
 }
 
-/** Flags that more than two commands take, in their order, as the first of these commands describes them. */
+/** Returns the flags that more than two commands accept, in order, each with the description of its first command. */
 function sharedFlags(commands) {
   const all = commands.flatMap(({ flags }) => Object.entries(flags));
   const shared = all.filter(([flag]) => all.filter(([other]) => other === flag).length > 2);

@@ -1,12 +1,12 @@
-// Has the bundler read the very file that declares an imported name. Packages offer their names in an index.ts, and
-// whoever imports one name of it from there would load all files behind it with the program.
+// An esbuild plugin that resolves each imported name to the file that declares it. Importing a name through a package's
+// index.ts would load every file that the index re-exports.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 
 const IMPORT = /^import \{([^}]*)\} from '(@robustmq\/[^']+)';$/gm;
 const REEXPORT = /^export \{([^}]*)\} from '(\.[^']+)\.js';$/gm;
 
-/** `packages`: the folder with the packages of this repository. */
+/** `packages` is the directory that contains the workspace packages. */
 export function directImports(packages) {
   const files = filesOfNames(packages);
   return {
@@ -17,7 +17,7 @@ export function directImports(packages) {
         contents: readFileSync(path, 'utf8').replace(IMPORT, (written, names, door) => {
           const direct = namesIn(names).map(({ written: name, own }) => [name, files.get(`${door} ${own}`)]);
           if (direct.some(([, file]) => file === undefined)) return written;
-          const lines = '\n'.repeat(written.split('\n').length - 1); // the source map counts on them
+          const lines = '\n'.repeat(written.split('\n').length - 1); // line numbers must match the source map
           const from = (file) => `./${relative(dirname(path), file).replaceAll(sep, '/')}`; // also in the source map
           return direct.map(([name, file]) => `import { ${name} } from '${from(file)}';`).join(' ') + lines;
         }),
@@ -25,7 +25,7 @@ export function directImports(packages) {
   };
 }
 
-/** `@robustmq/wal nodeDisk` is found in packages/wal/src/disk/node-disk.ts. */
+/** Maps exported names to files, such as `@robustmq/wal nodeDisk` to packages/wal/src/disk/node-disk.ts. */
 function filesOfNames(packages) {
   const files = new Map();
   for (const folder of readdirSync(packages)) {
@@ -43,7 +43,7 @@ function filesOfNames(packages) {
   return files;
 }
 
-/** The names between the braces, without types. */
+/** Returns the names in an import list, excluding types. */
 function namesIn(names) {
   const all = names.split(',').map((name) => name.trim());
   return all

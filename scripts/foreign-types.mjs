@@ -1,28 +1,28 @@
-// The types of other packages that those of ours name, beside them: who installs the artefact has none of these packages, and
-// without their types a program does not compile, or gets `any` for what comes from them.
+// Copies the third-party type declarations that our declarations import. Users of the release package do not have these
+// packages installed, so their code would fail to compile or get `any` for these types.
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { dirname, extname, join, relative } from 'node:path';
 
-/** The user has them: a suite for jest is for who uses jest. */
+/** Not copied, because users of the Jest suite have Jest installed. */
 const WITH_THE_USER = ['@jest/globals'];
 
-/** What names another file: `from '…'`, `import '…'`, `import('…')`, `require('…')`. */
+/** Matches module specifiers: `from '…'`, `import '…'`, `import('…')`, `require('…')`. */
 const NAMED = /(\bfrom\s*|\bimport\s*\(?\s*|\brequire\(\s*)(["'])([^"'\n]+)\2/g;
 
 export class ForeignTypes {
   #folder;
-  /** Files that are copied, or about to be. */
+  /** Files that have been copied or are being copied. */
   #copied = new Set();
 
-  /** They are written into the folder, a folder for each package. */
+  /** `folder` is the output directory, with one subdirectory per package. */
   constructor(folder) {
     this.#folder = folder;
   }
 
   /**
-   * The text of a file of types with the packages in it found by their place. `source` is where the file came from, and
-   * `target` where it will lie.
+   * Rewrites the package imports of a declaration file to relative paths. `source` is the file's original path, and
+   * `target` is its destination.
    */
   placed(text, { source, target }) {
     return text.replace(NAMED, (whole, before, quote, name) => {
@@ -33,7 +33,7 @@ export class ForeignTypes {
     });
   }
 
-  /** Returns where it lies. */
+  /** Copies a file and returns its destination. */
   #copy({ home, name, file }) {
     const place = join(this.#folder, name);
     const target = join(place, relative(home, file));
@@ -54,7 +54,7 @@ export class ForeignTypes {
     return target;
   }
 
-  /** Whether a file is a module says the nearest package.json, and a package may have several. */
+  /** Writes the module type of the nearest package.json next to the copy, because a package may mix module types. */
   #sayFormats({ home, file, place }) {
     for (let folder = dirname(file); folder.startsWith(home); folder = dirname(folder)) {
       if (!existsSync(join(folder, 'package.json'))) continue;
@@ -65,7 +65,7 @@ export class ForeignTypes {
   }
 }
 
-/** The file of types that `import … from name` means in a file; undefined when there is no such package. */
+/** Resolves `import … from name` in `source` to a declaration file. Returns undefined if the package does not exist. */
 function typesOf(name, source) {
   const [scope, second, ...others] = name.split('/');
   const [own, rest] = scope.startsWith('@') ? [`${scope}/${second}`, others] : [scope, [second, ...others]];
@@ -94,7 +94,7 @@ function fileOf(home, path, condition) {
   return typesAt(join(home, chosen ?? usual));
 }
 
-/** The first condition that holds, in the order of the package. */
+/** Selects the first matching export condition, in the package's order. */
 function chooseBy(target, conditions) {
   if (typeof target !== 'object' || target === null) return target ?? undefined;
   for (const [condition, below] of Object.entries(target)) {
@@ -104,7 +104,7 @@ function chooseBy(target, conditions) {
   return undefined;
 }
 
-/** What TypeScript reads for a path that an import names. */
+/** Returns the declaration file that TypeScript resolves an import path to. */
 function typesAt(path) {
   const stem = path.replace(/\.([cm]?)js$/, '');
   const letter = /\.([cm])js$/.exec(path)?.[1] ?? '';
@@ -124,6 +124,6 @@ const manifestOf = (folder) => JSON.parse(readFileSync(join(folder, 'package.jso
 
 function asImport(path) {
   const named = path.replace(/\.d\.([cm]?)ts$/, '.$1js');
-  if (extname(named) === '') throw new Error(`${path} holds no types`);
+  if (extname(named) === '') throw new Error(`${path} has no type declarations`);
   return named.startsWith('.') ? named : `./${named}`;
 }

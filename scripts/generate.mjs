@@ -1,8 +1,8 @@
 #!/usr/bin/env node
-// Generates each owner's src/gen from proto/, with the local buf and ts-proto: no network.
+// Generates src/gen of each owning package from proto/, offline, with the local buf and ts-proto.
 //
-//   node scripts/generate.mjs           writes
-//   node scripts/generate.mjs --check   writes nothing; fails when what is committed differs
+//   node scripts/generate.mjs           writes the files
+//   node scripts/generate.mjs --check   writes nothing; fails if the committed files differ
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-// The packages that own wire types. The types of an owner stop at its service, client and transport directories.
+// The packages that own wire types. Only their service, client and transport directories use these types.
 const OWNERS = [
   {
     out: 'packages/meta-raft/src/gen',
@@ -27,8 +27,8 @@ const OPTIONS = [
   'esModuleInterop=true',
   'importSuffix=.js',
   'outputServices=grpc-js',
-  // Revisions and indexes are numbers, and decoding throws beyond 2^53; ids that use all 64 bits say
-  // jstype = JS_STRING in the .proto.
+  // Revisions and indexes are numbers, and decoding throws above 2^53. Ids that use all 64 bits set jstype = JS_STRING
+  // in the .proto file.
   'forceLong=number',
   'oneof=unions-value',
   'enumsAsLiterals=true',

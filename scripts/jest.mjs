@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// Runs jest in the current package: ESM, results also as JSON for scripts/summary.mjs to add up. With
-// TESTED_PART=short or =long it runs one part of the tests, otherwise all or those that are named.
+// Runs Jest in the current package with ESM support, and writes JSON results for scripts/summary.mjs. TESTED_PART=short
+// or TESTED_PART=long selects a subset. Otherwise it runs the named tests, or all tests.
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -19,15 +19,15 @@ const jest = createRequire(import.meta.url).resolve('jest/bin/jest');
 const flags = ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'];
 const results = part === 'long' ? '.test-results.long.json' : '.test-results.json';
 const reportingTo = (file) => ['--json', `--outputFile=${file}`, '--passWithNoTests'];
-/** The long part includes a second run with this configuration, where a package has one. */
+/** The long subset includes a second run with this configuration, if the package has one. */
 const PEERS = 'jest.peers.config.mjs';
-// Most long tests of packages wait for disks and sockets: a third worker has the processor meanwhile.
+// Most long package tests wait for disks and sockets, so a third worker can use the idle CPU.
 const workers = folder.startsWith('packages/') ? ['--maxWorkers=3'] : [];
 const chosen = {
   long: [...workers, '--runTestsByPath', ...long],
   short: long.map((path) => `--testPathIgnorePatterns=/${path}$`),
 };
-/** Where many short tests import many sources, the sources are bundled; otherwise Jest reads them one by one. */
+/** The sources are bundled if many short tests import them. Otherwise Jest loads each file separately. */
 const isBundled = part === 'short' && folder.startsWith('packages/') && folder !== 'packages/stdx';
 const bundle = isBundled ? await testedSources() : '';
 const statuses = [run([...reportingTo(results), ...(chosen[part] ?? [])], bundle)];

@@ -1,11 +1,11 @@
-// Which tests `npm test` leaves to `npm run test:all`, because `npm test` is to end within five minutes on two cores, with
-// the installation. In each folder the longest stands first, because jest begins with it.
+// The tests that run only in `npm run test:all`, so that `npm test` finishes within five minutes on two cores,
+// including the installation. Each list starts with the longest test, because Jest starts them in this order.
 
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** Tests that take more than some three seconds. All others of these folders belong to `npm test`. */
+/** Tests that take more than about three seconds. All other tests in these directories run in `npm test`. */
 const LONG_TESTS = {
   'tools/tidy': ['test/repository', 'test/promised-names'],
   'packages/storage-adapter': ['test/s3', 'test/postgres', 'test/redis', 'test/postgres-operators'],
@@ -90,7 +90,7 @@ const LONG_TESTS = {
   'apps/robust-bench': ['test/load'],
 };
 
-/** In these folders each test starts servers, or runs a simulation. Only those under `short` belong to `npm test`. */
+/** Every test in these directories starts servers or runs a simulation. Only the `short` tests run in `npm test`. */
 const OF_SERVERS = {
   'tests/acceptance': { short: ['refusals'], longest: ['cluster', 'data-directories', 'split-roles', 'one-node'] },
   'tests/conformance': { short: [], longest: ['journal-cluster', 'etcdctl'] },
@@ -123,12 +123,12 @@ const OF_SERVERS = {
   },
 };
 
-/** Folders that have such tests. */
+/** The directories that have long tests. */
 export const FOLDERS = [...Object.keys(LONG_TESTS), ...Object.keys(OF_SERVERS)];
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-/** What jest calls them: paths below the folder of the package. */
+/** Returns the long tests of a package, as paths relative to its directory. */
 export function longTestsIn(folder) {
   const { short, longest } = OF_SERVERS[folder] ?? {};
   if (short === undefined) return (LONG_TESTS[folder] ?? []).map((name) => `${name}.test.ts`);

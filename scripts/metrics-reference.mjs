@@ -1,41 +1,41 @@
-// The text of docs/reference/metrics.md behind its head, from the sentences that the code registers its metrics with.
+// Generates the tables of docs/reference/metrics.md from the help texts with which the metrics are registered.
 
-/** A metric belongs to the section with the longest prefix that its name begins with. */
+/** A metric belongs to the section with the longest matching prefix. */
 const SECTIONS = [
-  { prefix: 'health_', head: 'Health', about: 'Of this node. `robust-server status` says what is wrong.' },
-  { prefix: 'mqtt_', head: 'MQTT broker', about: 'Of the broker on this node.' },
+  { prefix: 'health_', head: 'Health', about: 'The health of this node. `robust-server status` shows the details.' },
+  { prefix: 'mqtt_', head: 'MQTT broker', about: 'The broker on this node.' },
   {
     prefix: 'mqtt_cluster_',
-    head: 'Brokers that serve together',
-    about: 'Only on nodes whose brokers [serve together](../cluster.md#delivery-guarantees).',
+    head: 'Broker cluster',
+    about: 'Only in clusters with [several active brokers](../cluster.md#delivery-guarantees).',
   },
   {
     prefix: 'mqtt_listener_process_',
     head: 'Listener processes',
-    about: 'Only with [several processes](../configure.md#multiple-cores). `process` is 1 for the first of them.',
+    about: 'Only with [several processes](../configure.md#multiple-cores). `process` is the process number, starting at 1.',
   },
   {
     prefix: 'bridge_',
     head: 'Bridges',
-    about: 'Only with [bridges](../bridges.md), on the node that has the `bridge` now.',
+    about: 'Only with [bridges](../bridges.md), on the node that currently runs the `bridge`.',
   },
-  { prefix: 'meta_', head: 'Metadata', about: 'Of the Raft group and the key-value store on this node.' },
-  { prefix: 'journal_', head: 'Journal', about: 'Of all shards that this node writes.' },
+  { prefix: 'meta_', head: 'Metadata', about: 'The Raft group and the key-value store on this node.' },
+  { prefix: 'journal_', head: 'Journal', about: 'All shards that this node writes.' },
   {
     prefix: 'journal_remote_',
-    head: 'Journal of other nodes',
-    about: 'Only on a node whose broker writes to the journal of other nodes, or of the whole cluster.',
+    head: 'Remote journal',
+    about: 'Only on nodes whose broker can write to the journal of other nodes.',
   },
   {
     prefix: 'meta_wal_',
     head: 'Write-ahead logs',
     about:
-      'The metadata and the journal have such a log each, and each metric twice: as `meta_wal_…` and as `journal_wal_…`. The journal ' +
-      'has a log for each disk, with the label `disk`; its histograms are of all disks together.',
+      'The metadata and the journal each have a write-ahead log, so each metric exists as `meta_wal_…` and `journal_wal_…`. The journal ' +
+      'has one log per disk, labeled `disk`; its histograms aggregate all disks.',
   },
 ];
 
-/** What a reader needs to know beyond the sentence that `/metrics` itself has: it stands in the place of that sentence. */
+/** Longer descriptions that replace the help text of `/metrics` in the reference. */
 const EXPLAINED = {
   mqtt_connections_rejected_total:
     'Connections closed before CONNECT because of the connection limit or the connection rate limit ' +
@@ -96,14 +96,14 @@ const EXPLAINED = {
   meta_raft_dropped_messages_total:
     'Incoming peer messages that were dropped: too many at once, or entries for a full disk.',
   meta_proposals_total: 'Writes, by `outcome`: `applied`, `rejected`, `failed`.',
-  meta_peer_lag_entries: 'By `peer`, on the leader: entries that the peer does not have yet.',
-  meta_proposal_streams_waiting: 'Proposals taken from streams and not answered; at most 4,096 of each stream.',
+  meta_peer_lag_entries: 'By `peer`, on the leader: the number of entries by which the peer lags.',
+  meta_proposal_streams_waiting: 'Pending proposals received from streams; at most 4,096 per stream.',
   meta_proposal_streams_waiting_bytes:
-    'Bytes of proposals taken from streams and not answered; at most 8 MiB of each stream.',
+    'Bytes of pending proposals received from streams; at most 8 MiB per stream.',
   meta_snapshot_bytes: 'By `direction` (`sent`, `received`): size of the last snapshot.',
-  meta_snapshot_seconds: 'By `direction` (`sent`, `received`): how long the last snapshot was on its way.',
-  meta_disk_short: '1 while this node is short of space (`meta.disk_reserve_bytes`).',
-  meta_log_waiting_bytes: 'Taken by the Raft log and not durable yet; bounded, also while the disk is full.',
+  meta_snapshot_seconds: 'By `direction` (`sent`, `received`): duration of the last snapshot transfer.',
+  meta_disk_short: '1 while this node is low on disk space (`meta.disk_reserve_bytes`).',
+  meta_log_waiting_bytes: 'Bytes accepted by the Raft log but not yet durable; bounded even while the disk is full.',
   meta_snapshots_failed_total: 'Failed snapshot transfers, here or at a peer.',
   meta_wal_bytes_total: 'Bytes on disk of the frames that became durable.',
   journal_append_bytes_total: 'Bytes of the batches submitted to the WAL, by `disk`.',
@@ -132,21 +132,21 @@ const EXPLAINED = {
   journal_remote_repeated_calls_total: 'Calls retried because a node was unreachable or a shard had moved.',
 };
 
-/** A name, and the sentence that follows it. The metrics of a write-ahead log take the first part of their names. */
+/** Matches a metric name and its help text. Write-ahead log metrics have a variable prefix. */
 const REGISTERED =
   /['`]((?:health|mqtt|meta|journal|bridge|\$\{prefix\})_[a-z_]+)['`],\s*(?:help:\s*)?'((?:\\.|[^'])*)'/g;
 const HISTOGRAM_OF_A_LOG = /\bhistogram\('([a-z_]+)', '([^']+)'/g;
 
-/** `sources`: the texts of the files that register metrics. */
+/** `sources` is the text of the files that register metrics. */
 export function metricsReference(sources) {
   const metrics = sources.flatMap(metricsIn).sort((a, b) => (a.name < b.name ? -1 : 1));
   const unknown = Object.keys(EXPLAINED).filter((name) => !metrics.some((metric) => metric.name === name));
-  if (unknown.length > 0) throw new RangeError(`scripts/metrics-reference.mjs explains what is no metric: ${unknown}`);
+  if (unknown.length > 0) throw new RangeError(`scripts/metrics-reference.mjs describes unknown metrics: ${unknown}`);
   return SECTIONS.map((section) => {
     const rows = metrics
       .filter(({ name }) => sectionOf(name) === section)
       .map(({ name, type, help }) => `| \`${name}\` | ${type} | ${EXPLAINED[name] ?? sentence(help)} |`);
-    const table = ['| name | type | what it counts |', '|---|---|---|', ...rows].join('\n');
+    const table = ['| name | type | description |', '|---|---|---|', ...rows].join('\n');
     return [`## ${section.head}`, section.about, table].join('\n\n');
   }).join('\n\n');
 }

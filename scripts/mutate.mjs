@@ -1,9 +1,9 @@
 #!/usr/bin/env node
-// Mutation testing with Stryker: changes a file or folder in small ways, and lists the changes that no test notices.
+// Mutation testing with Stryker: mutates a file or directory, and lists the mutants that no test detects.
 //
 //   pnpm mutate packages/wal/src/replay.ts            all short tests of the package that import it
 //   pnpm mutate packages/wal/src/replay.ts:40-90      these lines only
-//   pnpm mutate packages/wal/src/disk --tests faults  test files whose path contains this, long ones included
+//   pnpm mutate packages/wal/src/disk --tests faults  test files whose path contains this, including long tests
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -36,7 +36,7 @@ const output = join(root, 'node_modules/.cache/mutation');
 process.chdir(join(root, folder));
 const results = await new Stryker({
   mutate: sources,
-  // In a copy of one package, the other packages of the workspace could not be resolved. Stryker restores the files.
+  // A sandbox copy of one package cannot resolve the other workspace packages. Stryker restores the files.
   inPlace: true,
   disableTypeChecks: false,
   tempDirName: join(output, 'backup'),
@@ -44,7 +44,7 @@ const results = await new Stryker({
   testRunner: 'jest',
   testRunnerNodeArgs: ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'],
   jest: { config: { ...preset, ...tests, testSequencer: undefined } },
-  // Mutated texts are mostly messages, and code that runs on import would need every test for each mutant.
+  // String mutants mostly affect messages, and code that runs on import would need every test for each mutant.
   mutator: { excludedMutations: ['StringLiteral'] },
   ignoreStatic: true,
   dryRunTimeoutMinutes: 30,

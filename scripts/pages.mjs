@@ -1,4 +1,4 @@
-// Packs the pages of apps/dashboard for the bundle of a server.
+// Packs the static files of apps/dashboard for embedding in a server bundle.
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,7 +6,7 @@ import { extname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { buildPages } from '../apps/dashboard/build.mjs';
 
-/** All files together, compressed: a page is to open within a second on a slow network. */
+/** The limit for the total compressed size, so that a page loads within a second on a slow network. */
 const BYTES_MAX = 100 * 1024;
 const TYPES = {
   '.html': 'text/html; charset=utf-8',
@@ -19,12 +19,12 @@ const TYPES = {
 };
 
 /**
- * Builds the pages. Returns each file as `{ path, type, gzip }`, in Base64, and the paths of all sources. Each file but
- * index.html gets a name that changes with its content, in index.html too: browsers may keep it for ever. `program`
- * stands in commands that the pages show.
+ * Builds the dashboard. Returns each file as `{ path, type, gzip }` in Base64, and the paths of all sources. Every file
+ * except index.html has a content hash in its name, so browsers can cache it indefinitely. `program` is the executable
+ * name in the commands that the dashboard shows.
  */
 export async function packPages(program) {
-  const dist = mkdtempSync(join(tmpdir(), 'robustmq-pages-')); // several servers are built at one time
+  const dist = mkdtempSync(join(tmpdir(), 'robustmq-pages-')); // servers are built concurrently
   try {
     return { sources: await buildPages(dist), pages: packedIn(dist, program) };
   } finally {
@@ -45,18 +45,18 @@ function packedIn(dist, program) {
         `-${createHash('sha256').update(content).digest('hex').slice(0, 10)}$1`,
       );
       const mentioned = index.replaceAll(`="${name}"`, `="/${named}"`);
-      if (mentioned === index) throw new Error(`${name} of apps/dashboard: index.html does not name this file`);
+      if (mentioned === index) throw new Error(`${name} of apps/dashboard: index.html does not reference this file`);
       index = mentioned;
       return packed(`/${named}`, content);
     });
   const pages = [packed('/', index, '.html'), ...files];
   const bytes = pages.reduce((sum, { gzip }) => sum + Buffer.byteLength(gzip, 'base64'), 0);
-  if (bytes > BYTES_MAX) throw new Error(`the pages have ${bytes} bytes compressed, and ${BYTES_MAX} are allowed`);
+  if (bytes > BYTES_MAX) throw new Error(`the compressed dashboard has ${bytes} bytes, above the limit of ${BYTES_MAX}`);
   return pages;
 }
 
 function packed(path, content, extension = extname(path)) {
   const type = TYPES[extension];
-  if (type === undefined) throw new Error(`${path}: scripts/pages.mjs does not know the type of such files`);
+  if (type === undefined) throw new Error(`${path}: scripts/pages.mjs has no content type for this extension`);
   return { path, type, gzip: gzipSync(content, { level: 9 }).toString('base64') };
 }

@@ -1,47 +1,47 @@
-// The section of docs/reference/errors.md about errors that end a process, from their catalogue and what to do.
+// Generates the section of docs/reference/errors.md on fatal errors, from their catalogue and the remedies below.
 
 const TODO = {
   USAGE: 'Correct the command line.',
-  CONFIG_UNREADABLE: 'Correct the path, the permissions, or the line and column named.',
-  CONFIG_INVALID: 'Correct each setting at the place named; [configuration.md](configuration.md) lists all.',
-  PORT_IN_USE: 'Stop it, or set the setting named to another address.',
-  ADDRESS_UNUSABLE: 'Set the setting named to an address of this machine, a port above 1023.',
+  CONFIG_UNREADABLE: 'Correct the path, the permissions, or the reported line and column.',
+  CONFIG_INVALID: 'Correct each reported setting; see [configuration.md](configuration.md).',
+  PORT_IN_USE: 'Stop the other process, or change the reported setting to another address.',
+  ADDRESS_UNUSABLE: 'Change the reported setting to a local address and a port above 1023.',
   DATA_PATH_UNUSABLE: 'Correct the permissions, or set `data_path`.',
-  DATA_PATH_IN_USE: 'Stop that process (its pid is named), or set `data_path`.',
+  DATA_PATH_IN_USE: 'Stop the process with the reported pid, or set `data_path`.',
   DATA_PATH_MISMATCH: 'Point `data_path` at the directory of this node, or correct `cluster_name` or `node_id`.',
-  DATA_PATH_CORRUPT: 'Restore it from a backup, or begin with an empty directory and a new node.',
+  DATA_PATH_CORRUPT: 'Restore it from a backup, or start a new node with an empty directory.',
   TOO_FEW_FILE_DESCRIPTORS: 'Raise the limit, or lower the setting.',
-  NATIVE_BINDING_MISSING: 'Use the package of this platform, unpacked whole.',
+  NATIVE_BINDING_MISSING: 'Install the complete package for this platform.',
   NODE_ID_TAKEN: 'Give this node another `node_id`, or stop the other process.',
   BROKER_TAKEN:
-    'Nothing: started again, this node serves beside them, or stands by. Where the message names another cluster, give one of them its own place in the storage.',
-  META_SILENT: 'Look at the nodes with the role meta; it is tried again.',
+    'None: after a restart, this node serves alongside its peers or goes on standby. If the message names another cluster, give each cluster its own bucket, prefix or schema.',
+  META_SILENT: 'Check the metadata nodes. The operation is retried.',
   START_FAILED: 'See the cause.',
-  START_DEADLINE: 'Do what the line says; raise `start.deadline_ms` if the machine is slow.',
-  NO_ANSWER: 'Start it, or name it by its data directory (`--data-path`) or with the settings it was started with.',
-  STOP_DEADLINE: 'Read its log; it names what it is closing.',
-  NOT_SAFE: '`status` says which copies are missing; ask again once they are made.',
-  STILL_CONNECTED: 'Look at its node with `status`; `bans add` keeps the client away.',
-  INTERRUPTED: 'Nothing.',
-  CLOSE_FAILED: 'Nothing acknowledged is lost; the next start recovers.',
+  START_DEADLINE: 'Follow the advice in the message; raise `start.deadline_ms` if the machine is slow.',
+  NO_ANSWER: 'Start the server, or specify its data directory (`--data-path`) or the settings it was started with.',
+  STOP_DEADLINE: 'Check the server log for the component that is still closing.',
+  NOT_SAFE: '`status` shows the missing replicas. Retry when replication is complete.',
+  STILL_CONNECTED: 'Check the node with `status`, or block the client with `bans add`.',
+  INTERRUPTED: 'None.',
+  CLOSE_FAILED: 'No acknowledged data is lost; the node recovers on its next start.',
 };
 
-/** Where one exit code does not say it. */
+/** Errors without a single fixed exit code. */
 const EXIT_CODES = { START_FAILED: 'that of the cause', INTERRUPTED: '130 or 143' };
 
-/** `errors`: RUNTIME_ERRORS of node-runtime. Throws when one of them has nothing to do, or something has no error. */
+/** `errors` is RUNTIME_ERRORS of node-runtime. Throws if an error has no remedy, or a remedy has no error. */
 export function processErrors(errors) {
   const differing = [...new Set([...Object.keys(errors), ...Object.keys(TODO)])].filter(
     (code) => !(code in errors && code in TODO),
   );
-  if (differing.length > 0) throw new RangeError(`scripts/process-errors.mjs does not fit the catalogue: ${differing}`);
+  if (differing.length > 0) throw new RangeError(`scripts/process-errors.mjs does not match the catalogue: ${differing}`);
   const rows = Object.entries(errors).map(
     ([code, { when, exitCode }]) => `| \`${code}\` | ${when} | ${TODO[code]} | ${EXIT_CODES[code] ?? exitCode} |`,
   );
   return [
     '### `RuntimeError`, packages/node-runtime',
     '',
-    'These end the process:',
+    'These errors terminate the process:',
     '',
     '| code | when | what to do | exit code |',
     '|---|---|---|---|',

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Packs every library and lets publint judge the tarball: exports, types and files as their users will see them.
+// Packs every library and checks the exports, types and files of the tarball with publint.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,9 +1,10 @@
 #!/usr/bin/env node
-// Writes what the code already says where it is needed again: the error codes of every package into
-// docs/reference/errors.md and the metrics into docs/reference/metrics.md (both below a marker), the broker's options into
-// the settings of a configuration file, every setting into docs/reference/configuration.md, every command into
-// docs/reference/commands.md, and every route of the dashboard into docs/reference/http-api.md. With --check nothing is
-// written, and a difference ends with 1.
+// Generates files from the source code:
+//   - docs/reference/errors.md and metrics.md, below their markers
+//   - docs/reference/configuration.md, commands.md and http-api.md
+//   - broker-options.ts, which exposes the broker's options as settings
+//
+// With --check, it writes nothing and exits with 1 if a file is out of date.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -41,14 +42,14 @@ try {
   rmSync(scratch, { recursive: true });
 }
 
-/** Brings a file to what `expected` makes of it, or says that it is not. */
+/** Updates a file to the result of `expected`. With --check, reports the difference instead. */
 async function settle(name, expected) {
   const file = join(root, name);
   const written = existsSync(file) ? readFileSync(file, 'utf8') : '';
   const text = await expected(written);
   if (written === text) return;
   if (process.argv.includes('--check')) {
-    console.error(`${name} is not what the code says: run node scripts/reference.mjs`);
+    console.error(`${name} is out of date: run node scripts/reference.mjs`);
     process.exitCode = 1;
   } else writeFileSync(file, text);
 }
@@ -59,7 +60,7 @@ async function errorsReference(written) {
   return belowMarker(written, [processErrors(RUNTIME_ERRORS), ...sections].join('\n\n'));
 }
 
-/** Keeps what people wrote above the marker. */
+/** Preserves the hand-written text above the marker. */
 function belowMarker(written, text) {
   return `${written.split(MARKER)[0].trimEnd()}\n\n${MARKER}\n\n${text}\n`;
 }
@@ -82,9 +83,7 @@ async function section([name, className, catalogueName]) {
   return [`### \`${className}\`, packages/${name}`, '', '| code | when | next |', '|---|---|---|', ...rows].join('\n');
 }
 
-/**
- * node-runtime does not know the broker: the settings that its options make are written into a file of node-runtime.
- */
+/** node-runtime cannot import the broker, so the settings for the broker's options are generated into node-runtime. */
 async function brokerOptions() {
   const source = 'packages/mqtt-broker/src/limits/option-tables.ts';
   const sentences = firstParagraphs(readFileSync(join(root, source), 'utf8'));
@@ -107,7 +106,7 @@ export const BROKER_OPTIONS = ${JSON.stringify(tables)} as const;`;
   });
 }
 
-/** By the name of what follows, the first paragraph of each comment. */
+/** Returns the first paragraph of each doc comment, keyed by the name of its declaration. */
 function firstParagraphs(source) {
   const comments = source.matchAll(/\/\*\*((?:(?!\*\/).)*)\*\/\s*(\w+): \{/gs);
   return new Map(

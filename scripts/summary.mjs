@@ -1,11 +1,11 @@
 #!/usr/bin/env node
-// Adds up what every package's jest run wrote, prints what failed, and closes with one line for people and CI.
+// Aggregates the Jest results of all packages, prints the failures, and ends with a one-line summary.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
-/** `summary.mjs all` also adds the tests that take long. */
+/** `summary.mjs all` includes the long tests. */
 const PEERS = '.test-results.peers.json';
 const FILES = ['.test-results.json', ...(process.argv[2] === 'all' ? ['.test-results.long.json', PEERS] : [])];
 const total = { passed: 0, failed: 0, skipped: 0 };
@@ -23,7 +23,7 @@ function add(file) {
   const results = JSON.parse(readFileSync(file, 'utf8'));
   total.passed += results.numPassedTests;
   total.failed += results.numFailedTests + results.numRuntimeErrorTestSuites;
-  // A test that opts out of the run beside peers has run in the first one.
+  // A test that is skipped in the run with peers has already run in the first run.
   if (!file.endsWith(PEERS)) total.skipped += results.numPendingTests;
   for (const suite of results.testResults) {
     if (suite.status === 'failed') report(suite);

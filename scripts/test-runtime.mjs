@@ -1,12 +1,12 @@
-// What loads modules for Jest, made cheaper: the sources of packages come from the bundle of tested-sources.mjs, and a
-// worker compiles CommonJS code once. Each test file still runs all modules anew, in a context of its own.
+// A faster module loader for Jest. Package sources are loaded from the bundle of tested-sources.mjs, and each worker
+// compiles CommonJS code only once. Every test file still evaluates all modules in its own context.
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Script } from 'node:vm';
 
-const inside = (require, name) => createRequire(require.resolve(name)); // pnpm hides what others depend on
+const inside = (require, name) => createRequire(require.resolve(name)); // pnpm hides transitive dependencies
 const runner = inside(inside(inside(createRequire(import.meta.url), 'jest'), '@jest/core'), 'jest-runner');
 const { default: JestRuntime } = runner('jest-runtime');
 
@@ -14,8 +14,8 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const bundle = process.env.TESTED_SOURCES;
 
 /**
- * Wherever code of a test names a global variable, Node asks Jest for it. The bundle has those that no test replaces as
- * arguments, which costs nothing.
+ * Every access to a global in a test context goes through Jest's interceptor. Globals that no test replaces are passed
+ * to the bundle as arguments, which avoids that cost.
  */
 const GLOBALS = [
   ...['Array', 'ArrayBuffer', 'BigInt', 'Boolean', 'Buffer', 'DataView', 'Error', 'Infinity', 'JSON', 'Map', 'Math'],
@@ -23,13 +23,13 @@ const GLOBALS = [
   ...['SyntaxError', 'TypeError', 'URL', 'Uint8Array', 'WeakMap', 'WeakRef', 'WeakSet'],
 ];
 
-/** Of the modules in the bundle, when it has run once. */
+/** The export names of the bundled modules, known after the bundle's first evaluation. */
 let names;
 /** A worker runs one test file at a time. */
 let running;
 const compiled = new Map();
 
-/** A script whose value is a function of these parameters. */
+/** Compiles code into a script that evaluates to a function with these parameters. */
 function scriptOf(filename, parameters, code) {
   const known = compiled.get(filename);
   if (known?.code === code) return known.script;
@@ -56,7 +56,7 @@ export default class Runtime extends JestRuntime {
     const { cjsExportsCache, executor, transformCache } = this;
     transformCache.getSourceMaps().set(bundle, `${bundle}.map`);
     const namesIn = cjsExportsCache.getExportsOf.bind(cjsExportsCache);
-    // Jest adds the names that the loaded module has.
+    // Jest adds the export names of the loaded module.
     cjsExportsCache.getExportsOf = (from, path) => (this.#sourceAt(path) ? new Set() : namesIn(from, path));
     const compile = executor.compile.bind(executor);
     executor.compile = (code, filename) => {
@@ -64,7 +64,7 @@ export default class Runtime extends JestRuntime {
       try {
         return context && scriptOf(filename, executor.injectedModuleParameters, code).runInContext(context);
       } catch {
-        return compile(code, filename); // Jest says what is wrong with the code, or takes it for an ES module
+        return compile(code, filename); // Jest reports the syntax error, or treats the code as an ES module
       }
     };
   }

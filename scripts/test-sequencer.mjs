@@ -1,10 +1,10 @@
-// Jest begins with the files that took longest the last time, so that no worker is left with a long one while the others
-// have nothing to do. In a fresh clone it knows of no last time, and would begin with the largest files instead.
+// Starts the longest tests first, so that no worker runs a long test while the others are idle. Jest orders tests by
+// their previous duration, but in a fresh clone it would fall back to file size.
 import { createRequire } from 'node:module';
 import { FOLDERS, longTestsIn } from './long-tests.mjs';
 
 const require = createRequire(import.meta.url);
-const core = createRequire(require.resolve('jest')).resolve('@jest/core'); // pnpm hides what others depend on
+const core = createRequire(require.resolve('jest')).resolve('@jest/core'); // pnpm hides transitive dependencies
 const { default: Sequencer } = createRequire(core)('@jest/test-sequencer');
 
 const LONGEST = FOLDERS.flatMap((folder) => longTestsIn(folder).map((path) => `/${folder}/${path}`));

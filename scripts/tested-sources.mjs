@@ -1,5 +1,5 @@
-// Bundles the sources of all packages for the tests. Otherwise Jest links some five hundred modules anew for each test
-// file, which takes longer than what most files test. test-runtime.mjs gives the bundle to the tests.
+// Bundles the sources of all packages for the tests. Otherwise Jest links about 500 modules for every test file, which
+// takes longer than most tests. test-runtime.mjs loads the bundle.
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -9,13 +9,15 @@ import { fileURLToPath } from 'node:url';
 const root = fileURLToPath(new URL('..', import.meta.url));
 const BUNDLE = join(root, 'node_modules/.cache/tested-sources/sources.cjs');
 
-/** CommonJS packages of which tests and sources must have one instance: a package that needs it, and its name. */
+/** CommonJS packages that tests and sources must share one instance of, as [dependent package, name]. */
 const SHARED = [['packages/node-runtime', '@grpc/grpc-js']];
 
-/** Jest loads these: native addons, what finds its own files beside itself, and clients that few tests need. */
+/**
+ * Loaded by Jest instead: native addons, packages that locate files relative to themselves, and rarely used clients.
+ */
 const LEFT_OUT = /^(@aws-sdk\/client-s3|@matrixai\/quic|classic-level|fast-check|ioredis|pg|pino|pino-pretty)$/;
 
-/** The path of the bundle, which is made anew when a source has changed. */
+/** Returns the path of the bundle, and rebuilds it if a source has changed. */
 export async function testedSources() {
   const sources = readdirSync(join(root, 'packages')).flatMap((name) => sourcesIn(`packages/${name}/src`));
   const hash = createHash('sha1');
@@ -37,7 +39,7 @@ function sourcesIn(folder) {
   return sources.map((name) => `${folder}/${name.replaceAll(sep, '/')}`);
 }
 
-/** The bundle exports a function for each module, which runs that module and what it imports when first called. */
+/** The bundle exports one function per module, which evaluates the module and its imports on the first call. */
 async function bundle(sources) {
   const { build } = await import('esbuild');
   const shared = SHARED.map(([from, name]) => createRequire(join(root, from, 'package.json')).resolve(name));
@@ -63,7 +65,7 @@ async function bundle(sources) {
   for (const { path, contents } of outputFiles) write(path, contents);
 }
 
-/** Jest finds a package by its path: not every package may import what another one needs. */
+/** External packages are resolved to paths, because a package cannot import another package's dependencies. */
 const leftOut = {
   name: 'left-out',
   setup(builder) {
@@ -76,7 +78,7 @@ const leftOut = {
   },
 };
 
-/** Whole or not at all, because tests of another package may read it meanwhile. */
+/** Writes atomically, because the tests of another package may read the file concurrently. */
 function write(path, contents) {
   mkdirSync(dirname(path), { recursive: true });
   const unfinished = `${path}.${process.pid}`;

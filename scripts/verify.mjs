@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Everything that must hold, in one command that never writes: what CI runs, a developer can run.
+// Runs all CI checks in one read-only command.
 import { spawnSync } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';

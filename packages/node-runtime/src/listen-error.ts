@@ -25,7 +25,7 @@ export function listenError(thrown: unknown, { what, address, setting }: ListenF
   const because = { cause: thrown };
   if (text.includes('EADDRINUSE')) {
     const other = { host: address.host, port: (address.port % PORT_MAX) + 1 };
-    const advice = `Stop the other program (ss -ltnp shows it), or choose another port: ${bindFlag(setting, other)}`;
+    const advice = `Stop the other process (ss -ltnp shows it), or choose another port: ${bindFlag(setting, other)}`;
     return new RuntimeError('PORT_IN_USE', `${what} cannot listen on ${at}: the port is in use. ${advice}`, because);
   }
   if (text.includes('EACCES')) {

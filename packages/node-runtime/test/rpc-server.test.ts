@@ -287,7 +287,7 @@ describe('listening', () => {
     const { port } = squatter.address() as { port: number }; // it listens
     await expect(start({ bind: { host: '127.0.0.1', port } })).rejects.toMatchObject({
       code: 'PORT_IN_USE',
-      message: `the gRPC server cannot listen on 127.0.0.1:${port}: the port is in use. Stop the other program (ss -ltnp shows it), or choose another port: --set grpc.bind=127.0.0.1:${port + 1}`,
+      message: `the gRPC server cannot listen on 127.0.0.1:${port}: the port is in use. Stop the other process (ss -ltnp shows it), or choose another port: --set grpc.bind=127.0.0.1:${port + 1}`,
     });
   });
 

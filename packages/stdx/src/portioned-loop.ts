@@ -75,7 +75,7 @@ export class PortionedLoop<Item> {
   readonly #clock: Clock;
   readonly #items: () => Iterable<Item>;
   readonly #visit: (item: Item) => void;
-  #state: 'resting' | 'under way' | 'to be repeated' = 'resting';
+  #state: 'idle' | 'running' | 'rerun' = 'idle';
 
   /** The collection may be modified during a pass, as a Map or Set allows. */
   constructor(clock: Clock, parts: { readonly items: () => Iterable<Item>; readonly visit: (item: Item) => void }) {
@@ -86,25 +86,25 @@ export class PortionedLoop<Item> {
 
   /** Starts a pass. The first time slice runs synchronously. */
   begin(): void {
-    if (this.#state !== 'resting') {
-      this.#state = 'to be repeated';
+    if (this.#state !== 'idle') {
+      this.#state = 'rerun';
       return;
     }
-    this.#state = 'under way';
+    this.#state = 'running';
     this.#runSlice(this.#items()[Symbol.iterator]());
   }
 
   #runSlice(items: Iterator<Item>): void {
     const untilMs = this.#clock.now() + PORTION_MS;
-    assert(this.#state !== 'resting', 'a slice runs only during a pass');
+    assert(this.#state !== 'idle', 'a slice runs only during a pass');
     for (let next = items.next(); next.done !== true; next = items.next()) {
       this.#visit(next.value);
       if (this.#clock.now() < untilMs) continue;
       this.#clock.setImmediate(() => this.#runSlice(items));
       return;
     }
-    const isDone = this.#state === 'under way';
-    this.#state = 'resting';
+    const isDone = this.#state === 'running';
+    this.#state = 'idle';
     if (!isDone) this.begin();
   }
 }

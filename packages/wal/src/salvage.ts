@@ -77,8 +77,8 @@ export async function* salvageLog(disk: Disk, directory: string): AsyncGenerator
       if (damagedFrom !== undefined)
         places.push({ path, position: damagedFrom, bytes: bytes.subarray(damagedFrom, at) });
       damagedFrom = undefined;
-      const { sequence, groupIndex: groupPlace, length, kind } = header;
-      if (groupPlace === 0) lastGroupAt = at;
+      const { sequence, groupIndex, length, kind } = header;
+      if (groupIndex === 0) lastGroupAt = at;
       next ??= sequence;
       if (sequence > next) {
         gapAt ??= next;
@@ -89,7 +89,7 @@ export async function* salvageLog(disk: Disk, directory: string): AsyncGenerator
       goneBytesMax = 0;
       const payload = bytes.subarray(at + FRAME_HEADER_BYTES, at + FRAME_HEADER_BYTES + length);
       if (sequence >= firstNeeded) held.push({ kind: 'frame', frame: { sequence, kind, payload } });
-      if (gapAt === undefined || sequence - groupPlace > gapAt || gapAt < durable) {
+      if (gapAt === undefined || sequence - groupIndex > gapAt || gapAt < durable) {
         yield* held.splice(0);
         gapAt = undefined;
       }

@@ -126,7 +126,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   }
 
   get isUnderReplicated(): boolean {
-    return this.#followers.some(({ isActive: isServed }) => !isServed);
+    return this.#followers.some(({ isActive }) => !isActive);
   }
 
   send(batch: StoredBatch, waiting: WaitingAppends): void {
@@ -143,7 +143,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     this.#deps.writer.write(this.#log, batch, (error) => this.#settledHere(batch, error));
     for (const follower of this.#followers) follower.add(batch);
     if (
-      this.#followers.some(({ peerUnackedBytes: peerOwedBytes }) => peerOwedBytes > this.#deps.limits.followerBytesMax)
+      this.#followers.some(({ peerUnackedBytes }) => peerUnackedBytes > this.#deps.limits.followerBytesMax)
     )
       this.#dropOverdue();
   }
@@ -217,7 +217,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   #dropOverdue(): void {
     const now = this.#now();
     for (const follower of this.#followers) {
-      const serving = 1 + this.#followers.filter(({ isActive: isServed }) => isServed).length;
+      const serving = 1 + this.#followers.filter(({ isActive }) => isActive).length;
       if (serving > this.needed && isOverdue(follower.state, this.#deps.limits, now)) follower.drop();
     }
     this.#trimRetained();
@@ -237,7 +237,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   get completeness(): 'waits for this disk' | 'waits for followers' | 'complete' {
     if (this.#segment.bytes < this.committedBytes) return 'waits for this disk';
     const complete = this.#followers.every(
-      ({ isActive: isServed, ackedBytes }) => !isServed || ackedBytes >= this.committedBytes,
+      ({ isActive, ackedBytes }) => !isActive || ackedBytes >= this.committedBytes,
     );
     return complete ? 'complete' : 'waits for followers';
   }
@@ -320,7 +320,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   }
 
   #trimRetained(): void {
-    const served = this.#followers.filter(({ isActive: isServed }) => isServed);
+    const served = this.#followers.filter(({ isActive }) => isActive);
     const needed = Math.min(this.committedBytes, ...served.map(({ ackedBytes }) => ackedBytes));
     let gone = 0;
     while (gone < this.#retained.length) {

@@ -91,14 +91,14 @@ export class Roller {
     const outcome = await this.untilDone(handle, () =>
       handle.registration.change((record) => ({ to: record, put, drop: [], tombstones: [] })),
     );
-    if (outcome === 'given up') return;
+    if (outcome === 'abandoned') return;
     segment.close();
     this.rolls++;
     this.#deps.onClosed(handle);
   }
 
   /** Retries a change until it succeeds, the shard is deleted or fenced, the disk fails, or the engine stops. */
-  async untilDone({ log, disk }: ShardHandle, act: () => Promise<void>): Promise<'done' | 'given up'> {
+  async untilDone({ log, disk }: ShardHandle, act: () => Promise<void>): Promise<'done' | 'abandoned'> {
     const { signal } = this.#ended;
     const backoff = this.#deps.newBackoff();
     while (!signal.aborted && !log.isDeleted && !log.isFenced && !disk.state.failed) {
@@ -109,7 +109,7 @@ export class Roller {
         if (error instanceof JournalError && error.code === 'FENCED') {
           this.#deps.logger.error({ shard: log.id }, errorMessage(error));
           log.fence(error);
-          return 'given up';
+          return 'abandoned';
         }
         this.#failures.say(
           { shard: log.id },
@@ -118,7 +118,7 @@ export class Roller {
       }
       await pause(this.#deps.clock, backoff.nextDelayMs(), signal);
     }
-    return 'given up';
+    return 'abandoned';
   }
 }
 

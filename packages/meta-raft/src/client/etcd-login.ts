@@ -30,7 +30,7 @@ export interface LoginServer {
 
 type LoginState =
   | { readonly kind: 'out' }
-  | { readonly kind: 'under way'; readonly done: Promise<void> }
+  | { readonly kind: 'pending'; readonly done: Promise<void> }
   | { readonly kind: 'in'; readonly token: string }
   /** Authentication is disabled. If it is enabled later, the next rejected call triggers a login. */
   | { readonly kind: 'not wanted' };
@@ -61,7 +61,7 @@ export class EtcdLogin {
    */
   ready(server: LoginServer): Promise<void> | undefined {
     if (this.#state.kind === 'in' || this.#state.kind === 'not wanted') return undefined;
-    if (this.#state.kind === 'under way') return this.#state.done;
+    if (this.#state.kind === 'pending') return this.#state.done;
     const done = this.#authenticate(server).then(
       (state) => {
         this.#state = state;
@@ -71,7 +71,7 @@ export class EtcdLogin {
         throw error;
       },
     );
-    this.#state = { kind: 'under way', done };
+    this.#state = { kind: 'pending', done };
     return done;
   }
 
@@ -92,7 +92,7 @@ export class EtcdLogin {
   /** Invalidates a rejected token, unless it was already replaced. The next call then logs in again. */
   invalidate(sentToken: string | undefined): void {
     const current = this.#state.kind === 'not wanted' ? undefined : this.token;
-    if (this.#state.kind !== 'under way' && current === sentToken) this.#state = { kind: 'out' };
+    if (this.#state.kind !== 'pending' && current === sentToken) this.#state = { kind: 'out' };
   }
 
   #authenticate({ address, auth }: LoginServer): Promise<LoginState> {

@@ -249,7 +249,7 @@ export class MultiRaft implements GroupHost {
       removed: (by) => {
         const message = `Node ${node} was removed from the cluster, according to node ${by}. Stop it; to rejoin, it needs an empty directory and a new id.`;
         const exception =
-          'If `recover` reported that this node keeps its messages, empty nothing and start it without the role meta instead.';
+          'If `recover` reported that this node retains its messages, delete nothing and start it without the meta role instead.';
         this.#failAll(new MetaError('REMOVED', `${message} ${exception}`));
       },
       disconnected: (peer) => {

@@ -129,7 +129,7 @@ function readAnswer(read: ByteReader): OperationAnswer {
       return { op: 'transact', branch, answers };
     }
     default:
-      throw new RangeError(`an answer of unknown kind ${op}`);
+      throw new RangeError(`a result of unknown kind ${op}`);
   }
 }
 

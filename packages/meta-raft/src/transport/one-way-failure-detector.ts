@@ -30,11 +30,11 @@ export class OneWayDetector {
   /** Whether anything was sent since the last check. */
   #hasSent = false;
   /** The peer's state, including the outcome of reconnecting after a dropped connection. */
-  #peer: 'answers' | 'given up' | 'does not connect' = 'answers';
+  #peer: 'responsive' | 'dropped' | 'unreachable' = 'responsive';
 
   /** Whether the peer's messages are accepted. They are ignored while it does not acknowledge ours. */
   get isResponsive(): boolean {
-    return this.#peer === 'answers';
+    return this.#peer === 'responsive';
   }
 
   sent(): void {
@@ -48,16 +48,16 @@ export class OneWayDetector {
 
   /** Records that a new connection was acknowledged. */
   connected(): void {
-    if (this.#peer === 'given up') this.#missedAcksMax = Math.min(2 * this.#missedAcksMax, MISSED_ACKS_MAX_SLOW);
-    if (this.#peer === 'does not connect') this.#missedAcksMax = MISSED_ACKS_MAX;
-    this.#peer = 'answers';
+    if (this.#peer === 'dropped') this.#missedAcksMax = Math.min(2 * this.#missedAcksMax, MISSED_ACKS_MAX_SLOW);
+    if (this.#peer === 'unreachable') this.#missedAcksMax = MISSED_ACKS_MAX;
+    this.#peer = 'responsive';
     this.#acks = 0;
     this.acknowledged();
   }
 
   /** Records a failed connection attempt. */
   failed(): void {
-    if (this.#peer === 'given up') this.#peer = 'does not connect';
+    if (this.#peer === 'dropped') this.#peer = 'unreachable';
   }
 
   /** Call this when the peer's messages arrive. Returns whether the outgoing connection should be dropped. */
@@ -67,7 +67,7 @@ export class OneWayDetector {
     if (!this.#hasSent || this.#acks < ACKS_MIN) return false;
     this.#hasSent = false;
     if (++this.#missedAcks <= this.#missedAcksMax) return false;
-    this.#peer = 'given up';
+    this.#peer = 'dropped';
     return true;
   }
 }

@@ -26,7 +26,7 @@ const processes = setting(
 const PLUGINS_MAX = 64;
 const plugins = setting(
   z.array(z.string().min(1)).max(PLUGINS_MAX).prefault([]),
-  'Modules that extend the broker through the aedes API: file paths or npm packages, resolved from the directory of the configuration file. They run with the rights of the server. See docs/plugins.md.',
+  'Modules that extend the broker through the aedes API: file paths or npm packages, resolved from the directory of the configuration file. They run with the privileges of the server. See docs/plugins.md.',
 );
 
 export const mqtt = z

@@ -74,7 +74,7 @@ export class ProducerTable {
 
   /** Beyond `producersMax`, evicts the least recently seen producer other than `pinned`. */
   constructor(producersMax: number = PRODUCERS_KEPT, pinned?: string) {
-    assert(producersMax >= 1, 'a table has room for a producer');
+    assert(producersMax >= 1, 'a table holds at least one producer');
     this.#producersMax = producersMax;
     this.#pinned = pinned;
   }

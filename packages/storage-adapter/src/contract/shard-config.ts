@@ -63,7 +63,7 @@ export function assertConfig(config: ShardConfig): void {
   for (const bound of SHARD_BOUNDS) {
     const value = config[bound];
     if (value !== undefined && !isCount(value))
-      throw invalidArgument(`${bound} is ${value}: a whole number from 0 to 2^53 - 1 is legal`);
+      throw invalidArgument(`${bound} is ${value}: expected a whole number from 0 to 2^53 - 1`);
   }
 }
 

@@ -276,7 +276,7 @@ export abstract class ShardStorage implements AsyncDisposable {
     if (!isCount(generation))
       throw new StorageError(
         'INVALID_ARGUMENT',
-        `generation is ${generation}: a whole number from 0 to 2^53 - 1 is legal`,
+        `generation is ${generation}: expected a whole number from 0 to 2^53 - 1`,
       );
     if (generation > 0 && !this.capabilities.groupGenerations) throw unsupported('generations of groups');
     await this.#write(async () => {
