@@ -12,7 +12,8 @@ const SECTIONS = [
   {
     prefix: 'mqtt_listener_process_',
     head: 'Listener processes',
-    about: 'Only with [several processes](../configure.md#multiple-cores). `process` is the process number, starting at 1.',
+    about:
+      'Only with [several processes](../configure.md#multiple-cores). `process` is the process number, starting at 1.',
   },
   {
     prefix: 'bridge_',
@@ -98,8 +99,7 @@ const EXPLAINED = {
   meta_proposals_total: 'Writes, by `outcome`: `applied`, `rejected`, `failed`.',
   meta_peer_lag_entries: 'By `peer`, on the leader: the number of entries by which the peer lags.',
   meta_proposal_streams_waiting: 'Pending proposals received from streams; at most 4,096 per stream.',
-  meta_proposal_streams_waiting_bytes:
-    'Bytes of pending proposals received from streams; at most 8 MiB per stream.',
+  meta_proposal_streams_waiting_bytes: 'Bytes of pending proposals received from streams; at most 8 MiB per stream.',
   meta_snapshot_bytes: 'By `direction` (`sent`, `received`): size of the last snapshot.',
   meta_snapshot_seconds: 'By `direction` (`sent`, `received`): duration of the last snapshot transfer.',
   meta_disk_short: '1 while this node is low on disk space (`meta.disk_reserve_bytes`).',

@@ -51,7 +51,8 @@ function packedIn(dist, program) {
     });
   const pages = [packed('/', index, '.html'), ...files];
   const bytes = pages.reduce((sum, { gzip }) => sum + Buffer.byteLength(gzip, 'base64'), 0);
-  if (bytes > BYTES_MAX) throw new Error(`the compressed dashboard has ${bytes} bytes, above the limit of ${BYTES_MAX}`);
+  if (bytes > BYTES_MAX)
+    throw new Error(`the compressed dashboard has ${bytes} bytes, above the limit of ${BYTES_MAX}`);
   return pages;
 }
 

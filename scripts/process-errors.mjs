@@ -34,7 +34,8 @@ export function processErrors(errors) {
   const differing = [...new Set([...Object.keys(errors), ...Object.keys(TODO)])].filter(
     (code) => !(code in errors && code in TODO),
   );
-  if (differing.length > 0) throw new RangeError(`scripts/process-errors.mjs does not match the catalogue: ${differing}`);
+  if (differing.length > 0)
+    throw new RangeError(`scripts/process-errors.mjs does not match the catalogue: ${differing}`);
   const rows = Object.entries(errors).map(
     ([code, { when, exitCode }]) => `| \`${code}\` | ${when} | ${TODO[code]} | ${EXIT_CODES[code] ?? exitCode} |`,
   );

@@ -16,7 +16,7 @@ import { type LogMethod, nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { nodeDisk } from '@robustmq/wal';
-import { HolderMonitor } from '../src/claim/active-broker-monitor.js';
+import { ActiveBrokerMonitor } from '../src/claim/active-broker-monitor.js';
 import { BrokerClaim, type BrokerClaimOptions } from '../src/claim/broker-claim.js';
 import { attemptClaim, CLAIM_TTL_MS } from '../src/claim/claim-attempt.js';
 import { closeWhenLost, startClaimedBroker } from '../src/start/fenced-broker-start.js';
@@ -356,7 +356,7 @@ describe('a takeover', () => {
         meta,
         sessions: meta,
         clock,
-        monitor: new HolderMonitor(async () => 'gone', clock),
+        monitor: new ActiveBrokerMonitor(async () => 'gone', clock),
         signal: new AbortController().signal,
       },
     );

@@ -163,7 +163,7 @@ describe('The copies of messages', () => {
     ],
   ])('are %i of %i, and the screen says why they are fewer than wanted', async (least, planned, nodes, words) => {
     const node = await nodeWith(['journal.replication_factor=3'], {});
-    const screen = terminalBanner(node, { state: 'is ready', copies: { least, planned, nodes } }).join('\n');
+    const screen = terminalBanner(node, { state: 'is ready', replicas: { least, planned, nodes } }).join('\n');
     expect(screen).toContain(words);
   });
 
@@ -181,7 +181,7 @@ describe('The copies of messages', () => {
     await put(meta, 'journal/segments/0000000001/0000000007', { replicas });
     const counted = await countReplicas(meta, new AbortController().signal);
     const node = await nodeWith(['journal.replication_factor=3'], {});
-    expect(terminalBanner(node, { state: 'is ready', copies: counted }).join('\n')).toContain(words);
+    expect(terminalBanner(node, { state: 'is ready', replicas: counted }).join('\n')).toContain(words);
     await meta.close();
   });
 

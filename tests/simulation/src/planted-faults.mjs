@@ -153,7 +153,7 @@ export const PLANTED_FAULTS = [
     changes: [
       ['if (expected !== undefined && expected !== incarnation) throw', 'if (peer < 0 && expected) throw'],
       [
-        'if (agreed && isEqual(met, founders) && clusterId ===',
+        'if (agreed && isEqual(seenFounders, founders) && clusterId ===',
         'if (!agreed || clusterId ===',
         `${DRIVER}/bootstrap.ts`,
       ],

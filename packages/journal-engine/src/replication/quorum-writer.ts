@@ -142,9 +142,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     this.#sentBytes = batch.position + batch.buffer.length;
     this.#deps.writer.write(this.#log, batch, (error) => this.#settledHere(batch, error));
     for (const follower of this.#followers) follower.add(batch);
-    if (
-      this.#followers.some(({ peerUnackedBytes }) => peerUnackedBytes > this.#deps.limits.followerBytesMax)
-    )
+    if (this.#followers.some(({ peerUnackedBytes }) => peerUnackedBytes > this.#deps.limits.followerBytesMax))
       this.#dropOverdue();
   }
 

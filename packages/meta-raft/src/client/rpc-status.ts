@@ -121,9 +121,12 @@ export function fromRpcFailure(failure: ServiceError, endpoint: string, backend:
   }
   const foreign = ETCD_TEXTS.get(failure.details);
   if (foreign) {
-    const { code: meant, next: then, hint } = foreign;
+    const { code: mappedCode, next: nextStep, hint } = foreign;
     const message = `${endpoint}: ${failure.details}.${hint === undefined ? '' : ` ${hint}`}`;
-    return new MetaError(meant, message, { cause: failure, ...(then === undefined ? {} : { next: then }) });
+    return new MetaError(mappedCode, message, {
+      cause: failure,
+      ...(nextStep === undefined ? {} : { next: nextStep }),
+    });
   }
   const found = Object.entries(STATUS).find(([, known]) => known.text === failure.details);
   // a key of STATUS

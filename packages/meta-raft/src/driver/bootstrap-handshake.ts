@@ -19,9 +19,9 @@ export interface Introduction {
 
 /** Returns this node's introduction, which contains only durable state. */
 export function introductionOf({ identity }: IdentityFile, founders: readonly NodeId[]): Introduction {
-  const { cluster, node, incarnation, clusterId, agreed, founders: met } = identity;
+  const { cluster, node, incarnation, clusterId, agreed, founders: seenFounders } = identity;
   const standing = clusterId !== undefined ? 'member' : agreed ? 'agreed' : 'meeting';
-  return { cluster, node, incarnation, founders, standing, met, clusterId };
+  return { cluster, node, incarnation, founders, standing, met: seenFounders, clusterId };
 }
 
 export type IntroductionHandler = (other: Introduction) => Promise<Introduction>;

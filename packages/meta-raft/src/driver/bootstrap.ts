@@ -36,10 +36,10 @@ export class Bootstrap {
 
   /** `founders` is the sorted list from the configuration, including this node. */
   constructor(file: IdentityFile, founders: readonly NodeId[], logger: Logger) {
-    const { agreed, founders: met } = file.identity;
+    const { agreed, founders: seenFounders } = file.identity;
     this.#file = file;
     // The agreed list takes precedence over later configuration changes.
-    this.#founders = agreed ? [...met.keys()].sort((a, b) => a - b) : founders;
+    this.#founders = agreed ? [...seenFounders.keys()].sort((a, b) => a - b) : founders;
     this.#logger = logger;
   }
 
@@ -125,13 +125,13 @@ export class Bootstrap {
    * Handles the introduction of an existing member. A node whose incarnation is not among the cluster's founders must
    * neither bootstrap nor vote.
    */
-  async #handleMember({ node: member, met, clusterId }: Introduction): Promise<void> {
+  async #handleMember({ node: member, met: seenFounders, clusterId }: Introduction): Promise<void> {
     const { node, incarnation, agreed, founders } = this.#file.identity;
-    if (agreed && isEqual(met, founders) && clusterId === clusterIdOf(this.#file.identity.cluster, founders)) {
+    if (agreed && isEqual(seenFounders, founders) && clusterId === clusterIdOf(this.#file.identity.cluster, founders)) {
       await this.#createCluster();
       return;
     }
-    const expected = met.get(node);
+    const expected = seenFounders.get(node);
     if (expected !== undefined && expected !== incarnation) {
       this.#refusal = wrongIncarnation(node, { expected, incarnation });
       return;

@@ -233,15 +233,15 @@ export class ReplicatedStateAccess implements StateAccess {
    */
   #untilLeaderChange<T>(leader: number, answer: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const asked: PendingLeaderCall = { leader, abandon: reject };
-      this.#leaderCalls.add(asked);
+      const targetLeader: PendingLeaderCall = { leader, abandon: reject };
+      this.#leaderCalls.add(targetLeader);
       answer.then(
         (answered) => {
-          this.#leaderCalls.delete(asked);
+          this.#leaderCalls.delete(targetLeader);
           resolve(answered);
         },
         (error: unknown) => {
-          this.#leaderCalls.delete(asked);
+          this.#leaderCalls.delete(targetLeader);
           reject(error);
         },
       );
@@ -252,9 +252,9 @@ export class ReplicatedStateAccess implements StateAccess {
     this.#leaving = undefined;
     const { leader } = this.#deps.replication.status();
     if (leader === undefined) return; // runs again when a leader is elected
-    for (const { leader: asked, abandon } of this.#leaderCalls) {
-      const message = `Node ${asked} did not respond before it lost leadership; the leader is now node ${leader}.`;
-      if (asked !== leader) abandon(new MetaError('OUTCOME_UNKNOWN', message));
+    for (const { leader: targetLeader, abandon } of this.#leaderCalls) {
+      const message = `Node ${targetLeader} did not respond before it lost leadership; the leader is now node ${leader}.`;
+      if (targetLeader !== leader) abandon(new MetaError('OUTCOME_UNKNOWN', message));
     }
   }
 

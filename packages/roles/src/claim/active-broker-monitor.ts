@@ -18,7 +18,7 @@ export interface HolderAddress {
 
 export type ProbeHolder = (holder: HolderAddress) => Promise<PeerState>;
 
-export class HolderMonitor {
+export class ActiveBrokerMonitor {
   readonly #probe: ProbeHolder;
   readonly #clock: Clock;
   #node: number | undefined;

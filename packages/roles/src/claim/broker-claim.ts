@@ -18,7 +18,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { LONG_AGO, type Moment } from '@robustmq/stdx/moment';
 import { pause } from '@robustmq/stdx/pause';
-import { HolderMonitor, type ProbeHolder } from './active-broker-monitor.js';
+import { ActiveBrokerMonitor, type ProbeHolder } from './active-broker-monitor.js';
 import {
   type AttemptDeps,
   attemptClaim,
@@ -74,7 +74,7 @@ export class BrokerClaim implements AsyncDisposable {
     const { join, probe, clock } = deps;
     const { disk, ...own } = options;
     const holder: Holder = join ? { ...own, forAll: true } : own;
-    const monitor = new HolderMonitor(probe, clock);
+    const monitor = new ActiveBrokerMonitor(probe, clock);
     let claim: BrokerClaim | undefined;
     try {
       const attempt = () => attemptClaim({ holder, disk }, { ...deps, monitor, signal });

@@ -14,7 +14,7 @@ import {
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { HolderMonitor } from './active-broker-monitor.js';
+import type { ActiveBrokerMonitor } from './active-broker-monitor.js';
 import { CLAIM_KEYS, type ClaimRecord, decodeClaim, encodeClaim, type Holder } from './claim-record.js';
 
 /** The shortest TTL that the metadata grants, for a fast failover. A busy broker is protected by being probed. */
@@ -67,7 +67,7 @@ const READ_KEYS = [CLAIM_KEYS.claim, CLAIM_KEYS.epoch, CLAIM_KEYS.disk];
 /** Acquires the claim, or says why the node has to wait. Errors: MetaError. */
 export async function attemptClaim(
   candidate: Candidate,
-  deps: AttemptDeps & { readonly monitor: HolderMonitor; readonly signal: AbortSignal },
+  deps: AttemptDeps & { readonly monitor: ActiveBrokerMonitor; readonly signal: AbortSignal },
 ): Promise<Grant | StandbyReason> {
   const { meta, sessions, clock, monitor, signal } = deps;
   const { holder, disk } = candidate;

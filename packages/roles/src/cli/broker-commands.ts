@@ -108,9 +108,9 @@ const list: BrokerHandler = async (loaded, { json }, { print, remark }) => {
   }
   for (const broker of answers) print(describe(broker));
   for (const silent of silentNodes) print(describeUnreachable(silent, systemClock.wallTime()));
-  const isSilent = new Set(silentNodes.map(({ node }) => node));
+  const isUnreachable = new Set(silentNodes.map(({ node }) => node));
   warnOfMissingNodes(
-    missing.filter(({ node }) => !isSilent.has(node)),
+    missing.filter(({ node }) => !isUnreachable.has(node)),
     remark,
   );
   return EXIT_CODES.ok;
@@ -136,7 +136,7 @@ const balance: BrokerHandler = async (loaded, _flags, { print, remark }) => {
     ...{ clock: systemClock, overMs: config.mqtt.cluster.drain_seconds * 1000, print },
     ask: async () => (await queryAllBrokers(loaded)).answers,
     send: (counts) =>
-      order(config, new Map(Array.from(counts, ([node, count]) => [node, { kind: 'send away', count }]))),
+      sendCommands(config, new Map(Array.from(counts, ([node, count]) => [node, { kind: 'send away', count }]))),
   });
   return EXIT_CODES.ok;
 };
@@ -194,17 +194,17 @@ const sendBrokerCommand = (
   changeMetadata(
     config,
     () => nodeCommandSent({ node, does }),
-    () => order(config, new Map([[node, { kind: does }]])),
+    () => sendCommands(config, new Map([[node, { kind: does }]])),
   );
 
 /** Errors: USAGE if a node rejects the command. */
-async function order(config: Config, orders: ReadonlyMap<number, BrokerOrder>): Promise<void> {
-  if (orders.size === 0) return;
+async function sendCommands(config: Config, commands: ReadonlyMap<number, BrokerOrder>): Promise<void> {
+  if (commands.size === 0) return;
   const nodes = await withMetadata(config, listNodes);
   const { NodeCalls } = await import('@robustmq/node-runtime/rpc-nodes');
   const { loadRpcTls } = await import('@robustmq/node-runtime/tls');
   const calls = new NodeCalls({ secret: config.grpc.secret, credentials: (await loadRpcTls(config.grpc.tls))?.client });
-  for (const [node, what] of orders) {
+  for (const [node, what] of commands) {
     const address = nodes.find(({ nodeId }) => nodeId === node)?.addresses['grpc'];
     if (address === undefined) throw new RuntimeError('USAGE', `node ${node} not found; see \`brokers list\``);
     await calls.change(address, what, node).catch((error: unknown) => {

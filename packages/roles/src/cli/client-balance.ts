@@ -30,8 +30,8 @@ const POLL_INTERVAL_MS = 250;
 /** Returns each node's number of clients above the average. */
 export function aboveAverage(brokers: readonly BrokerClients[]): Map<number, number> {
   const serving = brokers.filter(({ state }) => state === 'serves');
-  const part = Math.ceil(sumOf(serving) / serving.length);
-  return new Map(serving.flatMap(({ node, clients }) => (clients > part ? [[node, clients - part]] : [])));
+  const share = Math.ceil(sumOf(serving) / serving.length);
+  return new Map(serving.flatMap(({ node, clients }) => (clients > share ? [[node, clients - share]] : [])));
 }
 
 /** Prints each round and the final distribution. */

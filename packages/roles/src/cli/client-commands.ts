@@ -134,11 +134,12 @@ export async function kick(client: string, { meta, clock, find }: KickDeps): Pro
   const found = await find().catch(() => undefined);
   // A ban that has expired by the local clock may still apply on the nodes. Do not shorten it while the client is
   // offline.
-  const mayHold = isBanned || (ban !== undefined && isOffline(client, found));
-  if (!mayHold) await store.add(kickBan(client, clock));
+  const candidates = isBanned || (ban !== undefined && isOffline(client, found));
+  if (!candidates) await store.add(kickBan(client, clock));
   const connection = connectionOf(client, found);
   if (connection !== undefined) await awaitDisconnect(connection, { clock, find });
-  else if (found !== undefined && found.missing.length > 0) throw maybeConnected(client, found.missing.map(silence));
+  else if (found !== undefined && found.missing.length > 0)
+    throw maybeConnected(client, found.missing.map(describeMissing));
   return isBanned ? `${client} is already banned` : formatKickResult(client, found);
 }
 
@@ -156,7 +157,7 @@ function maybeConnected(client: string, why: readonly string[]): RuntimeError {
   return new RuntimeError('STILL_CONNECTED', `${client} may still be connected: ${why.join('; ')}. ${advice}`);
 }
 
-const silence = ({ node, reason }: MissingNode): string => `node ${node} did not respond (${reason})`;
+const describeMissing = ({ node, reason }: MissingNode): string => `node ${node} did not respond (${reason})`;
 
 type Connection = ClusterClients['clients'][number];
 
@@ -191,7 +192,7 @@ async function findConnection(
     const now = connectionOf(clientId, found);
     if (now !== undefined) return now.address === address ? 'there' : 'gone'; // it reconnected
     const missing = found.missing.find((one) => one.node === node);
-    return missing === undefined ? 'gone' : { unknown: silence(missing) };
+    return missing === undefined ? 'gone' : { unknown: describeMissing(missing) };
   } catch (error) {
     return { unknown: errorMessage(error) };
   }

@@ -21,8 +21,8 @@ export async function printLoginUrl(loaded: LoadedConfig, { print }: Pick<Access
   if (loaded.config.http.login === 'off')
     throw new RuntimeError('USAGE', 'http.login is "off": this server has no dashboard');
   const address = await httpAddress(loaded);
-  const { loginUrl: linkTo, newCode } = await import('../http-api/logins.js');
+  const { loginUrl, newCode } = await import('../http-api/logins.js');
   const code = await withMetadata(await withRunningAddresses(loaded), newCode);
-  print(linkTo(formatAddress(address), code));
+  print(loginUrl(formatAddress(address), code));
   return EXIT_CODES.ok;
 }

@@ -84,13 +84,13 @@ const drain: JournalHandler = async (config, { node = 0 }, print) => {
 
 /** Describes the effect of `journal drain` and the operator's next step. */
 export function formatDrainResult(node: number, nodes: readonly JournalNodeHoldings[]): string {
-  const isGone = nodes.some((one) => one.node === node && one.standing === 'gone');
+  const isOffline = nodes.some((one) => one.node === node && one.standing === 'gone');
   if (!nodes.some(({ mode, standing }) => mode === 'serves' && standing === 'live'))
     return `node ${node} is marked for draining, but no other node can take its data: the drain starts when one joins`;
   const alone = nodes.find((one) => one.node === node)?.alone ?? 0;
   if (alone > 0) return `the drain cannot proceed: ${describeSoleReplicas(node, alone)}`;
   const until = 'when `journal nodes` reports that nothing is left, or that all its data is replicated elsewhere';
-  return isGone
+  return isOffline
     ? `node ${node} is offline: its data is being replicated to other nodes. Run \`journal forget ${node}\` ${until}`
     : `node ${node} is draining. Stop it ${until}`;
 }

@@ -38,10 +38,10 @@ interface DescribedLoss {
 
 async function allLosses(meta: MetaClient): Promise<DescribedLoss[]> {
   const found = await new LossStore(meta, systemClock).list();
-  const givenUp = await lostRanges(meta);
+  const declaredLost = await lostRanges(meta);
   return [
     ...found.map((loss) => ({ ...loss, say: describe(loss) })),
-    ...givenUp.map((range) => {
+    ...declaredLost.map((range) => {
       const { shard, from, to, end, atMs } = range;
       const until = end === 'known' ? `to ${to - 1}` : 'on';
       const why = 'they were stored only on nodes that were declared lost';

@@ -75,16 +75,16 @@ export async function diagnose(
   const others = ofClient.items.filter(
     ({ topic: of, kind }) => (topic ? of === undefined : true) && kind !== 'connected',
   );
-  const happened = {
+  const history = {
     items: [...ofTopic.items, ...others].sort((one, other) => other.lastMs - one.lastMs).slice(0, EVENTS_MAX),
     missing: [...ofTopic.missing, ...ofClient.missing],
   };
   return {
     ...verdict,
     todo: verdict.todo.map((one) => withProgramName(program, one)),
-    happened: happened.items,
+    happened: history.items,
     completeSinceMs: ofClient.completeSinceMs ?? ofTopic.completeSinceMs,
-    missing: unique([...found.missing, ...happened.missing]),
+    missing: unique([...found.missing, ...history.missing]),
   };
 }
 
@@ -160,12 +160,12 @@ async function explainRejection(
   cluster: ClusterQueries,
 ): Promise<Verdict> {
   const { client = '', topic } = request;
-  const judged = await diagnoseClient(request, action, cluster);
-  const steps = permissionSteps(judged, request, action);
+  const authorization = await diagnoseClient(request, action, cluster);
+  const steps = permissionSteps(authorization, request, action);
   const verb = action === 'publish' ? `publish to ${topic}` : `subscribe to ${topic}`;
-  if (judged.ban !== undefined || judged.decision === 'deny' || judged.decision === 'invalid')
-    return { say: `${client} may not ${verb}.`, steps, todo: permissionAdvice(judged, request, action) };
-  if (judged.decision === 'undecided')
+  if (authorization.ban !== undefined || authorization.decision === 'deny' || authorization.decision === 'invalid')
+    return { say: `${client} may not ${verb}.`, steps, todo: permissionAdvice(authorization, request, action) };
+  if (authorization.decision === 'undecided')
     return {
       say: `It could not be determined whether ${client} may ${verb}.`,
       steps,
@@ -174,13 +174,17 @@ async function explainRejection(
   return { say: `${client} may ${verb}.`, steps, todo: [] };
 }
 
-function permissionSteps(judged: QueryResult<'judge'>, { topic }: DiagnosisRequest, action: string): WhyStep[] {
+function permissionSteps(authorization: QueryResult<'judge'>, { topic }: DiagnosisRequest, action: string): WhyStep[] {
   const steps: WhyStep[] = [];
-  if (judged.ban !== undefined) steps.push({ outcome: 'no', what: 'Bans', say: `A ban applies (${judged.ban}).` });
-  if (judged.topic !== topic)
-    steps.push({ outcome: 'yes', what: 'Rewrite rules', say: `${topic} is rewritten to ${judged.topic}.` });
-  const outcome = judged.decision === 'allow' ? 'yes' : judged.decision === 'undecided' ? 'waits' : 'no';
-  const say = judged.decision === 'allow' ? `The client is allowed to ${action}.` : `${judged.why ?? 'No response'}.`;
+  if (authorization.ban !== undefined)
+    steps.push({ outcome: 'no', what: 'Bans', say: `A ban applies (${authorization.ban}).` });
+  if (authorization.topic !== topic)
+    steps.push({ outcome: 'yes', what: 'Rewrite rules', say: `${topic} is rewritten to ${authorization.topic}.` });
+  const outcome = authorization.decision === 'allow' ? 'yes' : authorization.decision === 'undecided' ? 'waits' : 'no';
+  const say =
+    authorization.decision === 'allow'
+      ? `The client is allowed to ${action}.`
+      : `${authorization.why ?? 'No response'}.`;
   return [...steps, { outcome, what: 'Access rules', say: say.charAt(0).toUpperCase() + say.slice(1) }];
 }
 
@@ -319,15 +323,15 @@ async function explainNoSubscription(
     filters.length === 0
       ? 'It has no subscriptions'
       : `It has ${filters.slice(0, 3).join(', ')}${filters.length > 3 ? ' …' : ''}`;
-  const judged = await diagnoseClient(request, 'subscribe', cluster);
-  if (judged.decision === 'deny')
+  const authorization = await diagnoseClient(request, 'subscribe', cluster);
+  if (authorization.decision === 'deny')
     return {
       say: `${client} has no subscription to ${topic}, and is not allowed to subscribe.`,
       steps: [
         { outcome: 'no', what: 'Subscriptions', say: `No subscription matches. ${has}.` },
-        ...permissionSteps(judged, request, 'subscribe'),
+        ...permissionSteps(authorization, request, 'subscribe'),
       ],
-      todo: [...permissionAdvice(judged, request, 'subscribe'), { say: 'Then subscribe again.' }],
+      todo: [...permissionAdvice(authorization, request, 'subscribe'), { say: 'Then subscribe again.' }],
     };
   const near = await nearest(topic, cluster);
   const isOwn = near.filter !== undefined && filters.includes(near.filter.text);

@@ -47,7 +47,7 @@ export class ClusterQueries {
     const passed = [...silent.keys()];
     const given = typeof input === 'function' ? input : () => input;
     const nodes = this.#nodes();
-    const { local: here } = nodes;
+    const { local: localNode } = nodes;
     const { answers, missing } = await nodes.query(name, given, { targets, without: passed });
     const isSoon = this.#clock.now() - nowMs < SHORT_TIMEOUT_MS;
     await nextTurn(this.#clock); // yield, because the local query may have run in this event-loop iteration
@@ -57,7 +57,7 @@ export class ClusterQueries {
     return {
       answers: answers.map(({ node, ...fields }) => {
         // The response belongs to the same query. A local response needs no validation.
-        const checked = (node === here ? fields : answer.parse(fields)) as QueryResult<Name>;
+        const checked = (node === localNode ? fields : answer.parse(fields)) as QueryResult<Name>;
         return { ...checked, node };
       }),
       missing: [...missing, ...Array.from(silent.values(), (one) => one.missing)].sort(

@@ -29,10 +29,10 @@ export function describePublish(
   { topic, isRetained }: { readonly topic: string; readonly isRetained: boolean },
 ): string {
   if (got + will + not === 0) {
-    const kept = isRetained
+    const retention = isRetained
       ? 'The message is retained for future subscribers.'
       : 'The message was not retained, so it is discarded.';
-    return `Not delivered: no client is subscribed to ${topic}. ${kept}`;
+    return `Not delivered: no client is subscribed to ${topic}. ${retention}`;
   }
   const [first = '', ...others] = [
     got > 0 || (will === 0 && not > 0) ? `Delivered to ${plural(got, 'client')}` : '',
@@ -44,8 +44,8 @@ export function describePublish(
 
 /** Describes a client's state. Returns undefined if the client is connected and caught up. */
 export function describeState(state: ClientState, waiting: number): string | undefined {
-  const wait = waiting > 0 ? `, ${int(waiting)} queued` : '';
-  return { now: undefined, away: `offline${wait}`, slow: `slow${wait}`, losing: 'dropping messages' }[state];
+  const backlog = waiting > 0 ? `, ${int(waiting)} queued` : '';
+  return { now: undefined, away: `offline${backlog}`, slow: `slow${backlog}`, losing: 'dropping messages' }[state];
 }
 
 /** Reasons why messages for a client are dropped, by the labels of `mqtt_messages_dropped_total`. */

@@ -28,7 +28,7 @@ const TICK_MS = 250;
  * Backoff for slow parts. A part is polled so that it is in flight at most 1/20 of the time, but its interval grows at
  * most fourfold.
  */
-const SLOWER = { timesTook: 20, timesEvery: 4 } as const;
+const BACKOFF_FACTOR = { timesTook: 20, timesEvery: 4 } as const;
 /** The keepalive interval. The server and proxies close connections that are idle for longer. */
 const KEEPALIVE_MS = 15_000;
 
@@ -53,7 +53,7 @@ export interface StreamSource<Part extends LivePart> {
   readonly start: (input: LiveInput, caller: Caller) => Poller<Part>;
 }
 
-interface Listener {
+interface Subscriber {
   readonly response: ServerResponse;
   /** Returns the user's current role, or undefined after a logout. */
   readonly roleNow: () => Promise<Role | undefined>;
@@ -85,7 +85,7 @@ export class LiveStreams {
   }
 
   /** Resolves when the stream has ended. Calls `roleNow` periodically. Errors: TOO_MANY. */
-  async serve(input: LiveInput, caller: Caller, { response, roleNow }: Listener): Promise<void> {
+  async serve(input: LiveInput, caller: Caller, { response, roleNow }: Subscriber): Promise<void> {
     const limit = this.#limitFor(caller.name);
     if (limit !== undefined)
       throw new ApiFailure('TOO_MANY', limit, {
@@ -168,7 +168,7 @@ export class LiveStreams {
 
   async #run(
     parts: readonly RunningSource[],
-    { response, end, roleNow, stream }: Listener & { readonly end: AbortSignal; readonly stream: Stream },
+    { response, end, roleNow, stream }: Subscriber & { readonly end: AbortSignal; readonly stream: Stream },
   ): Promise<void> {
     let writtenMs = this.#clock.now();
     const roleOf = watchRole(this.#clock, stream.caller.role, roleNow);
@@ -193,7 +193,7 @@ export class LiveStreams {
           })
           .finally(() => {
             const tookMs = this.#clock.now() - nowMs;
-            const pauseMs = Math.min(SLOWER.timesTook * tookMs, SLOWER.timesEvery * one.everyMs);
+            const pauseMs = Math.min(BACKOFF_FACTOR.timesTook * tookMs, BACKOFF_FACTOR.timesEvery * one.everyMs);
             one.dueMs = Math.max(one.dueMs, nowMs + pauseMs);
             one.isBusy = false;
           });
@@ -212,7 +212,7 @@ export class LiveStreams {
 /**
  * Returns the last known role and refreshes it in the background, so that stalled metadata does not stall the stream.
  */
-function watchRole(clock: Clock, first: Role, roleNow: Listener['roleNow']): () => Role | undefined {
+function watchRole(clock: Clock, first: Role, roleNow: Subscriber['roleNow']): () => Role | undefined {
   let role: Role | undefined = first;
   let dueMs = clock.now() + LOGIN_CHECK_MS;
   const check = async (): Promise<void> => {

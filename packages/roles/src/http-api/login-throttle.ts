@@ -70,14 +70,14 @@ export class LoginThrottle {
 
 /** An attempt counts as soon as it starts; otherwise concurrent attempts would be unlimited. */
 async function counted(limits: readonly Limit[], check: Check): ReturnType<Check> {
-  for (const { limiter: allowance, key, detail } of limits) {
-    const retryAfterS = allowance.secondsLeft(key);
+  for (const { limiter, key, detail } of limits) {
+    const retryAfterS = limiter.secondsLeft(key);
     if (retryAfterS !== undefined)
       throw new ApiFailure('TOO_MANY', detail, { retryAfterS, todo: `Try again in ${retryAfterS} s.` });
   }
-  for (const { limiter: allowance, key } of limits) allowance.use(key);
+  for (const { limiter, key } of limits) limiter.use(key);
   const refund = () => {
-    for (const { limiter: allowance, key } of limits) allowance.refund(key);
+    for (const { limiter, key } of limits) limiter.refund(key);
   };
   try {
     const identity = await check();

@@ -7,7 +7,7 @@ import type { Problem } from '../api-schemas/index.js';
 import type { ClusterQueries } from './cluster-queries.js';
 import { int, sentence } from './display-text.js';
 
-const WITHIN_MS = 30_000;
+const WINDOW_MS = 30_000;
 /** A drop is a loss of a fifth of all clients, and of at least 10. A loss of 1,000 always counts. */
 const DROP = { share: 0.2, min: 10, always: 1_000 } as const;
 /** The number of events per kind and node that are searched for a common address and reason. */
@@ -36,7 +36,7 @@ export function findDrop(counts: readonly ClientCount[]): Drop | undefined {
   for (const [index, to] of counts.entries())
     for (let before = index - 1; before >= 0; before--) {
       const from = counts[before];
-      if (from === undefined || to.atMs - from.atMs > WITHIN_MS) break;
+      if (from === undefined || to.atMs - from.atMs > WINDOW_MS) break;
       const count = from.clients - to.clients;
       if (count < 0) break; // a drop ends at its lowest point
       const isLarge = count >= Math.max(DROP.min, Math.min(DROP.always, from.clients * DROP.share));

@@ -126,19 +126,20 @@ function lines<Item extends { readonly group: string; readonly rate: number }>(
   return Array.from(byEnds.values(), (line) => ({ ...line, rate: round(line.rate) }));
 }
 
-const LOSING: ReadonlySet<DeliveryOutcome> = new Set(['queue full', 'slow', 'too large', 'revoked']);
+const DROP_OUTCOMES: ReadonlySet<DeliveryOutcome> = new Set(['queue full', 'slow', 'too large', 'revoked']);
 
 function deliveryStateOf(
   received: readonly { readonly fate: DeliveryOutcome; readonly waiting: number }[],
 ): Pick<Flow['receivers'][number], 'state' | 'say' | 'waiting' | 'isDiscarded'> {
   const waiting = Math.max(0, ...received.map((one) => one.waiting));
-  const fates = new Set(received.map(({ fate }) => fate));
+  const outcomes = new Set(received.map(({ fate }) => fate));
   const waits = waiting > 0 ? { waiting } : {};
-  if ([...fates].some((fate) => LOSING.has(fate))) return { state: 'losing', say: 'dropping messages', ...waits };
-  if (fates.has('away') || (waiting > 0 && fates.has('not kept')))
+  if ([...outcomes].some((fate) => DROP_OUTCOMES.has(fate)))
+    return { state: 'losing', say: 'dropping messages', ...waits };
+  if (outcomes.has('away') || (waiting > 0 && outcomes.has('not kept')))
     return { state: 'away', say: waiting > 0 ? `offline, ${int(waiting)} queued` : 'offline', ...waits };
-  if (fates.has('not kept')) return { state: 'away', say: 'offline, QoS 0 is dropped', isDiscarded: true };
-  if (fates.has('behind')) return { state: 'slow', say: `slow, ${int(waiting)} queued`, ...waits };
+  if (outcomes.has('not kept')) return { state: 'away', say: 'offline, QoS 0 is dropped', isDiscarded: true };
+  if (outcomes.has('behind')) return { state: 'slow', say: `slow, ${int(waiting)} queued`, ...waits };
   return { state: 'now', ...waits };
 }
 

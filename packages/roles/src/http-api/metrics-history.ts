@@ -8,7 +8,7 @@ import { SPANS, TimeSeries, wholeSteps } from './time-series.js';
 import { TopicValueRecorder } from './topic-value-recorder.js';
 
 /** All nodes sample at multiples of this interval, so that their samples can be summed. */
-const EVERY_MS = SPANS['15min'].everyMs;
+const SAMPLE_INTERVAL_MS = SPANS['15min'].everyMs;
 
 const SERIES = ['clients', 'in', 'out', 'ackMs'] as const;
 type SeriesName = (typeof SERIES)[number];
@@ -48,9 +48,9 @@ export class History {
   of(span: Input<'history'>['span']): QueryResult<'history'> {
     const nowMs = this.#time.now();
     const lagMs = this.#time.behindMs();
-    const stepsBehindMs = wholeSteps(lagMs, span);
+    const stepLagMs = wholeSteps(lagMs, span);
     const valuesOf = (name: SeriesName) =>
-      new Map(this.#series[name].steps(span, nowMs).map(({ atMs, value }) => [atMs - stepsBehindMs, value]));
+      new Map(this.#series[name].steps(span, nowMs).map(({ atMs, value }) => [atMs - stepLagMs, value]));
     const [inward, outward, ackMs] = [valuesOf('in'), valuesOf('out'), valuesOf('ackMs')];
     const points = Array.from(valuesOf('clients'), ([atMs, clients]) => ({
       ...{ atMs, clients, in: inward.get(atMs) ?? 0, out: outward.get(atMs) ?? 0 },
@@ -66,8 +66,8 @@ export class History {
 
   #next(): void {
     const { clock, recoveryRequested } = this.#node;
-    const passedMs = clock.wallTime() % EVERY_MS;
-    const leftMs = (passedMs > EVERY_MS / 2 ? 2 : 1) * EVERY_MS - passedMs; // a timer may fire slightly early
+    const passedMs = clock.wallTime() % SAMPLE_INTERVAL_MS;
+    const leftMs = (passedMs > SAMPLE_INTERVAL_MS / 2 ? 2 : 1) * SAMPLE_INTERVAL_MS - passedMs; // a timer may fire slightly early
     clock.setTimer(leftMs, () => {
       if (recoveryRequested.aborted) return;
       this.#record();
@@ -80,7 +80,7 @@ export class History {
     const [, before] = this.#readings;
     const reading = this.#read();
     this.#readings = [before, reading];
-    const atMs = Math.round(this.#time.now() / EVERY_MS) * EVERY_MS;
+    const atMs = Math.round(this.#time.now() / SAMPLE_INTERVAL_MS) * SAMPLE_INTERVAL_MS;
     const figures = { clients: facts.connections?.() ?? 0, ...ratesBetween(before, reading) };
     for (const name of SERIES) {
       const value = figures[name];

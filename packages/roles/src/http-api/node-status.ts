@@ -50,7 +50,7 @@ async function fullestDisk(directories: readonly string[]): Promise<number | und
  */
 const DROP_EVENTS: ReadonlySet<string> = new Set(['congested', 'queueFull', 'tooLarge']);
 const DROP_WINDOW_MS = 30_000;
-const LOSING_MAX = 5;
+const DROPPING_CLIENTS_MAX = 5;
 
 type ClientDrops = NonNullable<QueryResult<'node'>['losing']>;
 
@@ -63,5 +63,5 @@ function clientsWithDrops({ insight }: RunningBroker, nowMs: number): ClientDrop
     const sinceMs = Math.min(atMs, known?.sinceMs ?? atMs);
     byClient.set(client, { client, reason: known?.reason ?? reason, count: count + (known?.count ?? 0), sinceMs });
   }
-  return [...byClient.values()].sort((one, other) => other.count - one.count).slice(0, LOSING_MAX);
+  return [...byClient.values()].sort((one, other) => other.count - one.count).slice(0, DROPPING_CLIENTS_MAX);
 }

@@ -9,12 +9,12 @@ type NodeReport = Pick<QueryResult<'node'>, 'remarks' | 'problems' | 'losing'> &
 
 /** The disk usage above which a problem is reported. */
 const FULL = 0.9;
-const LOSING_MAX = 5;
+const DROPPING_CLIENTS_MAX = 5;
 
 /** Returns the problems, most serious first. */
 export function problemsOf(nodes: readonly NodeRow[], reports: readonly NodeReport[]): Problem[] {
   const full = nodes.filter(({ diskUsed = 0 }) => diskUsed > FULL);
-  const losing = reports.flatMap((one) => one.losing ?? []).sort((one, other) => other.count - one.count);
+  const dropping = reports.flatMap((one) => one.losing ?? []).sort((one, other) => other.count - one.count);
   return [
     ...failingNodes(nodes, reports),
     ...degradedNodes(nodes, reports),
@@ -22,7 +22,7 @@ export function problemsOf(nodes: readonly NodeRow[], reports: readonly NodeRepo
     ...reports.flatMap(({ node, remarks = [], problems = [] }) =>
       remarks.filter((text) => !problems.includes(text)).map((text) => healthWarnings(node, text)),
     ),
-    ...losing.slice(0, LOSING_MAX).map(clientDropProblem),
+    ...dropping.slice(0, DROPPING_CLIENTS_MAX).map(clientDropProblem),
   ];
 }
 
@@ -82,30 +82,30 @@ function clientDropProblem({ client, reason, sinceMs }: NonNullable<NodeReport['
 const isFailing = ({ isReady, state }: NodeRow): boolean => !isReady && !state.startsWith('standing by');
 
 function failingNodes(nodes: readonly NodeRow[], reports: readonly NodeReport[]): Problem[] {
-  const bad = nodes.filter(isFailing);
-  const silent = bad.filter(({ version }) => version === undefined);
+  const failing = nodes.filter(isFailing);
+  const unreachable = failing.filter(({ version }) => version === undefined);
   return [
-    ...(silent.length === 0 ? [] : [unreachableNodes(silent, nodes)]),
-    ...bad.filter((node) => !silent.includes(node)).map((row) => notReady(row, reports)),
+    ...(unreachable.length === 0 ? [] : [unreachableNodes(unreachable, nodes)]),
+    ...failing.filter((node) => !unreachable.includes(node)).map((row) => notReady(row, reports)),
   ];
 }
 
 const NAMED_MAX = 4;
 
 /** Reports all unreachable nodes as one problem, because the cause may be that this node is partitioned. */
-function unreachableNodes(silent: readonly NodeRow[], all: readonly NodeRow[]): Problem {
-  const sinceMs = silent.flatMap((node) => node.sinceMs ?? []);
-  const isOne = silent.length === 1;
-  const names = silent.map(({ node }) => node).join(', ');
-  const these =
-    silent.length > NAMED_MAX
-      ? `${silent.length} of ${all.length} nodes`
+function unreachableNodes(unreachable: readonly NodeRow[], all: readonly NodeRow[]): Problem {
+  const sinceMs = unreachable.flatMap((node) => node.sinceMs ?? []);
+  const isOne = unreachable.length === 1;
+  const names = unreachable.map(({ node }) => node).join(', ');
+  const subject =
+    unreachable.length > NAMED_MAX
+      ? `${unreachable.length} of ${all.length} nodes`
       : `Nodes ${names.replace(/, (\d+)$/, ' and $1')}`;
   return {
     id: isOne ? `node-${names}-silent` : 'nodes-silent',
     grave: true,
-    say: isOne ? `Node ${names} is unreachable` : `${these} are unreachable`,
-    more: describeConsequence(silent, all),
+    say: isOne ? `Node ${names} is unreachable` : `${subject} are unreachable`,
+    more: describeConsequence(unreachable, all),
     ...(sinceMs.length === 0 ? {} : { sinceMs: Math.min(...sinceMs) }),
     todo: [
       { say: 'Check that the machine and the server are running.', command: 'robust-server status' },
@@ -129,13 +129,13 @@ function notReady({ node, state }: NodeRow, reports: readonly NodeReport[]): Pro
 }
 
 /** Describes the effect on the metadata quorum. The roles of a node that has just become unreachable are unknown. */
-function describeConsequence(silent: readonly NodeRow[], all: readonly NodeRow[]): string {
+function describeConsequence(unreachable: readonly NodeRow[], all: readonly NodeRow[]): string {
   const voters = all.filter(({ roles }) => roles.length === 0 || roles.includes('meta'));
   const left = voters.filter((node) => !isFailing(node)).length;
   const majority = Math.floor(voters.length / 2) + 1;
   if (left < majority)
     return `${left} of ${voters.length} metadata nodes are reachable: the cluster needs a quorum of ${majority}.`;
-  const isNext = left === majority && silent.some((node) => voters.includes(node));
+  const isNext = left === majority && unreachable.some((node) => voters.includes(node));
   return isNext
     ? 'The other nodes serve its clients. If one more node fails, the cluster loses its quorum.'
     : 'The other nodes serve its clients.';

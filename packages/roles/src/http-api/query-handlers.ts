@@ -41,14 +41,14 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
     ...permissionHandlers(node),
     ...flowHandlers(node),
   };
-  let turnBefore = Promise.resolve();
+  let previous = Promise.resolve();
   return async (query, input) => {
     if (!(query in QUERIES)) throw new RuntimeError('USAGE', 'its version does not support this query');
     const name = query as QueryName; // checked above
     // Start each query in its own event-loop iteration, so that a burst of queries does not delay MQTT clients.
-    const turn = turnBefore.then(() => nextTurn(node.clock));
-    turnBefore = turn;
-    await turn;
+    const current = previous.then(() => nextTurn(node.clock));
+    previous = current;
+    await current;
     return await handlers[name](QUERIES[name].input.parse(input) as never); // the same query's schema
   };
 }
@@ -167,8 +167,8 @@ const flowHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'publishers' |
       published: found.published.map(({ publisher, ...rest }) => ({ ...rest, client: publisher })),
     };
   },
-  flow: async ({ topics: asked }) => {
-    const { receivers, more } = await brokerOf(node).insight.flowTo(asked);
+  flow: async ({ topics: requested }) => {
+    const { receivers, more } = await brokerOf(node).insight.flowTo(requested);
     const busiest = [...receivers].sort((a, b) => b.rate - a.rate).slice(0, FLOW_RECEIVERS_MAX);
     return {
       receivers: busiest.map(({ clientId, ...rest }) => ({ client: clientId, ...rest })),

@@ -38,8 +38,8 @@ export function historyRoute({ clock, cluster, broker }: Deps): ApiRoute {
       const recorded = await fromMemory(cluster, request, untilMs);
       // A stream has a finer resolution than the in-memory history, except for the last 15 minutes.
       const isRecent = sinceMs > untilMs - SPANS['15min'].everyMs * SPANS['15min'].steps;
-      const { sinceMs: rememberedMs, ...whole } = recorded;
-      if (isRecent && rememberedMs <= sinceMs) return whole;
+      const { sinceMs: recordedMs, ...whole } = recorded;
+      if (isRecent && recordedMs <= sinceMs) return whole;
       return (await fromStream(broker(), request, untilMs)) ?? recorded;
     },
   });

@@ -136,7 +136,7 @@ export interface NodeFacts {
   /** Nodes that were removed from the metadata membership. Undefined without the meta role. */
   removedMembers?: () => readonly number[];
   /** The replica count of messages; undefined for a single-node journal or another storage type. */
-  copies?: () => Promise<ReplicaStatus | undefined>;
+  replicas?: () => Promise<ReplicaStatus | undefined>;
 }
 
 export interface RunNodeOptions {

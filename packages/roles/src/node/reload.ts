@@ -75,7 +75,7 @@ function isReloadable({ reloadable }: ReloadingNode, key: string): boolean {
 }
 
 function describe(applied: readonly string[], waiting: readonly string[]): string {
-  const news = applied.length === 0 ? 'no reloadable setting has changed' : `applied: ${applied.join(', ')}`;
+  const summary = applied.length === 0 ? 'no reloadable setting has changed' : `applied: ${applied.join(', ')}`;
   const rest = waiting.length === 0 ? '' : `; restart required: ${waiting.join(', ')}`;
-  return `configuration reloaded; ${news}${rest}`;
+  return `configuration reloaded; ${summary}${rest}`;
 }

@@ -1,7 +1,7 @@
 // Counts the replicas of a cluster's messages from the metadata. The settings are not enough: they apply only to new
 // shards, and a cluster that lost nodes has fewer replicas until it has re-replicated.
 
-import { countGoingOnAlone, JOURNAL_KEYS, mostCopiesOfShards, plannedCopies } from '@robustmq/journal-engine/client';
+import { countGoingOnAlone, JOURNAL_KEYS, highestReplicationFactor, plannedCopies } from '@robustmq/journal-engine/client';
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
 import { type LoadedConfig, limitedSignal } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -38,8 +38,8 @@ export async function replicationFactorForNewShards(
   { config, given }: LoadedConfig,
   meta: MetaClient,
 ): Promise<number> {
-  const { replication_factor: copies } = config.journal;
-  return given.has('journal.replication_factor') ? copies : Math.max(copies, await mostCopiesOfShards(meta));
+  const { replication_factor: configured } = config.journal;
+  return given.has('journal.replication_factor') ? configured : Math.max(configured, await highestReplicationFactor(meta));
 }
 
 /** The fields of the journal's shard record (records.ts) that are needed here. */
@@ -131,8 +131,8 @@ function replicaNodes(live: readonly KeyValue[], known: readonly KeyValue[]): re
     const own = read<StoredLiveness>(value);
     return (own.disks ?? [own]).every(({ full }) => full === true);
   };
-  const taking = live.filter((node) => !drained.includes(numberIn(node.key)) && !isFull(node));
-  return (taking.length > 0 ? taking : live).map(({ key }) => numberIn(key)).sort((a, b) => a - b);
+  const eligible = live.filter((node) => !drained.includes(numberIn(node.key)) && !isFull(node));
+  return (eligible.length > 0 ? eligible : live).map(({ key }) => numberIn(key)).sort((a, b) => a - b);
 }
 
 /** Parses a record that the journal wrote, without validation. */

@@ -7,7 +7,7 @@ import { unreachable } from '@robustmq/stdx/assert';
 import type { UnreachableNode } from '../claim/unreachable-node-tracker.js';
 import type { ReplicaCount, ReplicaStatus } from './replica-count.js';
 
-/** `copies` is undefined if the journal has a single node. */
+/** `replicas` is undefined if the journal has a single node. */
 export function describeStorage(config: Config, replicas: ReplicaStatus | undefined): string {
   const { storage, data_path: path } = config;
   const hasRules = storage.rules.some((rule) => rule.includes(' '));

@@ -78,10 +78,10 @@ function headline(status: ServerStatus, nowMs: number): string {
   const isStarted = activity === 'serving' || activity === AWAITING_READINESS || activity.startsWith(ON_STANDBY);
   const problems = isStarted ? healthProblems(health) : [];
   const [worst] = problems;
-  const silent = silentNodes.length === 0 ? undefined : unreachableRows(silentNodes, nowMs);
-  const also = silent === undefined ? '' : `${worst?.endsWith('?') ? '' : '.'} Also: ${silent.who}`;
+  const unreachable = silentNodes.length === 0 ? undefined : unreachableRows(silentNodes, nowMs);
+  const also = unreachable === undefined ? '' : `${worst?.endsWith('?') ? '' : '.'} Also: ${unreachable.who}`;
   if (worst !== undefined && health.status === 'not ready') return `not ready; ${worst}${also}`;
-  const text = worst === undefined ? silent && `${silent.who}. ${silent.todo}` : `${worst}${also}`;
+  const text = worst === undefined ? unreachable && `${unreachable.who}. ${unreachable.todo}` : `${worst}${also}`;
   if (text === undefined) return stateOf(status);
   const count = problems.length + silentNodes.length;
   return `${stateOf(status)}, with ${count === 1 ? '1 problem' : `${count} problems`}: ${text}`;
@@ -104,7 +104,7 @@ const NAMED_MAX = 3;
 
 function unreachableRows(silentNodes: NonNullable<ServerStatus['silentNodes']>, nowMs: number) {
   const first = silentNodes[0]?.node;
-  const named = silentNodes.slice(0, NAMED_MAX).map((silent) => describeUnreachable(silent, nowMs));
+  const named = silentNodes.slice(0, NAMED_MAX).map((unreachable) => describeUnreachable(unreachable, nowMs));
   const more = silentNodes.length - named.length;
   const who = [...named, ...(more > 0 ? [`${more} more (\`brokers list\`)`] : [])].join(', ');
   const advice =

@@ -4,7 +4,7 @@ import { Health, loadConfig } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { Node } from '../node/node.js';
-import { SharedBroker } from './broker-drain.js';
+import { BrokerDrain } from './broker-drain.js';
 
 it('a drained node takes clients again when no other node does any more', async () => {
   const clock = new ManualClock();
@@ -16,7 +16,7 @@ it('a drained node takes clients again when no other node does any more', async 
     fake.served++;
   };
   const broker = Object.assign(fake, { serve });
-  const shared = new SharedBroker(
+  const shared = new BrokerDrain(
     { ...node, context: { stopSignal: new AbortController().signal } } as unknown as Node,
     broker as unknown as RunningBroker,
   );
@@ -53,7 +53,7 @@ describe('The clients of a node go to the others', () => {
       drain: async (times: object) => done.push(['drain', health.standsBy !== undefined, times]),
       close: async () => done.push('close'),
     };
-    return { done, shared: new SharedBroker(node, broker as unknown as RunningBroker) };
+    return { done, shared: new BrokerDrain(node, broker as unknown as RunningBroker) };
   };
 
   it('when it is drained: load balancers hear of it before its ports close', async () => {

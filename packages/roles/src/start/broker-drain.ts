@@ -15,7 +15,7 @@ const CHECK_INTERVAL_MS = 1000;
 /** The number of consecutive checks that must find no such peer, because a peer may only have been slow. */
 const CHECKS_WITHOUT_PEER = 2;
 
-export class SharedBroker implements AsyncDisposable {
+export class BrokerDrain implements AsyncDisposable {
   readonly #node: Pick<Node, 'config' | 'context' | 'clock' | 'log' | 'health'>;
   readonly #broker: RunningBroker;
   /** Stops the peer check, which runs only while this broker is drained. */
@@ -38,13 +38,13 @@ export class SharedBroker implements AsyncDisposable {
    */
   async follow(order: BrokerOrder): Promise<void> {
     const { config, health, log } = this.#node;
-    const { drain_delay_seconds: delay, drain_seconds: over, redirect: serverReference } = config.mqtt.cluster;
+    const { drain_delay_seconds: delay, drain_seconds: drainSeconds, redirect: serverReference } = config.mqtt.cluster;
     if (order.kind === 'serve') {
       await this.#serve();
       return;
     }
     if (!this.#broker.othersTakeClients) throw new RuntimeError('USAGE', 'no other node can accept its clients');
-    const times = { delayMs: delay * 1000, overMs: over * 1000, serverReference };
+    const times = { delayMs: delay * 1000, overMs: drainSeconds * 1000, serverReference };
     if (order.kind === 'drain') {
       health.standBy(`drained: other nodes serve its clients until \`brokers serve ${config.node_id}\``);
       this.#isDrained = true;
@@ -91,15 +91,15 @@ export class SharedBroker implements AsyncDisposable {
 
   async #drainWithinDeadline(): Promise<void> {
     const { config, clock, log } = this.#node;
-    const { drain_delay_seconds: delay, drain_seconds: over, redirect } = config.mqtt.cluster;
+    const { drain_delay_seconds: delay, drain_seconds: drainSeconds, redirect } = config.mqtt.cluster;
     const allowedMs = config.shutdown.deadline_ms * DRAIN_FRACTION;
-    const part = Math.min(1, allowedMs / ((delay + over) * 1000));
+    const part = Math.min(1, allowedMs / ((delay + drainSeconds) * 1000));
     const { connectionCount: clients, othersTakeClients } = this.#broker;
     if (clients > 0 && othersTakeClients)
       log.info({ part: 'broker', clients }, 'the clients were moved to other nodes');
-    const times = { delayMs: delay * 1000 * part, overMs: over * 1000 * part };
+    const times = { delayMs: delay * 1000 * part, overMs: drainSeconds * 1000 * part };
     const isEmpty = new AbortController();
-    const emptied = this.#broker.drain({ ...times, serverReference: redirect }).finally(() => isEmpty.abort());
-    await Promise.race([emptied, pause(clock, allowedMs, isEmpty.signal)]);
+    const drainResult = this.#broker.drain({ ...times, serverReference: redirect }).finally(() => isEmpty.abort());
+    await Promise.race([drainResult, pause(clock, allowedMs, isEmpty.signal)]);
   }
 }

@@ -37,7 +37,7 @@ import type { Node } from '../node/node.js';
 import { cachedReplicaCounter } from '../node/replica-count.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { bridgeStreams, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
-import { SharedBroker } from './broker-drain.js';
+import { BrokerDrain } from './broker-drain.js';
 import { reportWarnings } from './configuration-warnings.js';
 import { connectedClients } from './connected-clients.js';
 import { exampleCommands } from './example-commands.js';
@@ -153,7 +153,7 @@ export async function startBrokerRole(
   node.exampleCommands.push(...(await exampleCommands(node, meta.client).catch(() => [])));
   exposeBroker(node, broker);
   if (listening !== undefined) node.facts.processes = () => listening.numbers;
-  if (config.storage.type === 'journal') node.facts.copies = cachedReplicaCounter(meta.client, clock);
+  if (config.storage.type === 'journal') node.facts.replicas = cachedReplicaCounter(meta.client, clock);
   node.health.bind('listeners', () => healthOf(broker, node, listening?.numbers));
   const apply = (next: Config) =>
     broker.reconfigure({ rules: next.mqtt.acl.rules, limits: optionsFromSettings(withReloaded(config, next)).limits });
@@ -171,8 +171,8 @@ export async function startBrokerRole(
 }
 
 /** Adds the health checks and operator commands of a broker that has peers. */
-function addClusterControls(node: Node, broker: RunningBroker): SharedBroker {
-  const shared = new SharedBroker(node, broker);
+function addClusterControls(node: Node, broker: RunningBroker): BrokerDrain {
+  const shared = new BrokerDrain(node, broker);
   // If this broker still reaches peers, they have lost the metadata too. A broker that is partitioned on its own is
   // removed from the broker list, and then reaches no peer.
   node.health.spare(['metadata', 'registration'], () => {

@@ -5,7 +5,7 @@ import { LossStore } from '@robustmq/mqtt-broker/access';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { WRITE_PROBE } from '../health/metadata-writes.js';
-import { RestoreWatch } from './etcd-restore-detector.js';
+import { EtcdRestoreDetector } from './etcd-restore-detector.js';
 
 async function write(meta: MetaClient, times: number): Promise<void> {
   for (let i = 0; i < times; i++) await meta.put('key', Buffer.from(`${i}`));
@@ -25,7 +25,7 @@ it.each([
   const pass = async (seconds: number) => {
     for (let i = 0; i < seconds; i++) await clock.advanceAndSettle(1_000);
   };
-  const watch = new RestoreWatch({ meta, clock, logger: nullLogger });
+  const watch = new EtcdRestoreDetector({ meta, clock, logger: nullLogger });
   const { next } = watch;
   await write(etcd, 10);
   await pass(2);
@@ -59,7 +59,7 @@ it('notices a restore right after its own marker, and records the loss although 
     transact: (...given) =>
       given[0] !== WRITE_PROBE && failures-- > 0 ? Promise.reject(new Error('no leader')) : etcd.transact(...given),
   } as MetaClient; // all that it calls
-  const watch = new RestoreWatch({ meta, clock, logger: nullLogger });
+  const watch = new EtcdRestoreDetector({ meta, clock, logger: nullLogger });
   const { next } = watch;
   for (let second = 0; second < 5; second++) await clock.advanceAndSettle(1_000);
   await watch.close();
@@ -71,7 +71,7 @@ it('does not take a stale read for a restore', async () => {
   const clock = new ManualClock();
   const etcd = createMemoryMeta({ clock });
   const stale = await etcd.range({ key: 'key' });
-  const watch = new RestoreWatch({ meta: etcd, clock, logger: nullLogger });
+  const watch = new EtcdRestoreDetector({ meta: etcd, clock, logger: nullLogger });
   const { next } = watch;
   await write(etcd, 10);
   await clock.advanceAndSettle(1_000);

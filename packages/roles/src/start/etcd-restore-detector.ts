@@ -23,14 +23,14 @@ interface MarkerState {
   readonly modRevision: number;
 }
 
-export interface RestoreWatchDeps {
+export interface EtcdRestoreDetectorDeps {
   readonly meta: MetaClient;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-export class RestoreWatch {
-  readonly #deps: RestoreWatchDeps;
+export class EtcdRestoreDetector {
+  readonly #deps: EtcdRestoreDetectorDeps;
   readonly #rounds: Rounds;
   readonly #closing = new AbortController();
   #next = new AbortController();
@@ -38,7 +38,7 @@ export class RestoreWatch {
   #markedMs = Number.NEGATIVE_INFINITY;
   #isLossUnrecorded = false;
 
-  constructor(deps: RestoreWatchDeps) {
+  constructor(deps: EtcdRestoreDetectorDeps) {
     this.#deps = deps;
     this.#rounds = new Rounds(() => this.#round(), { clock: deps.clock, intervalMs: CHECK_EVERY_MS });
     this.#rounds.start();

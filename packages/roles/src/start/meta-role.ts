@@ -18,7 +18,7 @@ import { ETCD_ALARMS, MetadataWrites } from '../health/metadata-writes.js';
 import { watchMissingPeers } from '../health/missing-peers.js';
 import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
 import { metaClientFor } from '../rpc-clients/meta-client.js';
-import { RestoreWatch } from './etcd-restore-detector.js';
+import { EtcdRestoreDetector } from './etcd-restore-detector.js';
 import { assertNotCopiedDirectory } from './identity-conflicts.js';
 
 export interface MetaRole extends AsyncDisposable {
@@ -172,7 +172,7 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
     return read.ok ? written : read;
   };
   node.health.bind('metadata', cachedProbe(check, clock));
-  const restores = config.meta.backend === 'etcd' ? new RestoreWatch({ ...deps, meta: client }) : undefined;
+  const restores = config.meta.backend === 'etcd' ? new EtcdRestoreDetector({ ...deps, meta: client }) : undefined;
   // A journal cannot restart within the process, and must not continue with segments that the metadata no longer has.
   const first = restores?.next;
   first?.addEventListener('abort', () => {

@@ -167,7 +167,7 @@ async function statusOf(node: Node): Promise<object> {
     dashboard: hasDashboard(node),
     ...(isBroker
       ? {
-          messages: describeStorage({ ...config, roles: [...roles] }, await facts.copies?.()),
+          messages: describeStorage({ ...config, roles: [...roles] }, await facts.replicas?.()),
           clients: describeClients(config),
         }
       : {}),
@@ -293,7 +293,7 @@ export async function reportReady(node: Node, registration: NodeRegistration): P
     throw new RuntimeError('START_FAILED', `all components have started, but the node is not ready: ${missing.why}`);
   const state = missing?.serves === 'reads' ? 'started read-only' : 'started but not ready';
   if (missing) node.log.warn(`${state}, until this is resolved: ${missing.why}`);
-  const replicas = await node.facts.copies?.();
+  const replicas = await node.facts.replicas?.();
   if (node.log.show) {
     const columns = process.stdout.columns || undefined; // some terminals have no size
     const dashboard = await dashboardUrl(node);
@@ -301,7 +301,7 @@ export async function reportReady(node: Node, registration: NodeRegistration): P
       node,
       terminalBanner(withEffectiveRoles(node), {
         state: `is ready${formatStartupTime(node)}`,
-        copies: replicas,
+        replicas,
         dashboard,
         columns,
       }),

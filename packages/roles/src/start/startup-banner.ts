@@ -20,14 +20,14 @@ export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): strin
     ({ what, scheme, address, path }) => `${what} at ${path === '' ? '' : `${scheme}://`}${address}${path}`,
   );
   const [http, grpc] = [addresses.get('http'), addresses.get('grpc')];
-  const places = [
+  const endpoints = [
     ...listeners,
     ...(http === undefined
       ? []
       : [`${hasDashboard(node) ? 'dashboard, ' : ''}health, status, metrics at http://${http}`]),
     ...(grpc === undefined ? [] : [`cluster (gRPC) at ${grpc}`]),
   ];
-  const lines = [`listening: ${places.join(', ')}`];
+  const lines = [`listening: ${endpoints.join(', ')}`];
   const { backend, etcd } = config.meta;
   if (backend === 'etcd')
     lines.push(`metadata: etcd at ${etcd.endpoints.join(', ')}, under ${etcd.namespace}${config.cluster_name}/`);
@@ -51,7 +51,7 @@ export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): strin
 export interface BannerOptions {
   /** `is ready (0.4 s)`, or the standby state. */
   readonly state: string;
-  readonly copies?: ReplicaStatus | undefined;
+  readonly replicas?: ReplicaStatus | undefined;
   /** A dashboard login URL. */
   readonly dashboard?: string | undefined;
   /** The width of the terminal. */
@@ -59,7 +59,10 @@ export interface BannerOptions {
 }
 
 /** Returns the compact banner for a terminal. */
-export function terminalBanner(node: ShownNode, { state, copies, dashboard = '', columns }: BannerOptions): string[] {
+export function terminalBanner(
+  node: ShownNode,
+  { state, replicas, dashboard = '', columns }: BannerOptions,
+): string[] {
   const { app, config, addresses, exampleCommands } = node;
   const title = `${app.name} ${app.version} ${state}`;
   const http = addresses.get('http');
@@ -79,7 +82,7 @@ export function terminalBanner(node: ShownNode, { state, copies, dashboard = '',
     ['Dashboard', dashboard, 'whole'],
     ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
     ['Cores', processes === undefined ? '' : `${processes.length + 1} processes`],
-    ['Messages', describeStorage({ ...config, data_path: shortPath(config.data_path) }, copies)],
+    ['Messages', describeStorage({ ...config, data_path: shortPath(config.data_path) }, replicas)],
     ['Clients', describeClients(config)],
     ['Add a user', addUserOf(node), 'whole'],
     ['Try', subscribe, 'whole'],

@@ -53,12 +53,12 @@ export class S3Bucket {
     // Amazon returns the bucket's region in response to a request to the wrong region.
     client.middlewareStack.add(
       (next) => async (args) => {
-        const { region: asked } = place;
+        const { region: requestedRegion } = place;
         try {
           return await next(args);
         } catch (error) {
           const region = regionNamedBy(error);
-          if (region === undefined || region === asked) throw error;
+          if (region === undefined || region === requestedRegion) throw error;
           place.region = region;
           return await next(args);
         }

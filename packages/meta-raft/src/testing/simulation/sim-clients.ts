@@ -29,7 +29,7 @@ export interface SimClientsDeps {
 
 interface OpenCall {
   readonly node: SimNode;
-  readonly life: number;
+  readonly instance: number;
   readonly sinceMs: number;
 }
 
@@ -87,9 +87,9 @@ export class SimClients {
   stuckCall(longestMs: number): OpenCall | undefined {
     const { nowMs } = this.#deps.world;
     for (const call of this.#open) {
-      const { life, pausedUntilMs } = call.node.host;
+      const { life: instance, pausedUntilMs } = call.node.host;
       // Count from the end of the last pause, because a paused node cannot settle calls.
-      if (call.life === life && nowMs - Math.max(call.sinceMs, pausedUntilMs) > longestMs) return call;
+      if (call.instance === instance && nowMs - Math.max(call.sinceMs, pausedUntilMs) > longestMs) return call;
     }
     return undefined;
   }
@@ -116,7 +116,7 @@ export class SimClients {
       if (!found) continue;
       const key = prng.pick(this.keys);
       const input = this.#input(key, prng);
-      const call = recordOperation(this.history, { name, client: found.life.client }, { key, input });
+      const call = recordOperation(this.history, { name, client: found.instance.client }, { key, input });
       await this.#settled(found, call);
     }
   }
@@ -140,17 +140,17 @@ export class SimClients {
       if (!found) continue;
       const ttlMs = prng.between(800, 5000);
       const invokedMs = this.#deps.world.nowMs;
-      const lease = await this.#attempt(found, found.life.client.grantLease(ttlMs));
+      const lease = await this.#attempt(found, found.instance.client.grantLease(ttlMs));
       if (!lease) continue;
       this.#promise(lease.id, invokedMs, ttlMs);
       const key = `${LEASE_PREFIX}${lease.id}`;
-      await this.#attempt(found, found.life.client.put(key, Buffer.from(lease.id), { lease: lease.id }));
+      await this.#attempt(found, found.instance.client.put(key, Buffer.from(lease.id), { lease: lease.id }));
       for (let i = prng.between(0, 8); i > 0; i--) {
         await this.#pause(prng, ttlMs / 3);
         const keeper = this.#pick(prng);
         if (!keeper) continue;
         const askedMs = this.#deps.world.nowMs;
-        const kept = await this.#attempt(keeper, keeper.life.client.keepLeaseAlive(lease.id));
+        const kept = await this.#attempt(keeper, keeper.instance.client.keepLeaseAlive(lease.id));
         if (kept) this.#promise(lease.id, askedMs, kept.ttlMs);
       }
     }
@@ -182,7 +182,7 @@ export class SimClients {
       const fromRevision = last ? last.revision + 1 : (watch.fromRevision ?? 1);
       const end = await this.#follow(watch, found, fromRevision);
       if (end !== 'compacted') continue;
-      const listed = await this.#attempt(found, found.life.client.range({ prefix: '' }));
+      const listed = await this.#attempt(found, found.instance.client.range({ prefix: '' }));
       if (listed) watch = this.#observed(name, listed.revision + 1);
     }
   }
@@ -195,11 +195,11 @@ export class SimClients {
   }
 
   /** Follows a watch for a limited time, because a watch on a removed node would receive nothing more. */
-  async #follow(watch: WatchDraft, { life }: Found, fromRevision: number): Promise<'compacted' | 'ended'> {
-    const ended = Promise.race([life.died, this.#deps.world.passed(WATCH_MS, { source: 'script' })]).then(
+  async #follow(watch: WatchDraft, { instance }: Found, fromRevision: number): Promise<'compacted' | 'ended'> {
+    const ended = Promise.race([instance.died, this.#deps.world.passed(WATCH_MS, { source: 'script' })]).then(
       () => undefined,
     );
-    const iterator = life.client.watch({ prefix: '' }, { fromRevision })[Symbol.asyncIterator]();
+    const iterator = instance.client.watch({ prefix: '' }, { fromRevision })[Symbol.asyncIterator]();
     for (;;) {
       try {
         const next = await Promise.race([iterator.next(), ended]);
@@ -224,11 +224,11 @@ export class SimClients {
     return this.#settled(found, quiet);
   }
 
-  async #settled<T>({ node, life }: Found, call: Promise<T>): Promise<T | undefined> {
-    const open: OpenCall = { node, life: node.host.life, sinceMs: this.#deps.world.nowMs };
+  async #settled<T>({ node, instance }: Found, call: Promise<T>): Promise<T | undefined> {
+    const open: OpenCall = { node, instance: node.host.life, sinceMs: this.#deps.world.nowMs };
     this.#open.add(open);
     try {
-      return await Promise.race([call, life.died.then(() => undefined)]);
+      return await Promise.race([call, instance.died.then(() => undefined)]);
     } finally {
       this.#open.delete(open);
     }
@@ -237,8 +237,8 @@ export class SimClients {
   #pick(prng: Prng): Found | undefined {
     const node = prng.pick(this.#deps.nodes);
     if (this.#state === 'stopped' && !this.#deps.isMember(node)) return undefined;
-    const { running: life } = node;
-    return life && { node, life };
+    const { running: instance } = node;
+    return instance && { node, instance };
   }
 
   #pause(prng: Prng, meanMs: number): Promise<void> {
@@ -254,5 +254,5 @@ export class SimClients {
 
 interface Found {
   readonly node: SimNode;
-  readonly life: NodeInstance;
+  readonly instance: NodeInstance;
 }

@@ -38,7 +38,7 @@ export const HealthCheckResponse_ServingStatus = {
   UNKNOWN: 0,
   SERVING: 1,
   NOT_SERVING: 2,
-  /** SERVICE_UNKNOWN - Watch only: there is no such service. */
+  /** SERVICE_UNKNOWN - Watch only: the service does not exist. */
   SERVICE_UNKNOWN: 3,
 } as const;
 
@@ -146,7 +146,7 @@ export const HealthCheckResponse: MessageFns<HealthCheckResponse> = {
 
 export type HealthService = typeof HealthService;
 export const HealthService = {
-  /** The state at this moment. */
+  /** Returns the current status. */
   check: {
     path: "/grpc.health.v1.Health/Check" as const,
     requestStream: false as const,
@@ -156,7 +156,7 @@ export const HealthService = {
     responseSerialize: (value: HealthCheckResponse): Buffer => Buffer.from(HealthCheckResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): HealthCheckResponse => HealthCheckResponse.decode(value),
   },
-  /** The state at this moment and then every change of it, until the caller hangs up. */
+  /** Streams the current status and every change, until the caller cancels. */
   watch: {
     path: "/grpc.health.v1.Health/Watch" as const,
     requestStream: false as const,
@@ -169,14 +169,14 @@ export const HealthService = {
 } as const;
 
 export interface HealthServer extends UntypedServiceImplementation {
-  /** The state at this moment. */
+  /** Returns the current status. */
   check: handleUnaryCall<HealthCheckRequest, HealthCheckResponse>;
-  /** The state at this moment and then every change of it, until the caller hangs up. */
+  /** Streams the current status and every change, until the caller cancels. */
   watch: handleServerStreamingCall<HealthCheckRequest, HealthCheckResponse>;
 }
 
 export interface HealthClient extends Client {
-  /** The state at this moment. */
+  /** Returns the current status. */
   check(
     request: HealthCheckRequest,
     callback: (error: ServiceError | null, response: HealthCheckResponse) => void,
@@ -192,7 +192,7 @@ export interface HealthClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: HealthCheckResponse) => void,
   ): ClientUnaryCall;
-  /** The state at this moment and then every change of it, until the caller hangs up. */
+  /** Streams the current status and every change, until the caller cancels. */
   watch(request: HealthCheckRequest, options?: Partial<CallOptions>): ClientReadableStream<HealthCheckResponse>;
   watch(
     request: HealthCheckRequest,

@@ -25,11 +25,11 @@ export const protobufFileName = "robustmq/node/v1/node.proto";
 
 export const BrokerChange = {
   UNSPECIFIED: 0,
-  /** DRAIN - Send all clients to the others, and take no more. */
+  /** DRAIN - Moves all clients to peers, and refuses new connections. */
   DRAIN: 1,
-  /** SERVE - Take clients again. */
+  /** SERVE - Accepts clients again. */
   SERVE: 2,
-  /** SEND_AWAY - Send `count` clients to the others. */
+  /** SEND_AWAY - Moves `count` clients to peers. */
   SEND_AWAY: 3,
 } as const;
 
@@ -43,7 +43,7 @@ export namespace BrokerChange {
 }
 
 export interface AskRequest {
-  /** One of packages/roles/src/http-api/query-schemas.ts. */
+  /** A query name from packages/roles/src/http-api/query-schemas.ts. */
   question: string;
   /** JSON. */
   input: string;
@@ -58,14 +58,14 @@ export interface GetBrokerRequest {
 }
 
 export interface GetBrokerResponse {
-  /** "serves", or in words why it does not. */
+  /** "serves", or the reason why the broker is not serving. */
   state: string;
-  /** Clients that are connected. */
+  /** The number of connected clients. */
   clients: number;
   sessions: number;
-  /** Node ids of the brokers on its list that it does not hear. */
+  /** The node ids of the listed brokers that this broker cannot reach. */
   unheard: number[];
-  /** A broker runs there, whether it takes clients now or not. Earlier versions do not say it. */
+  /** Whether a broker is running, even if it is not accepting clients. Older versions omit this field. */
   runs: boolean;
 }
 
@@ -75,9 +75,9 @@ export interface ListClientsRequest {
 }
 
 export interface ListClientsResponse {
-  /** All that match. */
+  /** The number of matches. */
   total: number;
-  /** The first of them. */
+  /** The first matches. */
   clients: ConnectedClient[];
 }
 
@@ -616,7 +616,7 @@ export const ChangeBrokerResponse: MessageFns<ChangeBrokerResponse> = {
   },
 };
 
-/** What nodes ask each other about their brokers, so that whoever asks one node hears of all. */
+/** Broker queries and commands between nodes, so that any node can report on the whole cluster. */
 export type NodeServiceService = typeof NodeServiceService;
 export const NodeServiceService = {
   getBroker: {
@@ -637,7 +637,7 @@ export const NodeServiceService = {
     responseSerialize: (value: ListClientsResponse): Buffer => Buffer.from(ListClientsResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListClientsResponse => ListClientsResponse.decode(value),
   },
-  /** FAILED_PRECONDITION, and why, when this broker cannot do it now. */
+  /** Fails with FAILED_PRECONDITION and a reason if the broker cannot execute the command now. */
   changeBroker: {
     path: "/robustmq.node.v1.NodeService/ChangeBroker" as const,
     requestStream: false as const,
@@ -648,7 +648,7 @@ export const NodeServiceService = {
       Buffer.from(ChangeBrokerResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ChangeBrokerResponse => ChangeBrokerResponse.decode(value),
   },
-  /** For the dashboard. FAILED_PRECONDITION, and why, when this node cannot say it. */
+  /** A dashboard query. Fails with FAILED_PRECONDITION and a reason if this node cannot serve it. */
   ask: {
     path: "/robustmq.node.v1.NodeService/Ask" as const,
     requestStream: false as const,
@@ -663,9 +663,9 @@ export const NodeServiceService = {
 export interface NodeServiceServer extends UntypedServiceImplementation {
   getBroker: handleUnaryCall<GetBrokerRequest, GetBrokerResponse>;
   listClients: handleUnaryCall<ListClientsRequest, ListClientsResponse>;
-  /** FAILED_PRECONDITION, and why, when this broker cannot do it now. */
+  /** Fails with FAILED_PRECONDITION and a reason if the broker cannot execute the command now. */
   changeBroker: handleUnaryCall<ChangeBrokerRequest, ChangeBrokerResponse>;
-  /** For the dashboard. FAILED_PRECONDITION, and why, when this node cannot say it. */
+  /** A dashboard query. Fails with FAILED_PRECONDITION and a reason if this node cannot serve it. */
   ask: handleUnaryCall<AskRequest, AskResponse>;
 }
 
@@ -700,7 +700,7 @@ export interface NodeServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListClientsResponse) => void,
   ): ClientUnaryCall;
-  /** FAILED_PRECONDITION, and why, when this broker cannot do it now. */
+  /** Fails with FAILED_PRECONDITION and a reason if the broker cannot execute the command now. */
   changeBroker(
     request: ChangeBrokerRequest,
     callback: (error: ServiceError | null, response: ChangeBrokerResponse) => void,
@@ -716,7 +716,7 @@ export interface NodeServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ChangeBrokerResponse) => void,
   ): ClientUnaryCall;
-  /** For the dashboard. FAILED_PRECONDITION, and why, when this node cannot say it. */
+  /** A dashboard query. Fails with FAILED_PRECONDITION and a reason if this node cannot serve it. */
   ask(request: AskRequest, callback: (error: ServiceError | null, response: AskResponse) => void): ClientUnaryCall;
   ask(
     request: AskRequest,
