@@ -1,7 +1,7 @@
 // Counts the replicas of a cluster's messages from the metadata. The settings are not enough: they apply only to new
 // shards, and a cluster that lost nodes has fewer replicas until it has re-replicated.
 
-import { countGoingOnAlone, JOURNAL_KEYS, highestReplicationFactor, plannedCopies } from '@robustmq/journal-engine/client';
+import { countGoingOnAlone, JOURNAL_KEYS, mostCopiesOfShards, plannedCopies } from '@robustmq/journal-engine/client';
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
 import { type LoadedConfig, limitedSignal } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -39,7 +39,7 @@ export async function replicationFactorForNewShards(
   meta: MetaClient,
 ): Promise<number> {
   const { replication_factor: configured } = config.journal;
-  return given.has('journal.replication_factor') ? configured : Math.max(configured, await highestReplicationFactor(meta));
+  return given.has('journal.replication_factor') ? configured : Math.max(configured, await mostCopiesOfShards(meta));
 }
 
 /** The fields of the journal's shard record (records.ts) that are needed here. */

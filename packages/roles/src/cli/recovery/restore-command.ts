@@ -45,9 +45,9 @@ export async function restoreCluster(
     const state = await restoreSnapshot(options, { disk, prng: createPrng(randomSeed()) });
     await using alone = await openStandalone(config, { directory: meta, disk });
     await forgetAllHolders(alone.meta.client);
-    const replicas = journal.map((directory, at) => ({ directory, wal: join(path, `restore-${at}`) }));
+    const copies = journal.map((directory, at) => ({ directory, wal: join(path, `restore-${at}`) }));
     const replicationFactor = await replicationFactorForNewShards(loaded, alone.meta.client);
-    const restoring = { meta: alone.meta.client, target, replicationFactor, copies: replicas, disk };
+    const restoring = { meta: alone.meta.client, target, replicationFactor, copies, disk };
     const restored = await restoreMessages(config, restoring);
     await removeRequest(disk, path);
     for (const line of describe(config, { state, restored, replicationFactor, from: journal })) print(line);
