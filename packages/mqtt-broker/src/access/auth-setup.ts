@@ -66,7 +66,7 @@ export interface Access {
 /** Allows time for the scan of all connections that follows a user's removal. */
 const REMOVAL_MARGIN_MS = 60_000;
 
-/** Caps `timeoutMs` at `atMostMs`. A larger value is only a warning, because earlier versions accepted it. */
+/** Caps `timeoutMs` at `timeoutMsMax`. A larger value is only a warning, because earlier versions accepted it. */
 function withTimeout<Http extends Pick<HttpAuthOptions, 'timeoutMs'>>(
   http: Http,
   {

@@ -359,7 +359,7 @@ export class ClusterFacade {
     return this.#joined.isMetaUnresponsive;
   }
 
-  /** Probes the metadata now, so that `isMetaSilent` is updated sooner. */
+  /** Probes the metadata now, so that `isMetaUnresponsive` is updated sooner. */
   probeMeta(): void {
     this.#joined.probeMeta();
   }

@@ -150,7 +150,7 @@ export class PeerConnections {
     else this.#deps.logger.debug(fields, 'a handshake between brokers failed');
   }
 
-  /** Starts checking for unreachable peers every LOOK_MS. */
+  /** Starts checking for unreachable peers every CHECK_MS. */
   monitor(): void {
     this.#timer = this.#deps.clock.setTimer(CHECK_MS, () => {
       this.monitor();

@@ -27,7 +27,7 @@ export class RetainedWriteBarrier {
     });
   }
 
-  /** Responds to a request after `kept` resolves. `kept` is undefined if no retained message is pending. */
+  /** Responds to a request after `stored` resolves. `stored` is undefined if no retained message is pending. */
   respond(content: Buffer, from: PeerConnection, stored: Promise<void> | undefined): void {
     const number = Buffer.from(content); // copied because the response may be deferred
     if (stored === undefined) from.send(FrameType.areRetained, number);

@@ -61,7 +61,7 @@ export class UnconfirmedFrames {
     if (waitingBytes > this.#largest) this.#largest = waitingBytes;
   }
 
-  /** Settles frames up to `inForce`, the total number that the peer has applied. Errors: PROTOCOL_ERROR. */
+  /** Settles frames up to `applied`, the total number that the peer has applied. Errors: PROTOCOL_ERROR. */
   confirm(applied: number): void {
     if (applied > this.#applied + this.#length)
       throw new MqttError('PROTOCOL_ERROR', 'the peer acknowledged more frames than were sent');

@@ -86,7 +86,7 @@ export class Connection
   username: string | undefined;
   claimedName: string | undefined;
 
-  /** `onClosed` is called once, after the transport has closed. A `turnedAway` client is refused after its CONNECT. */
+  /** `onClosed` is called once, after the transport has closed. With `limitRefusal`, CONNECT is refused. */
   constructor(
     transport: ClientTransport,
     deps: ConnectionDeps,

@@ -99,7 +99,7 @@ export class ReadScheduler {
     return this.#phase === 'serving' && tookMs < SLICE_MS;
   }
 
-  /** Returns the number of packets that take LOOK_MS at the observed rate, capped at four times the number so far. */
+  /** Returns the number of packets that take CHECK_MS at the observed rate, capped at four times the number so far. */
   #stride(tookMs: number): number {
     if (this.#packets === 0) return FIRST_STRIDE;
     const atPace = tookMs === 0 ? STRIDE_MAX : Math.ceil((this.#packets * CHECK_MS) / tookMs);

@@ -8,7 +8,7 @@
 //   - A message is appended once, on acceptance, and acknowledged afterwards. Only its due time and offset stay in
 //     memory.
 //   - Messages with the same due time are returned in the order they were accepted.
-//   - A message counts against the limits from keep() until it is deleted or its append fails.
+//   - A message counts against the limits from store() until it is deleted or its append fails.
 //   - In a cluster, every broker sees all messages in shard order (mirrored-shard.ts), so any broker can publish the
 //     due ones.
 
@@ -48,7 +48,7 @@ export interface PublishedMark {
 type Waiting = Pick<DelayedEntry, 'dueAtMs' | 'topicHash'>;
 
 interface Change {
-  /** The size of a new message, which counts against the limits from keep(); 0 for a deletion or a mark. */
+  /** The size of a new message, which counts against the limits from store(); 0 for a deletion or a mark. */
   readonly bytes: number;
   readonly resolve: (at: StoredAt) => void;
   readonly reject: (error: unknown) => void;
@@ -214,7 +214,7 @@ export class DelayedStore {
     return 'full';
   }
 
-  /** The key that the next keep() will use. */
+  /** The key that the next store() will use. */
   get nextKey(): string {
     return `${this.#keyPrefix}${this.#keys}`;
   }

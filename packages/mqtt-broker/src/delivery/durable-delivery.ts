@@ -195,7 +195,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     return lowest;
   }
 
-  /** Returns those `places` (offsets by shard) below which the client still has unacknowledged messages. */
+  /** Returns the positions below which the client still has unacknowledged messages. */
   waitingBelow(positionsByShard: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
     const cursors = this.cursors();
     return new Map(Array.from(positionsByShard).filter(([shard, offset]) => (cursors[shard] ?? 0) < offset));

@@ -47,7 +47,7 @@ export class QueueBudget {
     return 'room';
   }
 
-  /** Releases the memory reserved by take(). */
+  /** Releases the memory reserved by reserve(). */
   release(messageBytes: number): void {
     this.#count(-messageBytes - ENTRY_BYTES);
   }

@@ -50,7 +50,7 @@ export interface Assignment {
  * memory (transient-delivery.ts), and persistent sessions read from the log (durable-delivery.ts).
  */
 export interface SessionDelivery {
-  /** The part of `room` available to share groups and replays, whose in-flight messages are also limited in bytes. */
+  /** The part of `capacity` for share groups and replays, whose in-flight messages are also limited in bytes. */
   readonly assignmentCapacity: number;
   /** Attaches a new connection, after its CONNACK has been written. */
   start(link: DeliveryLink): void;

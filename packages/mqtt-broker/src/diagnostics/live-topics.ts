@@ -2,7 +2,7 @@
 //
 //   - A message is counted only on its publisher's broker, so it is counted once per cluster and is never forwarded for
 //     counting.
-//   - Counting starts with look() and stops a minute after the last call. While it is off, a message costs one
+//   - Counting starts with view() and stops a minute after the last call. While it is off, a message costs one
 //     comparison.
 //   - All state is bounded. Topics over the limit are aggregated under their first two levels, and high message rates
 //     are sampled.
@@ -16,7 +16,7 @@ import { DistinctCount } from './distinct-count.js';
 import { RecentMessages } from './recent-messages.js';
 import { TopicCount, TopicNode } from './topic-node.js';
 
-/** Counting stops when look() has not been called for this long. */
+/** Counting stops when view() has not been called for this long. */
 const VIEWER_TIMEOUT_MS = 60_000;
 /** Interval at which counts are propagated to parent branches. */
 const ROUND_MS = 250;
@@ -57,7 +57,7 @@ interface TopicSlot {
   readonly kind: 'topic' | 'branch';
 }
 
-/** The counts since the first look(). Discarded when no viewer remains. */
+/** The counts since the first view(). Discarded when no viewer remains. */
 export interface Counting {
   readonly root: TopicNode;
   readonly sinceMs: number;

@@ -38,7 +38,7 @@ export class PublisherCount {
 export class TopicCount {
   /** One counter per client id. The id is empty for the broker itself and for an embedding application. */
   publishers: readonly PublisherCount[] = [];
-  /** The newest message. It is held until the end of the event-loop iteration, when keep() copies it. */
+  /** The newest message. It is held until the end of the event-loop iteration, when store() copies it. */
   newest: Message | undefined;
   #last: Omit<LastMessage, 'payload'> | undefined;
   /** The payload as a latin1 string, which uses a third of the memory of a small buffer. */

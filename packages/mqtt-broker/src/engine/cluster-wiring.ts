@@ -51,14 +51,14 @@ export class ClusterWiring {
 
   get numbers(): ClusterNumbers {
     const { cluster, messages, sessions } = this.#deps;
-    const { peers, messagesReceived, takeover: questions, announcer: told } = cluster.others;
+    const { peers, messagesReceived, takeover, announcer } = cluster.others;
     const { forwarded: messagesSent, awaitingPeers } = messages.path;
     return {
       peers,
       messagesSent,
       messagesReceived,
-      sessions: { given: questions.given, taken: questions.taken, adopted: sessions.adoption.taken },
-      waiting: { messages: awaitingPeers, filters: told.announcing, sessions: questions.pendingRequests },
+      sessions: { given: takeover.given, taken: takeover.taken, adopted: sessions.adoption.taken },
+      waiting: { messages: awaitingPeers, filters: announcer.announcing, sessions: takeover.pendingRequests },
     };
   }
 
@@ -83,11 +83,11 @@ export class ClusterWiring {
    * it.
    */
   listen(topicFilter: string): () => void {
-    const { announcer: told } = this.#deps.cluster.others;
-    void told.hold(topicFilter, 'live');
+    const { announcer } = this.#deps.cluster.others;
+    void announcer.hold(topicFilter, 'live');
     let state: 'told' | 'taken back' = 'told';
     return () => {
-      if (state === 'told' && this.#state === 'open') told.release(topicFilter, 'live');
+      if (state === 'told' && this.#state === 'open') announcer.release(topicFilter, 'live');
       state = 'taken back';
     };
   }

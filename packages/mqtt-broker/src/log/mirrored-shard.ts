@@ -77,7 +77,7 @@ export class MirroredShard<C> {
   /** Callers waiting for the reader to reach an offset. */
   readonly #waiting = new Set<{ readonly end: number; readonly resolve: () => void }>();
 
-  /** `place` describes the shard at startup. The mirror is empty until load(). */
+  /** `location` describes the shard at startup. The mirror is empty until load(). */
   constructor(
     deps: MirroredShardDeps,
     location: ShardDescription,

@@ -15,7 +15,7 @@
 //   - An append that is not found may still be applied, but not after a later append, so a fence is appended if there
 //     is none. Logs without a fence (session logs) treat the append as failed, and the next startup finds it if it was
 //     applied later.
-//   - With `behindRefused`, records enqueued after a failed record and before its failure was reported fail too.
+//   - With `failAfterRefused`, records enqueued after a failed record and before its failure was reported fail too.
 //     Otherwise the publisher's retry could reorder them. Storage enforces this for batches already sent, and this
 //     class for the rest.
 

@@ -64,7 +64,7 @@ export class PacketWriter {
     return this;
   }
 
-  /** Writes the property length and the properties allowed in `place`, omitting all others [MQTT-2.2.2-1]. */
+  /** Writes the property length and the properties allowed in `scope`, omitting all others [MQTT-2.2.2-1]. */
   properties(properties: Properties | undefined, scope: PropertyScope): this {
     const lengthAt = this.openProperties();
     if (properties === undefined) return this;

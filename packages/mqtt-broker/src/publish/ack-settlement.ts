@@ -39,7 +39,7 @@ export class Settlement {
     if (publication.waits === 0) this.#acknowledge(publication);
   }
 
-  /** Delays the acknowledgement until `isKept` settles. */
+  /** Delays the acknowledgement until `isStored` settles. */
   waitFor(publication: PendingPublish, isStored: Promise<void>): void {
     this.begin(publication);
     isStored.then(

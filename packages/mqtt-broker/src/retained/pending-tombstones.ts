@@ -61,7 +61,7 @@ export class PendingTombstones {
     this.#state = 'closed';
   }
 
-  /** Appends the pending tombstones. Call after note() and whenever the mirror advances. */
+  /** Appends the pending tombstones. Call after record() and whenever the mirror advances. */
   write(): void {
     const { clock, mirroredTo, append } = this.#deps;
     const end = mirroredTo();

@@ -140,7 +140,7 @@ export class RetainedStore {
   }
 
   /**
-   * Starts following the changes made by peers. `isKept` resolves when the peers have stored their pending retained
+   * Starts following the changes made by peers. `isStored` resolves when the peers have stored their pending retained
    * messages.
    */
   follow(isStored = () => Promise.resolve()): void {
@@ -348,7 +348,7 @@ export class RetainedStore {
     return { topicName, removedAtMs };
   }
 
-  /** Resolves when all earlier calls to keep() have completed or failed. */
+  /** Resolves when all earlier calls to store() have completed or failed. */
   settled(): Promise<void> {
     return this.#shard.settled();
   }

@@ -75,7 +75,7 @@ export class MatchResult<Session extends Subscriber, Member extends ShareMember 
 
   /** Whether a non-shared subscription requires QoS 1 and 2 messages to be stored. */
   get isStored(): boolean {
-    for (const { storedCount: kept } of this.subscribers) if (kept > 0) return true;
+    for (const { storedCount } of this.subscribers) if (storedCount > 0) return true;
     return false;
   }
 }

@@ -461,7 +461,7 @@ export class SessionRegistry implements LinkOwner {
       if (before === undefined) {
         this.#remove(session);
         session.state = 'ended';
-        // EndedRecords retries the deletion. The client gets the original error.
+        // RecordCleanup retries the deletion. The client gets the original error.
         if (isOutcomeUnknown(error)) this.#services.recordCleanup.remove(session.writer).catch(() => {});
       } else {
         const { epoch, holder } = session; // may have been written already

@@ -46,7 +46,7 @@ export class SocketAcceptor {
   readonly #headerBytes = new WeakMap<Socket, number>();
   #inheritsNoDelay = false;
 
-  /** `behind` is the inner TCP, TLS or HTTP server, which must not be listening. */
+  /** `inner` is the TCP, TLS or HTTP server, which must not be listening. */
   constructor(inner: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: 'yes' | 'no' }) {
     assert(!inner.listening, 'the inner server must not listen');
     this.#inner = inner;

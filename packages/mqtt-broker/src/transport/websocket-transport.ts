@@ -47,7 +47,7 @@ export interface WebSocketCarrier {
   readonly clock: Clock;
   /** Maximum bytes that a client may send before it is accepted. */
   readonly unauthenticatedBytesMax: number;
-  /** Called when a client exceeds `strangerBytesMax` or the message size limit. */
+  /** Called when a client exceeds `unauthenticatedBytesMax` or the message size limit. */
   readonly onTooLarge: (peer: PeerAddress) => void;
 }
 

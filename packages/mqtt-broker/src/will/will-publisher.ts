@@ -11,7 +11,7 @@
 //     next will does not fence a pending one. The producer epoch is 0, because session epochs derive from the wall
 //     clock and a version 0.1.0 journal node accepts only 32 bits.
 //   - The publish permission is rechecked when the will is due, because it may have been revoked since CONNECT.
-//   - A will blocks its client's reconnect for at most PATIENCE_MS. After that, publishing continues in the background.
+//   - A will blocks its client's reconnect for at most BLOCKING_MS_MAX. Then publishing continues in the background.
 //   - A will that was delayed does not overwrite a newer retained message, which may come from the reconnected client.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -89,7 +89,7 @@ export class WillPublisher {
 
   /**
    * Publishes the will of a lost connection, immediately or after its delay [MQTT-3.1.3-9]. `elapsedMs` of the delay
-   * have already passed. If the will is due now, resolves after the first attempt. `onGone` is called if the will
+   * have already passed. If the will is due now, resolves after the first attempt. `onDone` is called if the will
    * completes later.
    */
   async connectionLost(session: Session, elapsedMs: number, onDone: () => void): Promise<void> {
@@ -152,7 +152,7 @@ export class WillPublisher {
     if (session.will !== undefined && this.#outcomes.get(session.will) === 'waits') this.replace(session, undefined);
   }
 
-  /** Publishes the wills that a peer or a previous broker instance could not publish. `onGone` is called for each. */
+  /** Publishes the wills that a peer or a previous broker instance could not publish. `onDone` is called for each. */
   resumeLate(session: Session, onDone: () => void): void {
     for (const record of session.lateWills ?? []) {
       assert(record !== session.will, 'a late will must be from an earlier connection');
@@ -162,7 +162,7 @@ export class WillPublisher {
   }
 
   /**
-   * Publishes the session's will, if any. After a result of `waits`, attempts continue and `onGone` is called when they
+   * Publishes the session's will, if any. After a result of `waits`, attempts continue and `onDone` is called when they
    * end.
    */
   async publish(session: Session, onDone: () => void): Promise<WillOutcome> {
@@ -185,7 +185,7 @@ export class WillPublisher {
     return this.#mayPublish(due) ? await this.#sendWithTimeout(due) : this.#settle(due);
   }
 
-  /** Resolves after the first attempt or after PATIENCE_MS, so that a will cannot block its client's reconnect. */
+  /** Resolves after the first attempt or after BLOCKING_MS_MAX, so that a will cannot block a reconnect. */
   #sendWithTimeout(due: DueWill): Promise<WillOutcome> {
     const attempt = this.#send(due, RETRIES_MAX);
     return new Promise((resolve) => {

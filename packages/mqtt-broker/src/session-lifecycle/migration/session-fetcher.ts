@@ -121,7 +121,7 @@ export class SessionFetcher implements RemoteSessions {
       // New subscriptions start after the messages that the client may have received in an earlier session.
       for (const [shard, offset] of asked.ends.entries()) dispatched.recordEnd({ shard, offset });
       if (asked.session !== undefined) {
-        const { session, announcer: told } = await moves.receive(clientId, asked.session).catch((error: unknown) => {
+        const { session, announced } = await moves.receive(clientId, asked.session).catch((error: unknown) => {
           asked.settle('returned');
           throw error;
         });
@@ -132,7 +132,7 @@ export class SessionFetcher implements RemoteSessions {
             return;
           }
           moves.taken(session);
-          void told.then(taken, taken); // the old broker retains the filters until then
+          void announced.then(taken, taken); // the old broker retains the filters until then
         };
         return {
           settle: (outcome) => {

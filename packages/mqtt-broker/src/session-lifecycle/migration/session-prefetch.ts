@@ -40,7 +40,7 @@ export class SessionPrefetch {
   /** Number of sessions being read. */
   #inFlight = 0;
 
-  /** `isLeft` returns whether a session has not been adopted yet. */
+  /** `isOrphaned` returns whether a session has not been adopted yet. */
   constructor(deps: SessionPrefetchDeps, isOrphaned: (stored: StoredSession) => boolean) {
     this.#deps = deps;
     this.#isOrphaned = isOrphaned;

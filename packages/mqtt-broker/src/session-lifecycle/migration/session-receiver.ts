@@ -65,7 +65,7 @@ export class SessionReceiver {
   async receive(
     clientId: string,
     moved: TransferredSession,
-  ): Promise<{ readonly session: Session; readonly announcer: Promise<void> }> {
+  ): Promise<{ readonly session: Session; readonly announced: Promise<void> }> {
     const { messages, registry, lowWatermarks, metaTimeout } = this.#deps;
     const { record, subscriptions, ends: endsThere, received } = moved;
     await this.#deps.catchUp.to(endsThere);
@@ -85,7 +85,7 @@ export class SessionReceiver {
     } as const;
     const recovered = recoveredFrom(moved.handshakes);
     const places = { positions, unread, recovered, sentBelow: moved.sentBelow };
-    const { session, announcer } = this.#enforce(stored, places);
+    const { session, announced } = this.#enforce(stored, places);
     // These subscription records may not be stored yet.
     session.restoreUnsaved(new Map(pending(session).map(({ record }) => [record.number, record])));
     for (const packetId of received)
@@ -98,7 +98,7 @@ export class SessionReceiver {
       registry.release(session);
       throw error;
     }
-    return { session, announcer };
+    return { session, announced };
   }
 
   /**
@@ -115,7 +115,7 @@ export class SessionReceiver {
     // The cursors of an idle session are rarely committed, so they may be below the low watermark.
     const positions = raisedTo(lowWatermark, places ?? (await this.#positionsOf(stored)));
     const pinned = { ...stored, subscriptions: await messages.replays.pinned(clientId, stored.subscriptions) };
-    const { session, announcer } = this.#enforce(pinned, { positions, recovered: recovered.get(clientId) });
+    const { session, announced } = this.#enforce(pinned, { positions, recovered: recovered.get(clientId) });
     const ends = messages.dispatched.ends();
     messages.offlineIndex.addUnscanned(
       positions.map((offset, shard) => ({ shard, offset, to: ends[shard] ?? offset })),
@@ -128,7 +128,7 @@ export class SessionReceiver {
     try {
       // The stopped broker's low watermark no longer protects the session once the record names this broker.
       if (session.durable !== undefined) await metaTimeout.waitFor(lowWatermarks.lowerTo(session.durable.needed()));
-      await announcer;
+      await announced;
       await this.#logState(session);
       await this.#claim(session);
     } catch (error) {
@@ -195,23 +195,23 @@ export class SessionReceiver {
   }
 
   /**
-   * Activates a received session synchronously, so that no message is dispatched in between. `told` resolves when all
-   * peers know its filters.
+   * Activates a received session synchronously, so that no message is dispatched in between. `announced` resolves when
+   * all peers know its filters.
    */
   #enforce(
     stored: PersistedSession,
     found: RestoredPositions,
-  ): { readonly session: Session; readonly announcer: Promise<void> } {
+  ): { readonly session: Session; readonly announced: Promise<void> } {
     const { registry, factory, subscriptions, messages } = this.#deps;
     const session = factory.restore(stored, found);
     registry.receive(session, stored.record);
-    const announcer = subscriptions.restore(session, stored.subscriptions).then((dropped) => {
+    const announced = subscriptions.restore(session, stored.subscriptions).then((dropped) => {
       if (dropped.length > 0) session.restoreUnsaved(new Map(dropped.map((number) => [number, undefined])));
     });
     if (stored.subscriptionsAre === 'apart') session.takeUnsaved(); // already stored unchanged
     messages.pendingRetained.restored(session);
-    announcer.catch(() => {}); // the caller gets the error
-    return { session, announcer };
+    announced.catch(() => {}); // the caller gets the error
+    return { session, announced };
   }
 
   /**
