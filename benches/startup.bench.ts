@@ -3,7 +3,7 @@
 import { Broker, type BrokerKind, builds } from './brokers.js';
 import { elapsedMs, pinToClientCore, stop } from './processes.js';
 import { createSession, publishAll, receiveQueued } from './raw-clients.js';
-import { Samples } from './samples.js';
+import { EARLIER, Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
 import { LoadGenerator } from './workloads.js';
 
@@ -16,7 +16,7 @@ const FILL_TIMEOUT_MS = 180_000;
 const ROWS = {
   empty: { title: 'Empty data directory: first CONNACK, ms' },
   accepted: { title: 'After `kill -9` with 5 GB queued: first CONNACK, ms', target: '5,000' },
-  delivered: { title: 'After `kill -9` with 5 GB queued: a returning session has its messages, ms' },
+  delivered: { title: 'After `kill -9` with 5 GB queued: a returning session has its messages, ms', target: '5,000' },
 };
 
 export async function run(context: BenchContext): Promise<Report> {
@@ -64,7 +64,9 @@ export async function run(context: BenchContext): Promise<Report> {
       const record = samples.recorder(name, round);
       const acceptedMs = await elapsedMs(() => broker.restart());
       record('accepted', acceptedMs);
-      record('delivered', acceptedMs + (await receiveQueued(broker.port, `device${round}`, 2)));
+      // A build that scans the whole backlog takes over a minute, so the earlier build is measured only once.
+      if (name !== EARLIER || round === rounds - 1)
+        record('delivered', acceptedMs + (await receiveQueued(broker.port, `device${round}`, 2)));
       await crash(broker, round + 1);
       return true;
     });

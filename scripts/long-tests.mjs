@@ -52,6 +52,7 @@ const LONG_TESTS = {
     'test/peer-transport',
   ],
   'packages/mqtt-broker': [
+    'test/index-checkpoints',
     'src/session/record-cleanup',
     'test/session-crowds',
     'test/quic',

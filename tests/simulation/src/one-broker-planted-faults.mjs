@@ -30,6 +30,13 @@ export const ONE_BROKER_PLANTED_FAULTS = [
     ],
   },
   {
+    name: 'checkpoint-omits-filters',
+    what: 'an index checkpoint lists an offline session without the ranges of its filters',
+    from: 500,
+    file: `${BROKER}/session-lifecycle/index-checkpoints.ts`,
+    changes: [["writer.add('filter', filter, ranges);", '']],
+  },
+  {
     name: 'forgets-stored-wills',
     what: 'a restart does not load the wills of sessions',
     file: `${BROKER}/session/session-record.ts`,

@@ -18,7 +18,7 @@ import type { CursorOwner } from '../log/cursor-owner.js';
 import { LogPositions, type LogPositionsDeps, type UnreadRange } from '../log/log-positions.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { MessageReader } from '../log/message-reader.js';
-import { OffsetRanges } from '../log/offset-ranges.js';
+import { groupByShard, type RangesByShard } from '../log/offset-ranges.js';
 import { type LogConsumer, ShardReader } from '../log/shard-reader.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
@@ -221,21 +221,18 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   /** Returns the ranges that contain all unacknowledged messages, for a migration. The client must be offline. */
   unackedRanges(): readonly UnreadRange[] {
     assert(this.#link === undefined, 'a migrating session must be disconnected');
-    const byShard = new Map<number, OffsetRanges>();
-    // Skip released messages. They are acknowledged and may be below the cursor, where later deliveries are no longer
-    // tracked.
-    const inflight = [...this.#inflight.values()].flatMap(({ source, at, stage }) =>
-      source === 'own' && at !== undefined && stage !== 'released' ? [{ ...at, to: at.offset + 1 }] : [],
-    );
-    for (const { shard, offset, to } of [...this.#positions.unreadRanges(), ...inflight]) {
-      const ranges = byShard.get(shard) ?? new OffsetRanges();
-      byShard.set(shard, ranges);
-      ranges.merge([{ from: offset, to }]);
-    }
+    const byShard = groupByShard([...this.#positions.unreadRanges(), ...(this.#flight?.inflight.ownRanges() ?? [])]);
     return [...byShard].flatMap(([shard, ranges]) => {
       ranges.thin(RANGES_MOVED_MAX);
       return Array.from(ranges.values(), ({ from, to }) => ({ shard, offset: from, to }));
     });
+  }
+
+  /** Returns the ranges of the unacknowledged messages for which the session does not rely on the offline index. */
+  unindexedRanges(): RangesByShard {
+    const unread = [...this.#positions.unindexedRanges()];
+    const inflight = this.#flight?.inflight.ownRanges() ?? [];
+    return groupByShard([...unread, ...inflight.filter(({ shard, to }) => to <= (this.offlineSince(shard) ?? to))]);
   }
 
   /** Returns, by shard, the offset below which unacknowledged QoS 1 messages may have been sent. */

@@ -13,6 +13,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
+import type { UnreadRange } from '../log/log-positions.js';
 import type { StoredAt } from '../log/message-position.js';
 import { OffsetSets } from '../log/offset-sets.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
@@ -279,6 +280,16 @@ export class DurableInflight {
       const { shard, offset } = entry.at;
       cursors[shard] = Math.min(cursors[shard] ?? offset, offset);
     }
+  }
+
+  /**
+   * Returns the positions of the session's own unacknowledged messages. Released messages are acknowledged, and may be
+   * below the cursor, where later deliveries are no longer tracked.
+   */
+  ownRanges(): UnreadRange[] {
+    return [...this.#entries.values()].flatMap(({ source, at, stage }) =>
+      source === 'own' && at !== undefined && stage !== 'released' ? [{ ...at, to: at.offset + 1 }] : [],
+    );
   }
 
   /**

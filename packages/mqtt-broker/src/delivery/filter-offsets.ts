@@ -1,6 +1,6 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { StoredAt } from '../log/message-position.js';
-import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
+import { type OffsetRange, OffsetRanges, type RangesByShard } from '../log/offset-ranges.js';
 
 /**
  * The offsets of stored messages that match one filter, by message shard. An offset is retained while an offline
@@ -24,6 +24,10 @@ export abstract class FilterOffsets {
     let size = 0;
     for (const ranges of this.#byShard?.values() ?? []) size += ranges.size;
     return size;
+  }
+
+  get byShard(): RangesByShard | undefined {
+    return this.#byShard;
   }
 
   in(shard: number): OffsetRanges | undefined {

@@ -41,10 +41,7 @@ it('Who has a filter is asked in portions what is needed, and who leaves meanwhi
       setImmediate(fire);
     },
   };
-  const places: OfflineIndex = new OfflineIndex(
-    { clock: clock as Clock, logger: nullLogger },
-    { starts: [0], ends: [0] },
-  );
+  const places: OfflineIndex = new OfflineIndex({ clock: clock as Clock, logger: nullLogger }, 1);
   places.record([wide], { shard: 0, offset: 7 });
   await places.dropUnneeded();
   expect(asked).toBe(1000);
@@ -64,7 +61,7 @@ it('More places than fit are thinned out in portions', async () => {
       setImmediate(fire);
     },
   };
-  const places = new OfflineIndex({ clock: clock as Clock, logger: nullLogger }, { starts: [0], ends: [0] });
+  const places = new OfflineIndex({ clock: clock as Clock, logger: nullLogger }, 1);
   places.record(
     Array.from({ length: 50 }, () => new ManyPlaces()),
     { shard: 0, offset: 1 },
@@ -76,7 +73,7 @@ it('More places than fit are thinned out in portions', async () => {
 
 it('Who has come before a search waits for that one, and not for the next, which is for those who have come since', () => {
   const deps = { clock: systemClock, logger: nullLogger };
-  const places = new OfflineIndex(deps, { starts: [0], ends: [0] });
+  const places = new OfflineIndex(deps, 1);
   const reader = places.of(() => []);
   const waits = (search: number) => [
     reader.awaitsScan([0], search),

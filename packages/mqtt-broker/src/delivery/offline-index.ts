@@ -4,9 +4,10 @@
 // many sessions share the filter. A reconnecting session reads only those offsets, so the cost of a reconnect depends
 // only on its own backlog.
 //
-// Messages stored before startup are not indexed. That part of a shard is "unexplored" until BacklogScan has scanned
-// it. A client that reconnects earlier and is nearly caught up reads the remainder itself. Other clients wait for the
-// scan, because a fleet of clients that each read the whole log would overload the broker.
+// After a restart or failover, the index is restored from a checkpoint (index-checkpoints.ts). The rest of the log is
+// "unscanned" until BacklogScan has matched it. A client that reconnects earlier and is nearly caught up reads the
+// remainder itself. Other clients wait for the scan, because a fleet of clients that each read it would overload the
+// broker.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -14,7 +15,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
 import type { OfflineIndexView, UnreadRange } from '../log/log-positions.js';
 import type { StoredAt } from '../log/message-position.js';
-import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
+import { groupByShard, type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
 import type { FilterOffsets } from './filter-offsets.js';
 
 /** Maximum number of ranges on the node (64 MiB). Above it, adjacent ranges are merged. */
@@ -49,19 +50,15 @@ export class OfflineIndex {
   /** The scan in progress. */
   #scan: Scan | undefined;
 
-  /** Marks the current contents of all message shards as unexplored. */
-  constructor(
-    deps: { readonly clock: Clock; readonly logger: Logger },
-    { starts, ends }: { readonly starts: readonly number[]; readonly ends: readonly number[] },
-  ) {
+  /** Number of addUnscanned() calls. */
+  additions = 0;
+  /** Changes whenever offsets may have been dropped from a filter. */
+  drops = 0;
+
+  constructor(deps: { readonly clock: Clock; readonly logger: Logger }, shards: number) {
     this.#clock = deps.clock;
     this.#logger = deps.logger;
-    this.#unscanned = ends.map((end, shard) => {
-      const ranges = new OffsetRanges();
-      const start = starts[shard] ?? 0;
-      if (start < end) ranges.add(start, end);
-      return ranges;
-    });
+    this.#unscanned = Array.from({ length: shards }, () => new OffsetRanges());
   }
 
   /** Records the position of a dispatched message under each matching filter. */
@@ -72,11 +69,15 @@ export class OfflineIndex {
     }
   }
 
-  /**
-   * Adds the unread ranges of sessions adopted from a stopped broker. Messages in these ranges have not been matched
-   * against those sessions.
-   */
+  /** Adds ranges from a checkpoint to a filter. */
+  restore(offsets: FilterOffsets, ranges: readonly UnreadRange[]): void {
+    for (const [shard, found] of groupByShard(ranges)) offsets.merge(shard, found.values());
+    if (!offsets.isEmpty) this.#indexed.add(offsets);
+  }
+
+  /** Adds ranges whose messages have not been matched against a restored or adopted reader. */
   addUnscanned(ranges: Iterable<UnreadRange>): void {
+    this.additions++;
     this.#unscannedNext ??= this.#unscanned.map(() => new OffsetRanges());
     for (const { shard, offset, to } of ranges)
       if (offset < to) this.#unscannedNext[shard]?.merge([{ from: offset, to }]);
@@ -85,6 +86,16 @@ export class OfflineIndex {
   /** Whether too many records are unexplored for a session to read them itself. */
   get needsScan(): boolean {
     return this.#unscannedFrom([], this.#scans + 1) > SELF_READ_RECORDS_MAX;
+  }
+
+  get isScanning(): boolean {
+    return this.#scan !== undefined;
+  }
+
+  /** Returns the lowest offset that the current or the next scan has yet to cover. */
+  firstUnscanned(shard: number): number | undefined {
+    const starts = this.#unscannedIn(shard, this.#scans + 1).flatMap(({ first }) => first?.from ?? []);
+    return starts.length === 0 ? undefined : Math.min(...starts);
   }
 
   /** Returns whether another scan is needed. If so, moves the ranges added meanwhile into that scan. */
@@ -192,9 +203,11 @@ export class OfflineIndex {
   async dropUnneeded(): Promise<void> {
     let ranges = 0;
     const indexed = this.#indexed;
+    const onDropped = () => this.drops++;
     const steps = function* (): Generator<void> {
       for (const places of indexed) {
         yield* places.dropUnneeded();
+        onDropped();
         ranges += places.size;
         if (places.isEmpty) indexed.delete(places);
         yield;

@@ -2,7 +2,6 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { DurableDelivery } from '../delivery/durable-delivery.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import type { StoredAt } from '../log/message-position.js';
 import { MqttError } from '../protocol/errors.js';
@@ -10,6 +9,7 @@ import type { Session } from '../session/session.js';
 import type { RecoveredLog } from '../session/session-log-recovery.js';
 import { BEFORE } from '../session/session-record.js';
 import type { StoredSession } from '../session/session-store.js';
+import type { LoadedCheckpoint } from '../session-lifecycle/index-checkpoints.js';
 import { MetaTimeout } from '../session-lifecycle/meta-timeout.js';
 import { Adoption } from '../session-lifecycle/migration/adoption.js';
 import { SessionFetcher } from '../session-lifecycle/migration/session-fetcher.js';
@@ -31,6 +31,12 @@ assert(
   'the shutdown threshold must be below the regular one',
 );
 
+/** What a standalone broker has recovered at startup, apart from the session records. */
+interface RecoveredState {
+  readonly recovered: RecoveredLog['sessions'];
+  readonly checkpoint: LoadedCheckpoint | undefined;
+}
+
 /** The sessions of one broker instance. */
 export class EngineSessions {
   readonly registry: SessionRegistry;
@@ -47,7 +53,7 @@ export class EngineSessions {
     const { others, lowWatermarks } = deps.cluster;
     const { registry } = this;
     const { factory } = registry;
-    const { backlogScan: search, subscriptions, catchUp } = this.#services;
+    const { backlogScan: search, subscriptions, catchUp, checkpoints } = this.#services;
     const metaTimeout = new MetaTimeout({ clock, others, store });
     const parts = {
       ...deps,
@@ -58,6 +64,7 @@ export class EngineSessions {
       factory,
       subscriptions,
       catchUp,
+      checkpoints,
     };
     const moves = new SessionReceiver({ ...parts, metaTimeout });
     const onAdopted = () => void search.run(); // reports its own failures
@@ -82,8 +89,8 @@ export class EngineSessions {
   /** Restores inherited sessions. Wills and timers start only after all sessions are restored. Errors: StorageError. */
   async start({ inherited, sessions: recovered, places }: OpenedLog): Promise<void> {
     const { messages, sessionLog, onProgress } = this.#deps;
-    const { groups, handshakes, backlogScan: search, unreleased } = this.#services;
-    if (inherited !== undefined) await this.#restore(inherited, recovered);
+    const { groups, handshakes, backlogScan: search, unreleased, checkpoints } = this.#services;
+    if (inherited !== undefined) await this.#restore(inherited, { recovered, checkpoint: await checkpoints.loadOwn() });
     if (places === 'lowered') await sessionLog.snapshot(this.#logEnds(), handshakes.states());
     await this.#takeFromMany();
     await this.registry.startTimers(onProgress);
@@ -94,6 +101,8 @@ export class EngineSessions {
       areComplete: () => groups.hasAllCursors,
       onInterval: () => {
         groups.review();
+        if (groups.hasAllCursors) void checkpoints.cleanUp();
+        checkpoints.writeIfDue();
         return this.#snapshotIfDue();
       },
       beforeTrim: async (offsets) => {
@@ -103,21 +112,20 @@ export class EngineSessions {
         return await unreleased.persistBelow(offsets);
       },
     });
-    this.#skipUnneeded();
     void search.run(); // reports its own failures
   }
 
-  async #restore(sessions: readonly StoredSession[], recovered: RecoveredLog['sessions']): Promise<void> {
+  async #restore(sessions: readonly StoredSession[], state: RecoveredState): Promise<void> {
     const { onProgress } = this.#deps;
     for (let i = 0; i < sessions.length; i += RESTORE_BATCH_SIZE) {
-      await this.#restorePage(sessions.slice(i, i + RESTORE_BATCH_SIZE), recovered);
+      await this.#restorePage(sessions.slice(i, i + RESTORE_BATCH_SIZE), state);
       onProgress?.(`recovering sessions, ${this.registry.size} of ${sessions.length} so far`);
     }
     assert(this.registry.size === sessions.length, 'every stored session must be restored');
     await this.groups.restore(onProgress);
   }
 
-  async #restorePage(page: readonly StoredSession[], recovered: RecoveredLog['sessions']): Promise<void> {
+  async #restorePage(page: readonly StoredSession[], state: RecoveredState): Promise<void> {
     const { factory } = this.registry;
     const durable = page.filter(({ record }) => record.beginnings.length > 0);
     const consumers = durable.map(({ clientId, record: { beginnings, holder } }) => {
@@ -126,22 +134,25 @@ export class EngineSessions {
     const places = await this.#deps.messages.cursors.readAll(consumers);
     const transient = page.filter(({ record }) => record.beginnings.length === 0);
     await Promise.all([
-      ...durable.map((stored, i) => this.#restoreOne(stored, { positions: at(places, i), recovered })),
-      ...transient.map((stored) => this.#restoreOne(stored, { positions: [], recovered })),
+      ...durable.map((stored, i) => this.#restoreOne(stored, at(places, i), state)),
+      ...transient.map((stored) => this.#restoreOne(stored, [], state)),
     ]);
   }
 
   async #restoreOne(
     stored: StoredSession,
-    found: { readonly positions: readonly number[]; readonly recovered: RecoveredLog['sessions'] },
+    positions: readonly number[],
+    { recovered, checkpoint }: RecoveredState,
   ): Promise<void> {
     const { clientId, record } = stored;
-    const { positions, recovered } = found;
+    const { checkpoints } = this.#services;
     const { cursors, pendingRetained, replays } = this.#deps.messages;
     const subscriptions = await replays.pinned(clientId, stored.subscriptions);
-    const session = this.registry.factory.restore(stored, { positions, recovered: recovered.get(clientId) });
+    const resume = checkpoints.resumePoint(checkpoint, stored, positions);
+    const session = this.registry.factory.restore(stored, { ...resume, recovered: recovered.get(clientId) });
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
     const dropped = await this.#services.subscriptions.restore(session, subscriptions);
+    checkpoints.restoreSession(session, resume);
     if (stored.subscriptionsAre === 'apart') {
       session.takeUnsaved(); // unchanged since they were stored
       if (dropped.length > 0) session.restoreUnsaved(new Map(dropped.map((number) => [number, undefined])));
@@ -190,7 +201,8 @@ export class EngineSessions {
     assert(this.registry.isClosed, 'the registry must be closed before the final snapshot');
     await this.#deps.sessionLog.whenIdle();
     await this.#snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT); // so that the next startup reads no messages
-    const { ahead, groups } = this.#services;
+    const { ahead, groups, checkpoints } = this.#services;
+    await checkpoints.close();
     await ahead.leave(groups.owners());
     await this.#deps.messages.cursors.close();
   }
@@ -215,18 +227,5 @@ export class EngineSessions {
   #logEnds() {
     const { path, delayedStore } = this.#deps.messages;
     return { ends: path.settledEnds(), delayedEnd: delayedStore.end };
-  }
-
-  /** Skips the log search over ranges that no session needs. */
-  #skipUnneeded(): void {
-    const { dispatched, offlineIndex } = this.#deps.messages;
-    const lowest = [...dispatched.ends()];
-    const lower = (reader: Pick<DurableDelivery, 'offlineSince'>) => {
-      for (let shard = 0; shard < lowest.length; shard++)
-        lowest[shard] = Math.min(at(lowest, shard), reader.offlineSince(shard) ?? Number.POSITIVE_INFINITY);
-    };
-    for (const delivery of this.#services.deliveries()) lower(delivery);
-    for (const backlog of this.#services.groups.owners()) lower(backlog);
-    for (const [shard, offset] of lowest.entries()) offlineIndex.scanned(shard, offset);
   }
 }

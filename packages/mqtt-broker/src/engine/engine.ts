@@ -118,7 +118,8 @@ export async function createEngine(
     waiting: deps.waiting,
     seed: deps.seed ?? 'share',
   });
-  const sessionLog = new SessionLog({ ...common, entriesMax: options.sessionLogEntriesMax }, opened);
+  const messageBytes = () => messages.logSize().bytes;
+  const sessionLog = new SessionLog({ ...common, entriesMax: options.sessionLogEntriesMax, messageBytes }, opened);
   const sessions = new EngineSessions({ ...common, store, messages, sessionLog, logs });
   await sessions.start(opened);
   const clusterWiring = new ClusterWiring({ ...deps, cluster, ids: shards.ids, messages, sessions });

@@ -523,6 +523,12 @@ export const SESSION_OPTIONS = {
    * Default 50,000, or about 2 MB, which is read in well under a second at startup.
    */
   sessionLogEntriesMax: { standard: 50_000, low: 100, high: ANY },
+  /**
+   * Growth of the log, in bytes, after which the offline index is checkpointed. 0 disables checkpoints.
+   *
+   * Default 4 MiB. After a restart, sessions wait for a scan of the log after the last checkpoint.
+   */
+  indexCheckpointBytes: { standard: 4 * MiB, low: 0, high: ANY },
 } as const satisfies OptionTable;
 
 /** The default limit on pending bytes, above which storage rejects appends. */

@@ -126,16 +126,19 @@ export class LogPositions {
     return this.#unread !== undefined;
   }
 
-  /** Yields all unread ranges, for a migration to another broker. The reader must be offline. */
-  *unreadRanges(): Generator<UnreadRange> {
-    assert(this.isOffline, 'a migrating reader must be offline');
+  /** Yields the unread ranges that are not in the offline index. They are below `offlineSince`. */
+  *unindexedRanges(): Generator<UnreadRange> {
     this.#continueReading();
-    for (let shard = 0; shard < this.#shards; shard++) {
-      for (const { from, to } of this.#unread?.get(shard)?.values() ?? []) yield { shard, offset: from, to };
-      const since = this.#offlineSince?.[shard] ?? Number.POSITIVE_INFINITY;
-      for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset: since }, this.#scan))
+    for (const [shard, ranges] of this.#unread ?? [])
+      for (const { from, to } of ranges.values()) yield { shard, offset: from, to };
+  }
+
+  /** Yields all unread ranges. They may overlap. */
+  *unreadRanges(): Generator<UnreadRange> {
+    yield* this.unindexedRanges();
+    for (const [shard, offset] of this.#offlineSince?.entries() ?? [])
+      for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset }, this.#scan))
         yield { shard, offset: from, to };
-    }
   }
 
   /** Returns the number of records in the unread ranges. Some of them may not match the reader. */
@@ -167,10 +170,13 @@ export class LogPositions {
       }
   }
 
-  /** Adds an unread range from the reader's previous broker. */
+  /** Adds an unread range from the reader's previous broker or from a checkpoint. */
   takeOver({ shard, offset, to }: UnreadRange): void {
     assert(this.isOffline, 'unread ranges must be set while offline');
-    if (offset < to) this.#open(shard).merge([{ from: offset, to }]);
+    if (offset >= to) return;
+    const ranges = this.#open(shard);
+    if (offset >= ranges.end) ranges.add(offset, to);
+    else ranges.merge([{ from: offset, to }]);
   }
 
   /** Marks a message as unread because the reader cannot accept it now. */

@@ -14,6 +14,7 @@ export interface MessagePage {
 export interface MessageRange {
   readonly from: number;
   readonly maxRecords: number;
+  readonly maxBytes?: number;
   /** The consumer to report if retention has deleted unread messages. */
   readonly consumer: string;
 }

@@ -21,7 +21,7 @@ import { type MessagePage, type MessageRange, pageFrom, type ReadMessage } from 
 import { SharedReads } from './shared-reads.js';
 import { StoredMessage } from './stored-message.js';
 
-/** Maximum page size regardless of the record count. It bounds the memory of a reading session. */
+/** Default page size limit, regardless of the record count. It bounds the memory of a reading session. */
 const PAGE_BYTES = 256 * 1024;
 const RESEND_PAGE_RECORDS = 64;
 
@@ -40,6 +40,7 @@ export class MessageReader {
   readonly #cache: (CachedPage | undefined)[];
   readonly #reads: readonly SharedReads[];
   readonly #failures: LimitedLog;
+  bytesRead = 0;
 
   constructor(
     deps: {
@@ -93,11 +94,12 @@ export class MessageReader {
     this.#failures.say({ consumer, error: errorMessage(error) }, 'stored messages could not be read; retrying');
   }
 
-  async #readPage(shard: number, { from, maxRecords, consumer }: MessageRange): Promise<MessagePage> {
+  async #readPage(shard: number, range: MessageRange): Promise<MessagePage> {
+    const { from, maxRecords, maxBytes = PAGE_BYTES, consumer } = range;
     const id = at(this.#shards, shard);
     try {
       // `from` originates from a storage offset.
-      const found = await this.#storage.read(id, { from: from as Offset, maxRecords, maxBytes: PAGE_BYTES });
+      const found = await this.#storage.read(id, { from: from as Offset, maxRecords, maxBytes });
       const page = { messages: this.#decode(id, found.records), next: found.next };
       this.#cache[shard] = { from, page };
       return page;
@@ -119,6 +121,7 @@ export class MessageReader {
     const nowMs = this.clock.wallTime();
     const messages: ReadMessage[] = [];
     for (const { offset, payload } of records) {
+      this.bytesRead += payload.length;
       try {
         messages.push({ offset, message: new OutgoingMessage(new StoredMessage(payload), nowMs, 'chunk') });
       } catch (error) {

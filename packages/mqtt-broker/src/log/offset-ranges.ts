@@ -9,6 +9,9 @@ export interface OffsetRange {
   readonly to: number;
 }
 
+/** Sets of offsets by message shard. */
+export type RangesByShard = ReadonlyMap<number, OffsetRanges>;
+
 /** Offsets this close share a range, because reading a few unrelated records is cheaper than another read. */
 const GAP = 16;
 /**
@@ -125,4 +128,17 @@ export class OffsetRanges {
     if (end === undefined || from - end > this.#gap) bounds.push(from, to);
     else if (to > end) bounds[last] = to;
   }
+}
+
+/** Groups ranges by message shard. They may overlap and be in any order. */
+export function groupByShard(
+  ranges: Iterable<{ readonly shard: number; readonly offset: number; readonly to: number }>,
+): RangesByShard {
+  const byShard = new Map<number, OffsetRanges>();
+  for (const { shard, offset, to } of [...ranges].sort((a, b) => a.offset - b.offset)) {
+    const set = byShard.get(shard) ?? new OffsetRanges();
+    byShard.set(shard, set);
+    set.add(offset, to);
+  }
+  return byShard;
 }

@@ -107,6 +107,14 @@ export function createMessagePipeline(deps: MessagePipelineDeps) {
      * startup to resolve.
      */
     hasAbandonedAppend: () => path.log.hasAbandonedAppend || delayedStore.hasAbandonedAppend,
+    /**
+     * Returns two counters whose increase estimates the growth of the log. The bytes are those stored or read by this
+     * broker, so they include the messages of peers.
+     */
+    logSize: () => ({
+      records: log.dispatched.ends().reduce((sum, end) => sum + end, 0),
+      bytes: path.storedBytes + log.reader.bytesRead,
+    }),
     /** Stops all delivery to clients. */
     close: () => {
       for (const part of [live, path, shares, replays, consumers, large, queueBudget]) part.close();
@@ -140,7 +148,7 @@ function createDelivery(deps: MessagePipelineDeps, log: ReturnType<typeof create
   });
   const stats = new DeliveryStats(deps.reached);
   const queueBudget = new QueueBudget(options.queuedNodeBytesMax, deps.backlogs, deps.waiting);
-  const offlineIndex = new OfflineIndex({ clock, logger }, shards);
+  const offlineIndex = new OfflineIndex({ clock, logger }, ids.length);
   const reading = { ...deps, ...log, stats, offlineIndex: offlineIndex, queueBudget };
   const shares = new ShareDispatcher({
     ...reading,

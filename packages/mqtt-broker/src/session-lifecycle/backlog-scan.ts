@@ -29,7 +29,8 @@ export interface BacklogScanDeps {
   readonly onFinished: () => void;
 }
 
-const PAGE_RECORDS = 1024;
+/** Large pages, because the journal reads and verifies a whole batch, which may be megabytes, for any part of it. */
+const PAGE = { maxRecords: 4096, maxBytes: 4 * 1024 * 1024 } as const;
 /** Pause between pages, about as long as a page takes. Clients have priority unless they are waiting for the scan. */
 const PAUSE_MS = 2;
 const RETRY_MS = 1000;
@@ -94,7 +95,7 @@ export class BacklogScan {
     assert(from < to, 'a scanned range must not be empty');
     const found: Found = new Map();
     for (let at = from; at < to; ) {
-      const page = await this.#deps.reader.read(shard, { from: at, maxRecords: PAGE_RECORDS, consumer: 'search' });
+      const page = await this.#deps.reader.read(shard, { from: at, ...PAGE, consumer: 'search' });
       for (const { offset, message } of page.messages)
         if (offset < to && message.qos > 0) this.#record(message.topicName, offset, found);
       at = page.next;

@@ -32,7 +32,7 @@ export interface OpenedLog extends RecoveredLog {
   readonly end: Offset;
 }
 
-const NOTHING: RecoveredLog = { sessions: new Map(), snapshotAt: 0, messageEnds: 0, places: 'true' };
+const NOTHING: RecoveredLog = { sessions: new Map(), snapshotAt: 0, messageEnds: 0, scannedBytes: 0, places: 'true' };
 
 export class SessionLogs {
   readonly #deps: SessionLogsDeps;

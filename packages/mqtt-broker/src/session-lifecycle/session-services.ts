@@ -8,6 +8,7 @@ import { ChurnMap } from '@robustmq/stdx/churn-map';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { PortionedLoop } from '@robustmq/stdx/portioned-loop';
+import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/permission-recheck.js';
 import { ExclusiveFilters } from '../cluster/exclusive-filters.js';
 import type { MigrationKnowledge } from '../cluster/filter-announcer.js';
@@ -32,6 +33,7 @@ import { SubscriptionRecheck } from '../subscribe/subscription-recheck.js';
 import { Subscriptions } from '../subscribe/subscriptions.js';
 import { WillPublisher } from '../will/will-publisher.js';
 import { BacklogScan } from './backlog-scan.js';
+import { IndexCheckpoints } from './index-checkpoints.js';
 import { CatchUp } from './migration/catch-up.js';
 import { PendingWrites } from './migration/pending-writes.js';
 import { Qos2Sessions } from './qos2-sessions.js';
@@ -43,6 +45,7 @@ export interface SessionServicesDeps {
   readonly onProgress?: ((text: string) => void) | undefined;
   readonly options: ResolvedEngineOptions;
   readonly store: SessionStore;
+  readonly storage: ShardStorage;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly shards: MessageShards;
@@ -66,6 +69,7 @@ export class SessionServices {
   readonly ahead: HandoverRecord;
   readonly catchUp: CatchUp;
   readonly backlogScan: BacklogScan;
+  readonly checkpoints: IndexCheckpoints;
   readonly forwarded: ForwardedMessages;
   readonly groups: GroupCoordinator;
   readonly exclusive: ExclusiveFilters;
@@ -88,6 +92,8 @@ export class SessionServices {
     this.ahead = new HandoverRecord(others.fencedMeta(meta), { ...options, logger });
     this.catchUp = new CatchUp({ clock, messages, endsNow: deps.logs.endsNow });
     this.backlogScan = this.#newBacklogScan();
+    const readers = { sessions: () => this.sessions.values(), groups: () => this.groups.owners() };
+    this.checkpoints = new IndexCheckpoints({ ...deps, ...readers });
     const sessionOf = (clientId: string) => this.sessions.get(clientId);
     this.forwarded = new ForwardedMessages({ clock, stats: messages.stats, lowWatermarks, sessionOf });
     this.groups = this.#newGroups();
@@ -155,6 +161,7 @@ export class SessionServices {
       forwarded: this.forwarded,
       persisted: new PersistedGroups(others.fencedMeta(meta), options.tenant),
       ahead: this.ahead,
+      checkpoints: this.checkpoints,
       ends: () => messages.dispatched.ends(),
       knownEnds: () => messages.dispatched.knownEnds(),
       catchUp: () => this.catchUp.all(),

@@ -57,10 +57,19 @@ export function* queuedOffsetsOfSession(
     for (const places of noted) if (places instanceof QueuedOffsets && places.isIndexedFor(session)) yield places;
     return;
   }
+  for (const [, { attachment }] of indexedFilters(session, index))
+    if (attachment instanceof FilterOffsets) yield attachment;
+}
+
+/** Yields the filters whose messages are queued for the session, with their subscribers. */
+export function* indexedFilters(
+  { subscriptions }: Session,
+  index: Pick<SessionIndex, 'subscribersOf'>,
+): Generator<readonly [string, FilterSubscribers<Session>]> {
   for (const { target, record } of subscriptions.values()) {
     // Shared subscriptions and replays have their own readers.
     if (record.qos === 0 || target.kind === 'shared' || target.kind === 'replay') continue;
-    const attachment = index.subscribersOf(target.filter)?.attachment;
-    if (attachment instanceof FilterOffsets) yield attachment;
+    const subscribers = index.subscribersOf(target.filter);
+    if (subscribers !== undefined) yield [target.filter, subscribers];
   }
 }

@@ -53,6 +53,8 @@ export interface RecoveredLog {
   readonly snapshotAt: number;
   /** The sum of the message shards' log end offsets at the snapshot. */
   readonly messageEnds: number;
+  /** The size of the messages after the snapshot. */
+  readonly scannedBytes: number;
   /**
    * `lowered` means that the log refers to lost messages (load-sessions.ts), so a snapshot must be taken before any
    * message is written.
@@ -81,6 +83,7 @@ class Recovery {
   #ends: readonly number[] = [];
   #delayedEnd = 0;
   #snapshotAt = 0;
+  #scannedBytes = 0;
   #places: RecoveredLog['places'] = 'true';
 
   constructor(deps: RecoveryDeps) {
@@ -120,7 +123,13 @@ class Recovery {
 
   finish(): RecoveredLog {
     const messageEnds = this.#ends.reduce((total, end) => total + end, 0);
-    return { sessions: this.#sessions, snapshotAt: this.#snapshotAt, messageEnds, places: this.#places };
+    return {
+      sessions: this.#sessions,
+      snapshotAt: this.#snapshotAt,
+      messageEnds,
+      scannedBytes: this.#scannedBytes,
+      places: this.#places,
+    };
   }
 
   /**
@@ -207,6 +216,7 @@ class Recovery {
   }
 
   #applyMessage(found: StoredAt, payload: Buffer): void {
+    if (found.shard !== DELAYED_SHARD) this.#scannedBytes += payload.length;
     let message: StoredMessage;
     try {
       message = new StoredMessage(payload);

@@ -32,6 +32,7 @@ import {
   type SessionStep,
   type SnapshotStart,
 } from './session-log-entry.js';
+import type { RecoveredLog } from './session-log-recovery.js';
 
 type LogEnds = Omit<SnapshotStart, 'kind'>;
 
@@ -46,10 +47,17 @@ export interface SessionLogDeps {
   readonly logger: Logger;
   /** Number of steps after which a snapshot is due. */
   readonly entriesMax: number;
+  /** Returns a counter that increases with the bytes appended to the message shards. */
+  readonly messageBytes: () => number;
 }
 
 /** Messages are scanned faster than steps are applied, so this many times more of them may follow a snapshot. */
 const MESSAGES_PER_ENTRY = 4;
+/**
+ * Startup scans the messages after the snapshot before it accepts clients, so their size is limited too. The limit
+ * grows with the snapshot, which bounds the extra writes.
+ */
+const MESSAGE_BYTES = { min: 16 * 1024 * 1024, perState: 4096 } as const;
 /** Limit on the sessions in a snapshot: the records of one append, minus the start marker. */
 const STATES_MAX = 65_535;
 /**
@@ -71,17 +79,23 @@ export class SessionLog {
   /** The offset of the latest snapshot, and the sum of the message shard ends that it records. */
   #snapshotAt: number;
   #snapshotEnds: number;
+  /** The value of `messageBytes()` at which the next snapshot is due. */
+  #dueAtBytes: number;
   #snapshot: 'idle' | 'running' = 'idle';
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     deps: SessionLogDeps,
-    from: { readonly id: ShardId; readonly end: Offset; readonly snapshotAt: number; readonly messageEnds: number },
+    from: Pick<RecoveredLog, 'snapshotAt' | 'messageEnds' | 'scannedBytes'> & {
+      readonly id: ShardId;
+      readonly end: Offset;
+    },
   ) {
     this.#deps = deps;
     this.#id = from.id;
     this.#snapshotAt = from.snapshotAt;
     this.#snapshotEnds = from.messageEnds;
+    this.#dueAtBytes = deps.messageBytes() + MESSAGE_BYTES.min - from.scannedBytes;
     const handler = {
       onStored: ({ outcome }: PendingStep) => outcome?.then(),
       onRepeated: ({ outcome }: PendingStep) => outcome?.then(),
@@ -131,7 +145,8 @@ export class SessionLog {
   ): Promise<void> {
     const steps = this.#log.endOf(0) - this.#snapshotAt;
     const messages = sum(now.ends) - this.#snapshotEnds;
-    if (steps < entriesMax && messages < entriesMax * MESSAGES_PER_ENTRY) return;
+    const isLarge = messages > 0 && Number.isFinite(entriesMax) && this.#deps.messageBytes() >= this.#dueAtBytes;
+    if (steps < entriesMax && messages < entriesMax * MESSAGES_PER_ENTRY && !isLarge) return;
     if (this.#snapshot === 'running') return;
     this.#snapshot = 'running';
     try {
@@ -168,11 +183,13 @@ export class SessionLog {
       }
       records.push({ payload: encodeState(state) });
     }
+    const dueAtBytes = this.#deps.messageBytes() + Math.max(MESSAGE_BYTES.min, records.length * MESSAGE_BYTES.perState);
     this.#log.flush(0); // pending steps are in the states, so they must precede the snapshot
     const { firstOffset } = await this.#deps.storage.append(this.#id, records, RECLAIM);
     assert(firstOffset >= this.#snapshotAt, 'a snapshot must follow the previous one');
     this.#snapshotAt = firstOffset;
     this.#snapshotEnds = sum(ends);
+    this.#dueAtBytes = dueAtBytes;
     await this.#deps.storage.trim(this.#id, firstOffset); // the snapshot supersedes earlier entries
   }
 

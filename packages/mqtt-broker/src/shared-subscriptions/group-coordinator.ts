@@ -33,7 +33,6 @@ import {
 } from '../cluster/group-frames.js';
 import type { LowWatermarks } from '../cluster/low-watermarks.js';
 import { type PeerConnection, REACHABLE_MS } from '../cluster/peer-connection.js';
-import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { SharedSubscription } from '../routing/shared-group.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
@@ -57,7 +56,12 @@ export interface GroupCoordinatorDeps {
   readonly cursors: CursorCommitter;
   readonly persisted: PersistedGroups;
   readonly ahead: HandoverRecord;
-  readonly offlineIndex: OfflineIndex;
+  readonly checkpoints: {
+    /** Loads the index checkpoints of stopped brokers. Never rejects. */
+    loadStopped(): Promise<void>;
+    /** Adds the backlog of a group that resumes at these cursors to the offline index. */
+    restoreGroup(backlog: ShareBacklog, cursors: readonly number[]): void;
+  };
   readonly forwarded: ForwardedMessages;
   /** Returns the offset up to which this broker has dispatched, by message shard. */
   readonly ends: () => readonly number[];
@@ -182,6 +186,7 @@ export class GroupCoordinator {
       if (!shares.needsCursor(group)) continue;
       const backlog = shares.backlogOf(group);
       const places = await cursors.read(backlog.consumer, { beginnings: [] });
+      this.#deps.checkpoints.restoreGroup(backlog, places);
       backlog.becomeDurable(places, ahead.of(backlog.name, ends()));
       cursors.restored(backlog, places);
       shares.wake(backlog);
@@ -296,7 +301,7 @@ export class GroupCoordinator {
       try {
         if (!others.isSettling) {
           await catchUp(); // advance past all group cursors
-          await this.#readHandover();
+          await Promise.all([this.#readHandover(), this.#deps.checkpoints.loadStopped()]);
           break;
         }
         await pause(clock, RETRY_MS, signal);
@@ -356,7 +361,7 @@ export class GroupCoordinator {
 
   /** Resumes the group from its stored cursor, if it has one. */
   async #loadCursor({ consumer, name }: ShareBacklog, age: 'new' | 'known'): Promise<void> {
-    const { clock, logger, index, shares, cursors, lowWatermarks, offlineIndex, ends, knownEnds, ahead, onTaken } =
+    const { clock, logger, index, shares, cursors, lowWatermarks, checkpoints, ends, knownEnds, ahead, onTaken } =
       this.#deps;
     const { signal } = this.#ended;
     const since = age === 'new' ? knownEnds() : ends();
@@ -367,7 +372,7 @@ export class GroupCoordinator {
         const group = index.groupOf(name); // the members may have changed
         if (group === undefined) return;
         const backlog = shares.backlogOf(group);
-        offlineIndex.addUnscanned(ends().map((to, shard) => ({ shard, offset: places[shard] ?? to, to })));
+        checkpoints.restoreGroup(backlog, places);
         backlog.becomeDurable(places, ahead.of(name, ends()));
         await this.#commitCursor(backlog);
         shares.wake(backlog);

@@ -19,6 +19,7 @@ import { SubscriberQueue, type SubscriberQueueDeps, shareName } from '../deliver
 import type { CursorOwner } from '../log/cursor-owner.js';
 import { LogPositions, type LogPositionsDeps, type UnreadRange } from '../log/log-positions.js';
 import type { StoredAt } from '../log/message-position.js';
+import { groupByShard, type RangesByShard } from '../log/offset-ranges.js';
 import { OffsetSets } from '../log/offset-sets.js';
 import type { ShardReader } from '../log/shard-reader.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
@@ -200,6 +201,12 @@ export class ShareBacklog implements CursorOwner {
     const lowest = this.#positions?.lowest().map((offset, shard) => Math.max(offset, this.#since[shard] ?? 0)) ?? [];
     for (const { shard, offset } of this.#assigned.values()) lowest[shard] = Math.min(lowest[shard] ?? offset, offset);
     return lowest;
+  }
+
+  /** Returns ranges that contain every assigned, returned or unread message. */
+  pendingRanges(): RangesByShard {
+    const assigned = Array.from(this.#assigned.values(), (at) => ({ ...at, to: at.offset + 1 }));
+    return groupByShard([...(this.#positions?.unreadRanges() ?? []), ...assigned]);
   }
 
   /**

@@ -31,6 +31,8 @@ export interface BrokerLife {
   ask(process: string): Promise<'answers' | 'silent' | 'gone'>;
   /** Aborted when the process is to end in order. */
   readonly stop: AbortSignal;
+  /** Whether the broker writes checkpoints of its offline index. Default: false. */
+  readonly checkpoints?: boolean;
 }
 
 /** Where clients connect. */

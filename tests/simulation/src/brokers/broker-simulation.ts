@@ -63,6 +63,8 @@ const PROGRAMS: Readonly<Record<Serving, BrokerProgram>> = {
 const STEP_MS = 100;
 /** From this seed on whole machines are lost until the others have taken over, and nothing else goes wrong. */
 const LOST_FROM_SEED = 1_001;
+/** In each thousand seeds, brokers restore backlogs from index checkpoints from this seed on, and scan below it. */
+const CHECKPOINTS_FROM_SEED = 500;
 /** All clients are served again so long after the last fault. */
 const HEALING_MS = 60_000;
 /** While clients meet, packets take so long on average, in milliseconds: the order in which they arrive differs. */
@@ -93,7 +95,8 @@ class BrokerSimulation {
 
   constructor(options: BrokerSimulationOptions) {
     const { seed, serving } = options;
-    const program = PROGRAMS[serving];
+    const checkpoints = seed % 1000 >= CHECKPOINTS_FROM_SEED;
+    const program: BrokerProgram = (life) => PROGRAMS[serving]({ ...life, checkpoints });
     this.#options = options;
     this.#prng = createPrng(seed);
     const setup = this.#prng.fork('setup');

@@ -4,7 +4,7 @@ import { BrokerClaim, startClaimedBroker } from '@robustmq/roles/testing';
 import { aborted, type BrokerLife, MQTT_PORT } from './broker-program.js';
 
 /** Small, so that a minute sees what takes a server days. */
-export const OPTIONS = {
+const OPTIONS = {
   sysIntervalMs: 0,
   engine: {
     sessionLogEntriesMax: 100,
@@ -14,6 +14,10 @@ export const OPTIONS = {
     retainedPageMessages: 2,
   },
 } as const;
+
+export function optionsOf({ checkpoints }: BrokerLife) {
+  return { ...OPTIONS, engine: { ...OPTIONS.engine, indexCheckpointBytes: checkpoints ? 1 : 0 } };
+}
 
 /** As a server does it, without its settings. */
 export async function oneAtATime(life: BrokerLife): Promise<void> {
@@ -27,7 +31,7 @@ export async function oneAtATime(life: BrokerLife): Promise<void> {
   const steps = { note: () => {} };
   const deps = { claim, steps, storage, meta, sessions: meta, clock, prng, logger };
   if (claim.lost.aborted) return;
-  const broker = await startClaimedBroker(OPTIONS, deps, claim.lost);
+  const broker = await startClaimedBroker(optionsOf(life), deps, claim.lost);
   life.listen(MQTT_PORT, (transport) => broker.accept(transport));
   await Promise.race([aborted(claim.lost), aborted(life.stop)]);
   if (claim.lost.aborted) return;

@@ -4,7 +4,7 @@ import { type ClientTransport, type ClusterPlace, startBroker } from '@robustmq/
 import { closeWhenLost } from '@robustmq/roles/testing';
 import { pause } from '@robustmq/stdx/pause';
 import { aborted, type BrokerLife, MQTT_PORT } from './broker-program.js';
-import { OPTIONS } from './one-at-a-time.js';
+import { optionsOf } from './one-at-a-time.js';
 
 const BROKERS_PORT = 1229;
 /** A client that has not left after this time is disconnected. */
@@ -36,7 +36,15 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
   const ended = aborted(lost.signal);
   const stopped = aborted(life.stop);
   const start = async () => {
-    const started = await startBroker(OPTIONS, { cluster: place, storage, meta, sessions: meta, clock, prng, logger });
+    const started = await startBroker(optionsOf(life), {
+      cluster: place,
+      storage,
+      meta,
+      sessions: meta,
+      clock,
+      prng,
+      logger,
+    });
     closeWhenLost({ lost: lost.signal }, started, logger);
     return started;
   };

@@ -20,6 +20,7 @@ import { isFenced } from '../../session/record-writer.js';
 import type { Session } from '../../session/session.js';
 import { BEFORE, type SessionHolder } from '../../session/session-record.js';
 import type { OwnedSession, SessionStore, StoredSession } from '../../session/session-store.js';
+import type { IndexCheckpoints } from '../index-checkpoints.js';
 import type { SessionLogs } from '../session-logs.js';
 import type { SessionRegistry } from '../session-registry.js';
 import type { CatchUp } from './catch-up.js';
@@ -33,6 +34,7 @@ export interface AdoptionDeps {
   readonly registry: Pick<SessionRegistry, 'withLock' | 'get'>;
   readonly moves: SessionReceiver;
   readonly catchUp: CatchUp;
+  readonly checkpoints: Pick<IndexCheckpoints, 'load'>;
   readonly store: Pick<SessionStore, 'ownedBy' | 'read' | 'readWithSubscriptions' | 'readMany' | 'write'>;
   readonly cursors: SessionPrefetchDeps['cursors'];
   readonly consumerOf: SessionPrefetchDeps['consumerOf'];
@@ -324,22 +326,24 @@ export class Adoption {
       lostAtMs,
       recovered: new Map(),
       lowWatermark: [],
+      checkpoint: undefined,
       ends: [],
       held,
       prepared,
       takenMs: clock.now(),
     };
     if (held.size === 0) return orphaned;
-    const [{ sessions }, lowWatermark, ends] = await Promise.all([
+    const [{ sessions }, lowWatermark, ends, checkpoint] = await Promise.all([
       logs.recover(epoch, (clientId) => held.get(clientId)?.since),
       lowWatermarks.of(epoch),
       logs.endsNow(),
+      this.#deps.checkpoints.load(epoch),
     ]);
     await catchUp.to(ends);
     prepared.expect(clientsOf(orphaned, 'connected'));
     void prepared.readAhead(this.#ended.signal);
     const within = lowWatermark.map((offset, shard) => Math.min(offset, ends[shard] ?? offset));
-    return { ...orphaned, recovered: sessions, lowWatermark: within, ends, takenMs: clock.now() };
+    return { ...orphaned, recovered: sessions, lowWatermark: within, checkpoint, ends, takenMs: clock.now() };
   }
 }
 

@@ -23,6 +23,7 @@ import type { SessionLog } from '../../session/session-log.js';
 import { type RecoveredSession, recoveredFrom } from '../../session/session-log-recovery.js';
 import type { StoredSession } from '../../session/session-store.js';
 import type { Subscriptions } from '../../subscribe/subscriptions.js';
+import type { IndexCheckpoints, LoadedCheckpoint } from '../index-checkpoints.js';
 import type { MetaTimeout } from '../meta-timeout.js';
 import type { PersistedSession, RestoredPositions, SessionFactory } from '../session-factory.js';
 import type { SessionRegistry } from '../session-registry.js';
@@ -41,6 +42,7 @@ export interface SessionReceiverDeps {
   readonly lowWatermarks: LowWatermarks;
   readonly metaTimeout: MetaTimeout;
   readonly catchUp: CatchUp;
+  readonly checkpoints: IndexCheckpoints;
 }
 
 /** The session state that a stopped broker left, apart from the session records. */
@@ -49,6 +51,7 @@ export interface StoppedBrokerState {
   readonly recovered: ReadonlyMap<string, RecoveredSession>;
   /** The stopped broker's low watermark in each message shard. Messages below it may have been trimmed. */
   readonly lowWatermark: readonly number[];
+  readonly checkpoint: LoadedCheckpoint | undefined;
 }
 
 const CLAIM_RETRY_MS = 500;
@@ -86,6 +89,7 @@ export class SessionReceiver {
     const recovered = recoveredFrom(moved.handshakes);
     const places = { positions, unread, recovered, sentBelow: moved.sentBelow };
     const { session, announced } = this.#enforce(stored, places);
+    if (session.durable !== undefined) this.#deps.checkpoints.onArrived();
     // These subscription records may not be stored yet.
     session.restoreUnsaved(new Map(pending(session).map(({ record }) => [record.number, record])));
     for (const packetId of received)
@@ -107,19 +111,17 @@ export class SessionReceiver {
    */
   async adopt(
     stored: StoredSession,
-    { lostAtMs, recovered, lowWatermark }: StoppedBrokerState,
+    { lostAtMs, recovered, lowWatermark, checkpoint }: StoppedBrokerState,
     places?: readonly number[],
   ): Promise<Session | undefined> {
-    const { registry, cursors, messages, lowWatermarks, metaTimeout } = this.#deps;
+    const { registry, cursors, messages, lowWatermarks, metaTimeout, checkpoints } = this.#deps;
     const { clientId } = stored;
     // The cursors of an idle session are rarely committed, so they may be below the low watermark.
     const positions = raisedTo(lowWatermark, places ?? (await this.#positionsOf(stored)));
     const pinned = { ...stored, subscriptions: await messages.replays.pinned(clientId, stored.subscriptions) };
-    const { session, announced } = this.#enforce(pinned, { positions, recovered: recovered.get(clientId) });
-    const ends = messages.dispatched.ends();
-    messages.offlineIndex.addUnscanned(
-      positions.map((offset, shard) => ({ shard, offset, to: ends[shard] ?? offset })),
-    );
+    const resume = checkpoints.resumePoint(checkpoint, stored, positions);
+    const { session, announced } = this.#enforce(pinned, { ...resume, recovered: recovered.get(clientId) });
+    checkpoints.restoreSession(session, resume);
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
     const { will, offlineSinceMs = lostAtMs ?? this.#deps.clock.wallTime() } = session;
     // Without a will, the record still shows the client as connected, because most clients reconnect before it must be

@@ -1,0 +1,292 @@
+// Writes checkpoints of the offline index (log/index-checkpoint.ts), and restores the backlogs of sessions and share
+// groups from them. After a restart or failover, the backlog scan then covers only the log after the checkpoint.
+//
+// A checkpoint is a cache. A reader that it does not list is scanned for from its cursors, as is every reader if the
+// checkpoint is missing or unreadable.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { LimitedLog } from '@robustmq/stdx/limited-log';
+import type { Logger } from '@robustmq/stdx/logger';
+import { pause } from '@robustmq/stdx/pause';
+import { inPortions } from '@robustmq/stdx/portioned-loop';
+import type { ShardStorage } from '@robustmq/storage-adapter';
+import type { JoinedCluster } from '../cluster/joined-cluster.js';
+import type { FilterOffsets } from '../delivery/filter-offsets.js';
+import { CheckpointStore } from '../log/checkpoint-store.js';
+import { CheckpointWriter, IndexCheckpoint } from '../log/index-checkpoint.js';
+import type { UnreadRange } from '../log/log-positions.js';
+import type { OpenShards } from '../log/open-shards.js';
+import type { MessagePipeline } from '../pipeline/message-pipeline.js';
+import { indexedFilters, queuedOffsetsOf } from '../session/queued-offsets.js';
+import type { Session } from '../session/session.js';
+import type { SessionRecord } from '../session/session-record.js';
+import type { StoredSession } from '../session/session-store.js';
+import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
+
+export interface IndexCheckpointsDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly storage: ShardStorage;
+  readonly options: { readonly tenant: string; readonly indexCheckpointBytes: number };
+  readonly shards: OpenShards;
+  readonly cluster: JoinedCluster;
+  readonly messages: MessagePipeline;
+  readonly sessions: () => Iterable<Session>;
+  readonly groups: () => Iterable<ShareBacklog>;
+}
+
+export interface LoadedCheckpoint {
+  readonly index: IndexCheckpoint;
+  /** The filters whose ranges are in the offline index, with the value of `OfflineIndex.drops` at that time. */
+  readonly restored: Map<FilterOffsets, number>;
+}
+
+/** Where a restored session resumes. */
+export interface ResumePoint {
+  /** By message shard, the offset from which the session relies on the offline index. */
+  readonly positions: readonly number[];
+  /** The ranges below `positions` that the session may still need. */
+  readonly unread: readonly UnreadRange[];
+  /** Undefined if no checkpoint lists the session. */
+  readonly checkpoint: LoadedCheckpoint | undefined;
+}
+
+/** The log must grow by this multiple of a checkpoint's size before the next one, which bounds the extra writes. */
+const LOG_BYTES_PER_BYTE = 16;
+/** Bounds the average write rate to 250 kB/s, and thereby the CPU time to about 1% of a core. */
+const PAUSE_MS_PER_BYTE = 1 / 250;
+/** A larger checkpoint is discarded. This is enough for a million sessions and a full offline index. */
+const BYTES_MAX = 64 * 1024 * 1024;
+/** Scanning a record costs about as much as scanning this many payload bytes. */
+const RECORD_OVERHEAD_BYTES = 256;
+/** The assumed size of a record that this broker has neither written nor read. */
+const UNSEEN_RECORD_BYTES = 4096;
+/** A graceful shutdown waits this long for the last checkpoint. */
+const CLOSE_MS = 2000;
+
+export class IndexCheckpoints {
+  readonly #deps: IndexCheckpointsDeps;
+  readonly #store: CheckpointStore;
+  readonly #failures: LimitedLog;
+  /** The checkpoints from which share groups may be restored. */
+  #forGroups: readonly LoadedCheckpoint[] = [];
+  /** The log's size at the last checkpoint, or at startup. */
+  #baseline: { readonly records: number; readonly bytes: number };
+  /** Number of older records that a restart would scan, because readers have arrived since the last checkpoint. */
+  #staleRecords = 0;
+  #lastBytes = 0;
+  #notBeforeMs = 0;
+  #writing: Promise<void> | undefined;
+  /** The brokers that were running when the shards of stopped brokers were last deleted. */
+  #cleanedFor: string | undefined;
+
+  constructor(deps: IndexCheckpointsDeps) {
+    this.#deps = deps;
+    this.#store = new CheckpointStore(deps.storage, deps.options.tenant, deps.shards.ids);
+    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#baseline = deps.messages.logSize();
+  }
+
+  /** Returns the checkpoint of a stopped broker, if it has a usable one. Never rejects. */
+  async load(epoch: number): Promise<LoadedCheckpoint | undefined> {
+    return (await this.#loadWhere((candidate) => candidate === epoch))[0];
+  }
+
+  /** Returns the checkpoint of a standalone broker at its startup. Never rejects. */
+  async loadOwn(): Promise<LoadedCheckpoint | undefined> {
+    this.#forGroups = await this.#loadWhere((epoch) => epoch === this.#deps.cluster.others.epoch);
+    return this.#forGroups[0];
+  }
+
+  /** Loads the checkpoints of all stopped brokers, one of which may list the share groups. Never rejects. */
+  async loadStopped(): Promise<void> {
+    this.#forGroups = await this.#loadWhere((epoch) => !this.#deps.cluster.others.isListed(epoch));
+  }
+
+  /**
+   * Frees the loaded checkpoints, and deletes those of stopped brokers. Called periodically on the group coordinator,
+   * once all sessions and share groups are restored. Never rejects.
+   */
+  async cleanUp(): Promise<void> {
+    const { options, cluster, logger } = this.#deps;
+    const { others } = cluster;
+    this.#forGroups = [];
+    const running = String(others.listed.map(({ epoch }) => epoch));
+    if (options.indexCheckpointBytes === 0 || running === this.#cleanedFor) return;
+    // A joining broker may adopt the sessions of a standalone broker.
+    if (!others.isSettled || others.listed.some(({ state }) => state === 'joining')) return;
+    this.#cleanedFor = running;
+    try {
+      for (const epoch of await this.#store.epochs())
+        if (!others.isListed(epoch) && !others.isRemembered(epoch)) await this.#store.remove(epoch);
+    } catch (error) {
+      this.#cleanedFor = undefined;
+      logger.debug({ error: errorMessage(error) }, 'failed to delete old index checkpoints; retrying');
+    }
+  }
+
+  /** Returns the checkpoints of these broker instances, newest first. */
+  async #loadWhere(isWanted: (epoch: number) => boolean): Promise<LoadedCheckpoint[]> {
+    const { options, messages, logger } = this.#deps;
+    const loaded: LoadedCheckpoint[] = [];
+    if (options.indexCheckpointBytes === 0 || messages.cursors.storedMessages === 0) return loaded;
+    try {
+      for (const epoch of (await this.#store.epochs()).filter(isWanted).sort((a, b) => b - a)) {
+        const stored = await this.#store.read(epoch);
+        if (stored !== undefined) loaded.push({ index: new IndexCheckpoint(stored), restored: new Map() });
+      }
+    } catch (error) {
+      logger.warn({ error: errorMessage(error) }, 'failed to read the index checkpoint; scanning the log instead');
+    }
+    return loaded;
+  }
+
+  /** Returns where a stored session with these cursors resumes. Pass the result to restoreSession(). */
+  resumePoint(
+    checkpoint: LoadedCheckpoint | undefined,
+    { clientId, record }: StoredSession,
+    cursors: readonly number[],
+  ): ResumePoint {
+    const unread = this.#usable(checkpoint)?.rangesOf('session', nameOf(clientId, record), cursors);
+    if (unread === undefined || cursors.length === 0) return { positions: cursors, unread: [], checkpoint: undefined };
+    if (unread.length === 0) return { positions: cursors, unread, checkpoint }; // no second array per session
+    const positions = [...cursors];
+    for (const { shard, to } of unread) positions[shard] = to;
+    return { positions, unread, checkpoint };
+  }
+
+  /** Adds the backlog of a restored session to the offline index. Its subscriptions must be active. */
+  restoreSession(session: Session, { positions, checkpoint }: ResumePoint): void {
+    const { index, offlineIndex } = this.#deps.messages;
+    if (session.durable === undefined) return;
+    this.#scanFrom(positions, checkpoint?.index);
+    if (checkpoint === undefined) return;
+    for (const [filter, subscribers] of indexedFilters(session, index)) {
+      const offsets = checkpoint.index.has('filter', filter) ? queuedOffsetsOf(subscribers) : undefined;
+      if (offsets === undefined || checkpoint.restored.get(offsets) === offlineIndex.drops) continue;
+      offlineIndex.restore(offsets, checkpoint.index.rangesOf('filter', filter) ?? []);
+      checkpoint.restored.set(offsets, offlineIndex.drops);
+    }
+  }
+
+  /** Adds the backlog of a share group that resumes at these cursors to the offline index. */
+  restoreGroup(backlog: ShareBacklog, cursors: readonly number[]): void {
+    for (const checkpoint of this.#forGroups) {
+      const ranges = this.#usable(checkpoint)?.rangesOf('group', backlog.consumer, cursors);
+      if (ranges === undefined) continue;
+      this.#deps.messages.offlineIndex.restore(backlog.places, ranges);
+      this.#scanFrom(cursors, checkpoint.index);
+      return;
+    }
+    this.#scanFrom(cursors, undefined);
+  }
+
+  /** Called when a reader has come from another broker, because this broker's checkpoint does not list it. */
+  onArrived(): void {
+    this.#staleRecords = this.#deps.messages.cursors.storedMessages;
+  }
+
+  /** A checkpoint applies only once this broker has dispatched up to its ends. */
+  #usable(checkpoint: LoadedCheckpoint | undefined): IndexCheckpoint | undefined {
+    const { endOf } = this.#deps.messages;
+    return checkpoint?.index.ends.every((end, shard) => end <= endOf(shard)) ? checkpoint.index : undefined;
+  }
+
+  /** Schedules the scan for a reader, over the part of the log that the checkpoint does not cover. */
+  #scanFrom(positions: readonly number[], checkpoint: IndexCheckpoint | undefined): void {
+    const { messages, cluster } = this.#deps;
+    const ranges = messages.dispatched
+      .ends()
+      .map((to, shard) => ({ shard, offset: Math.max(positions[shard] ?? to, checkpoint?.ends[shard] ?? 0), to }));
+    messages.offlineIndex.addUnscanned(ranges);
+    const records = ranges.reduce((sum, { offset, to }) => sum + to - offset, 0);
+    if (cluster.others.admitsPeers) this.onArrived();
+    else this.#staleRecords = Math.max(this.#staleRecords, records);
+  }
+
+  /** Starts a checkpoint in the background if one is due. */
+  writeIfDue(): void {
+    const { clock, messages } = this.#deps;
+    if (this.#writing !== undefined || clock.now() < this.#notBeforeMs) return;
+    if (messages.offlineIndex.isScanning || !this.#isDue()) return;
+    this.#writing = this.#write().finally(() => {
+      this.#writing = undefined;
+    });
+  }
+
+  /** Writes a last checkpoint if one is due. Never rejects. */
+  async close(): Promise<void> {
+    if (this.#writing === undefined && !this.#isDue()) return;
+    const done = new AbortController();
+    const last = async () => {
+      await this.#writing;
+      if (!done.signal.aborted && this.#isDue()) await this.#write();
+    };
+    await Promise.race([last(), pause(this.#deps.clock, CLOSE_MS, done.signal)]);
+    done.abort();
+  }
+
+  #isDue(): boolean {
+    const { options, messages } = this.#deps;
+    if (options.indexCheckpointBytes === 0) return false;
+    const { records, bytes } = messages.logSize();
+    const appended = records - this.#baseline.records;
+    const grown = appended === 0 ? 0 : appended * RECORD_OVERHEAD_BYTES + bytes - this.#baseline.bytes;
+    const toScan = grown + this.#staleRecords * UNSEEN_RECORD_BYTES;
+    return toScan >= Math.max(options.indexCheckpointBytes, this.#lastBytes * LOG_BYTES_PER_BYTE);
+  }
+
+  async #write(): Promise<void> {
+    const { clock, messages, cluster } = this.#deps;
+    const { offlineIndex, dispatched } = messages;
+    const size = messages.logSize();
+    const staleRecords = this.#staleRecords;
+    const { additions } = offlineIndex;
+    const ends = dispatched.ends().map((end, shard) => Math.min(end, offlineIndex.firstUnscanned(shard) ?? end));
+    const writer = new CheckpointWriter();
+    this.#staleRecords = 0;
+    try {
+      await inPortions(clock, this.#collect(writer, ends), () => {});
+      this.#notBeforeMs = clock.now() + writer.bytes * PAUSE_MS_PER_BYTE;
+      this.#lastBytes = writer.bytes;
+      // A session that was adopted meanwhile may need ranges that its filters did not have when they were collected.
+      if (offlineIndex.additions !== additions) return;
+      if (writer.bytes > BYTES_MAX) throw new RangeError(`the checkpoint exceeds ${BYTES_MAX} bytes`);
+      if (writer.bytes > 0) await this.#store.write(cluster.others.epoch, { ends, body: writer.finish() });
+      this.#baseline = size;
+    } catch (error) {
+      this.#staleRecords = Math.max(this.#staleRecords, staleRecords);
+      this.#failures.say({ error: errorMessage(error) }, 'failed to write the index checkpoint; retrying');
+    }
+  }
+
+  /**
+   * Adds one reader or filter per step. Readers may change between steps. A filter is added before the first session
+   * that relies on it, and a session that has been offline since before `ends` has prevented its ranges from being
+   * dropped.
+   */
+  *#collect(writer: CheckpointWriter, ends: readonly number[]): Generator<void> {
+    const { sessions, groups, messages } = this.#deps;
+    const added = new Set<string>();
+    for (const backlog of groups()) yield writer.add('group', backlog.consumer, backlog.pendingRanges());
+    for (const session of sessions()) {
+      const { durable, clientId } = session;
+      if (writer.bytes > BYTES_MAX) return;
+      if (durable === undefined || session.state !== 'open') continue;
+      const reliesOnIndex = ends.some((end, shard) => (durable.offlineSince(shard) ?? end) < end);
+      for (const [filter, subscribers] of reliesOnIndex ? indexedFilters(session, messages.index) : []) {
+        const ranges = subscribers.attachment === undefined ? undefined : queuedOffsetsOf(subscribers)?.byShard;
+        if (ranges === undefined || added.has(filter)) continue;
+        added.add(filter);
+        writer.add('filter', filter, ranges);
+      }
+      yield writer.add('session', nameOf(clientId, session), durable.unindexedRanges());
+    }
+  }
+}
+
+/** Identifies a session on one broker. A new session of the same client gets another name. */
+function nameOf(clientId: string, { holder, born }: Pick<SessionRecord, 'holder' | 'born'>): string {
+  return `${holder?.since ?? born}/${clientId}`;
+}
