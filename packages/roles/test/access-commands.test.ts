@@ -115,7 +115,7 @@ describe('acl', () => {
     expect(await type(['acl', 'remove', '10-open'])).toEqual(['rule set 10-open removed']);
     expect(await type(['acl', 'remove', '10-open'])).toEqual(['rule set "10-open" not found']);
     await expect(type(['acl', 'set', '30', 'allow everything'])).rejects.toMatchObject({ code: 'INVALID_OPTION' });
-    expect(await type(['acl', 'remove', '20-rest'])).toEqual(['20-rest is removed']);
+    expect(await type(['acl', 'remove', '20-rest'])).toEqual(['rule set 20-rest removed']);
   });
 });
 

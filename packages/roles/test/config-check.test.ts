@@ -48,7 +48,7 @@ it.each([
   ['storage.rules=["level a/#/b"]', /the storage rule "level a\/#\/b"/],
   ['mqtt.auth.password_file=/nowhere/users', /cannot read the password file \/nowhere\/users/],
   ['storage.postgres.url=postgres://u:p#ss@host/db', /storage.postgres.url: the url cannot be read.* %23 for #/],
-  ['mqtt.auth.http.url=ftp://a', /http.url must be an URL/],
+  ['mqtt.auth.http.url=ftp://a', /http.url must be an http or https URL/],
   ['mqtt.listeners.ws.bind=127.0.0.1:1883', /mqtt.listeners.tcp.bind and mqtt.listeners.ws.bind both bind/],
   ['journal.data_dirs=/nowhere/disk', /journal.data_dirs: \/nowhere\/disk does not exist/],
   ['data_path=/etc/hostname/data', /cannot use the data directory \/etc\/hostname\/data/],
