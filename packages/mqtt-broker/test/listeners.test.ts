@@ -219,7 +219,8 @@ describe('TLS', () => {
     const replaced = new Promise<void>((resolve) => {
       onReplaced = resolve;
     });
-    const info = (_fields: unknown, message: string) => message.startsWith('new TLS files') && onReplaced();
+    const info = (_fields: unknown, message: string) =>
+      message.startsWith('the TLS files were reloaded') && onReplaced();
     const logger = { ...nullLogger, info, child: () => logger };
     await using rig = await TestBroker.start({
       meta: createMemoryMeta(),

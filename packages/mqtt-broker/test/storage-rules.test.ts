@@ -65,7 +65,7 @@ describe('storage rules', () => {
     [['redis'], /it is "<storage> <topic filter>"/],
     [['re/dis a/#'], /a storage name must be/],
     [['redis a#'], /does not fill a level/],
-    [['redis $share/g/a'], /without \$share/],
+    [['redis $share/g/a'], /must not have \$share/],
   ])('%j are refused', (storageRules, why) => {
     expect(() => resolveEngineOptions({ storageRules })).toThrow(why);
   });

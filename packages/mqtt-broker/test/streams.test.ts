@@ -41,8 +41,8 @@ describe('A stream policy', () => {
     [['a keep=1w x'], /fill a level|cannot be read|keep/],
     [['a store=t/pe x'], /the name of a storage/],
     [['a'], /cannot be read/],
-    [['a $share/g/x'], /without \$share/],
-    [[{ name: 'a', topicFilter: 'x', retentionMs: -1 }], /whole number/],
+    [['a $share/g/x'], /must not have \$share/],
+    [[{ name: 'a', topicFilter: 'x', retentionMs: -1 }], /non-negative integer/],
   ])('%j is refused', (streams, why) => {
     expect(() => resolveEngineOptions({ streams })).toThrow(why);
   });

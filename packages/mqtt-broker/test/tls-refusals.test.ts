@@ -107,5 +107,5 @@ it.each(['tcp', 'tls', 'ws', 'wss'] as const)('A health check at a %s port leave
   faulty.write(`${HEADER}${HEADER}`);
   await at.nextLine();
   faulty.destroy();
-  expect(at.lines).toEqual([expect.stringMatching(kind === 'wss' || kind === 'tls' ? /without TLS/ : /PROXY/)]);
+  expect(at.lines).toEqual([expect.stringMatching(kind === 'wss' || kind === 'tls' ? /does not use TLS/ : /PROXY/)]);
 });

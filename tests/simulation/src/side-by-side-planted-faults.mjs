@@ -109,7 +109,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     seconds: 1,
     from: 3,
     file: `${MIGRATION}/session-fetcher.ts`,
-    changes: [['void announced.then(taken, taken);', 'void told, taken();']],
+    changes: [['void announced.then(taken, taken);', 'void announced, taken();']],
   },
   {
     name: 'given-before-settled',

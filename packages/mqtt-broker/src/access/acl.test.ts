@@ -124,7 +124,7 @@ describe('Acl', () => {
     expect(cause.of(client('a', 'bob'), asked)).toBe('no access rule allows it');
     const token = ['eyJh', 'eyJz', 'c2ln'].join('.');
     const forToken = new DenialCause(acl([`allow all user=${token} #`]));
-    expect(forToken.of({ ...client('a'), claimedName: token }, asked)).toMatch(/allows it to a token,/);
+    expect(forToken.of({ ...client('a'), claimedName: token }, asked)).toMatch(/allows it for a token,/);
   });
 
   it('says that a slash in a name is why a rule with a placeholder does not apply', () => {
@@ -140,7 +140,7 @@ describe('Acl', () => {
   it.each([
     ['deny all user=living room secret/#', /user="living room" for a name with a space, or user="living"/],
     ['deny all client=living room secret/#', /client="living room"/],
-    ['deny all user=living\\ room secret/#', /in quotes/],
+    ['deny all user=living\\ room secret/#', /must be quoted/],
     ['deny all user=living%20room secret/#', /user="living room"/],
     ['deny all user="living room secret/#', /quotes/],
     ['deny all username=ann secret/#', /user=NAME/],
@@ -152,7 +152,7 @@ describe('Acl', () => {
     ['deny all secret/*', /\+ matches one level/],
     ['deny publish $delayed/#', /the topic after \$delayed/],
     ['deny subscribe $replay/earliest/secret/#', /cannot be read/],
-    ['deny subscribe $queue/secret/#', /leave \$queue\/ out/],
+    ['deny subscribe $queue/secret/#', /omit \$queue\//],
     ['allow all devices/%c/#', /\$\{clientid\}/],
   ])('refuses what looks like a slip, and says how it is written: %s', (line, why) => {
     expect(() => parseAclRule(line)).toThrow(why);

@@ -19,5 +19,5 @@ it('Frames come out whole, wherever the stream was cut', () => {
 it('A frame that is too long for what is known of the other broker is refused by its first bytes', () => {
   const reader = new BrokerFrameReader();
   const head = encodeFrame(FrameType.hello, Buffer.alloc(HELLO_BYTES_MAX)).subarray(0, 5);
-  expect(() => [...reader.read(head)]).toThrow(/a frame of 1025 bytes/);
+  expect(() => [...reader.read(head)]).toThrow(/a peer frame of 1025 bytes/);
 });

@@ -494,7 +494,7 @@ describe('A greeting', () => {
     const [here, there] = await meet(depsOf(2, { secret: 'y' }), depsOf(1));
     expect([here, there]).toEqual([expect.stringContaining('grpc.secret'), expect.stringContaining('grpc.secret')]);
     const names = await meet(depsOf(2, { cluster: 'd' }), depsOf(1));
-    for (const text of names) expect(text).toContain('this broker belongs to the cluster c, not of d');
+    for (const text of names) expect(text).toContain('this broker belongs to the cluster c, not d');
     for (const text of await meet(depsOf(2), depsOf(1), 1, 3))
       expect(text).toContain('this is node 1, not node 3: its name or address points to the wrong machine');
     expect((await meet(depsOf(2), depsOf(1), 7))[0]).toContain(
@@ -518,7 +518,7 @@ describe('A greeting', () => {
     const answered = acceptHandshake(there, () => 0, depsOf(1));
     here.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
     here.write(Buffer.from([0, 1, 0, 0, 1]));
-    await expect(answered).rejects.toThrow('a frame of 65536 bytes exceeds the limit of 1024');
+    await expect(answered).rejects.toThrow('a peer frame of 65536 bytes exceeds the limit of 1024');
     const [, silent] = transportPair(setImmediate);
     const waiting = expect(acceptHandshake(silent, () => 0, depsOf(1))).rejects.toThrow('timed out');
     clock.advance(5_000);
