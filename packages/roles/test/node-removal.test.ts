@@ -3,9 +3,10 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { JOURNAL_KEYS, listJournalNodes } from '@robustmq/journal-engine/client';
 import { META_SERVICES, type MetaService, startMeta } from '@robustmq/meta-raft';
+import { LeaseRenewer, MetaError } from '@robustmq/meta-raft/client';
 import { Health, type LoadedConfig, loadConfig, startRpcServer } from '@robustmq/node-runtime';
 import type { NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
 import { removeNode } from '../src/cli/recovery/remove-node.js';
@@ -79,6 +80,12 @@ describe('stop --when-safe', () => {
     await expect(stop()).rejects.toThrow('another node is stopping');
     await meta.client.revokeLease((await meta.client.get('stopping-node'))?.lease ?? '');
     await expect(stop()).resolves.toBe('stopped');
+  });
+
+  it('keeps waiting when a request fails because the node that serves it is stopping', async () => {
+    await journal({ live: [1, 2, 3], shards: [[1, 2, 3]] });
+    jest.spyOn(LeaseRenewer.prototype, 'acquire').mockRejectedValueOnce(new MetaError('CLOSED', 'The node is closed.'));
+    await expect(stop()).rejects.toThrow('waiting: the metadata is unavailable');
   });
 
   it('takes no lock on a single node', async () => {

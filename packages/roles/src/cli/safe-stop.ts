@@ -2,9 +2,10 @@
 // restarts. A lock in the metadata lets only one node stop at a time.
 
 import { hostname } from 'node:os';
-import { LeaseRenewer, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import { LeaseRenewer, type MetaClient, MetaError, unchanged } from '@robustmq/meta-raft/client';
 import { type LoadedConfig, limitedSignal, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import { countReplicas, mostMissingFirst, type ReplicaCount } from '../node/replica-count.js';
 import { withRunningAddresses } from '../node/status-and-stop.js';
@@ -46,7 +47,13 @@ async function untilSafe(meta: MetaClient, lease: LeaseRenewer, print: (line: st
   let logged = '';
   for (;;) {
     const limit = limitedSignal({ afterMs: RESPONSE_MS_MAX, clock: systemClock });
-    const found = await findObstacle(meta, lease, limit.signal).finally(() => limit.end());
+    const found = await findObstacle(meta, lease, limit.signal)
+      .catch((error: unknown) => {
+        // Requests may fail while another node stops. Any other failure of the first one means a wrong address.
+        if (logged === '' && !(error instanceof MetaError && error.code === 'CLOSED')) throw error;
+        return `the metadata is unavailable (${errorMessage(error)})`;
+      })
+      .finally(() => limit.end());
     if (found === undefined) return;
     if (systemClock.now() >= deadlineMs)
       throw new RuntimeError(
