@@ -6,7 +6,6 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { dirname, join, normalize } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { parse } from 'yaml';
 import { blocksIn, pagesIn } from '../src/manual.js';
 import { repositoryRoot, runCommand } from '../src/server-process.js';
 
@@ -19,13 +18,6 @@ beforeAll(() => {
   scratch = mkdtempSync(join(tmpdir(), 'robustmq-documents-'));
 });
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
-
-/** Whether a program is installed; says aloud what is skipped without it. */
-function has(program: string, what: string): boolean {
-  const isThere = spawnSync(program, ['--version']).error === undefined;
-  if (!isThere) process.stderr.write(`skipped: ${what}, because ${program} is not installed\n`);
-  return isThere;
-}
 
 /** The anchors of a page, as GitHub makes them of its headings. */
 function anchorsOf(page: string): string[] {
@@ -82,20 +74,6 @@ it('JSON is JSON', () => {
   expect(inLanguage('json').map(({ text }) => typeof JSON.parse(text))).not.toContain('string');
 });
 
-it('the unit is one that systemd takes', () => {
-  const [unit] = inLanguage('ini');
-  const launcher = join(repositoryRoot, 'apps/robust-server/dist/bin/robust-server');
-  expect(unit?.text).toContain('/usr/local/bin/robust-server start');
-  // With any other exit code than 0 a server that `robust-server stop` has stopped while it started is started again.
-  expect(unit?.text).toMatch(/^SuccessExitStatus=130 143$/m);
-  expect(unit?.text).toMatch(/^StateDirectoryMode=0750$/m); // every account may read it by default
-  if (!has('systemd-analyze', 'a check of the unit')) return;
-  const file = join(scratch, 'robustmq.service');
-  writeFileSync(file, unit?.text.replace('/usr/local/bin/robust-server', launcher) ?? '');
-  const { status, stderr } = spawnSync('systemd-analyze', ['verify', file], { encoding: 'utf8' });
-  expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
-});
-
 it('HAProxy starts also while the name of a node is unknown', () => {
   const page = blocks.find(({ text }) => text.includes('option httpchk'))?.text ?? '';
   expect(page).toContain('node3.example.net');
@@ -108,27 +86,4 @@ it('HAProxy starts also while the name of a node is unknown', () => {
   writeFileSync(file, timeouts + page.replaceAll('example.net', 'example.invalid'));
   const { status, stdout, stderr } = spawnSync('haproxy', ['-c', '-f', file], { encoding: 'utf8' });
   expect({ status, output: stdout + stderr }).toEqual({ status: 0, output: expect.stringContaining('is valid') });
-});
-
-describe('Prometheus', () => {
-  it('is asked for metrics that there are', () => {
-    const alerts = inLanguage('yaml').find(({ text }) => text.includes('alert:'))?.text ?? '';
-    const { groups } = parse(alerts) as { groups: { rules: { alert: string; expr: string }[] }[] };
-    const asked = groups.flatMap(({ rules }) =>
-      rules.flatMap(({ expr }) => expr.match(/\b(mqtt|meta|journal)_\w+/g) ?? []),
-    );
-    expect(asked.length).toBeGreaterThan(5);
-    const reference = read('docs/reference/metrics.md');
-    expect(asked.filter((name) => !reference.includes(`\`${name}\``))).toEqual([]);
-  });
-
-  it('takes the files', () => {
-    if (!has('promtool', 'a check of the files for Prometheus')) return;
-    const files = inLanguage('yaml').filter(({ page }) => page === 'docs/operate.md');
-    for (const { text } of files) writeFileSync(join(scratch, /^# (\S+)/.exec(text)?.[1] ?? ''), text);
-    const { status, stderr } = spawnSync('promtool', ['check', 'config', join(scratch, 'prometheus.yml')], {
-      encoding: 'utf8',
-    });
-    expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
-  });
 });

@@ -1,0 +1,200 @@
+# promtool test rules robustmq-alerts.test.yml
+# Each alert is checked at one time when it is silent, and at one when it fires.
+rule_files: [robustmq-alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="robustmq",instance="a"}', values: 1x5 0x5 }
+    alert_rule_test:
+      - { alertname: RobustMQNodeDown, eval_time: 6m }
+      - alertname: RobustMQNodeDown
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { job: robustmq, instance: a, severity: warning }
+            exp_annotations:
+              summary: "a does not respond"
+              description: "Start the node, or replace it (docs/recovery.md#replace-one-node)."
+  - interval: 1m
+    input_series:
+      - { series: 'mqtt_connections{job="robustmq",instance="a"}', values: 5x5 stale }
+    alert_rule_test:
+      - { alertname: RobustMQNoBroker, eval_time: 5m }
+      - alertname: RobustMQNoBroker
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { job: robustmq, severity: critical }
+            exp_annotations:
+              summary: "No node serves MQTT clients"
+              description: "Run robust-server status on any node."
+  - interval: 1m
+    input_series:
+      - { series: 'health_problems{job="robustmq",instance="a"}', values: 0x5 1x5 }
+    alert_rule_test:
+      - { alertname: RobustMQNodeHasProblems, eval_time: 6m }
+      - alertname: RobustMQNodeHasProblems
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { job: robustmq, instance: a, severity: warning }
+            exp_annotations:
+              summary: "A health check of a is failing or degraded"
+              description: "Run robust-server status on that node."
+  - interval: 1m
+    input_series:
+      - { series: 'meta_raft_leader_known{job="robustmq",instance="a"}', values: 1x5 0x5 }
+    alert_rule_test:
+      - { alertname: RobustMQNoMetadataLeader, eval_time: 6m }
+      - alertname: RobustMQNoMetadataLeader
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { job: robustmq, instance: a, severity: critical }
+            exp_annotations:
+              summary: "a has no metadata leader"
+              description: "A majority of the nodes must be running and reachable on port 1228."
+  - interval: 1m
+    input_series:
+      - { series: 'journal_under_replicated_segments{job="robustmq",instance="a"}', values: 0x5 4x20 }
+    alert_rule_test:
+      - { alertname: RobustMQUnderReplicated, eval_time: 20m }
+      - alertname: RobustMQUnderReplicated
+        eval_time: 22m
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "4 segments are under-replicated"
+              description: "Another failure may lose messages. Start or replace the missing node (docs/recovery.md#replace-one-node)."
+  - interval: 1m
+    input_series:
+      - { series: 'journal_disk_state{job="robustmq",instance="a"}', values: 0x5 2x5 }
+    alert_rule_test:
+      - { alertname: RobustMQDiskUnusable, eval_time: 5m }
+      - alertname: RobustMQDiskUnusable
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { job: robustmq, instance: a, severity: critical }
+            exp_annotations:
+              summary: "A disk of a is full, stalled or failed"
+              description: "Free space or replace the disk (docs/disks.md)."
+  - interval: 1m
+    input_series:
+      - { series: 'journal_disk_free_bytes{job="robustmq",instance="a"}', values: 1000-1x90 }
+    alert_rule_test:
+      - { alertname: RobustMQDiskFillingUp, eval_time: 30m }
+      - alertname: RobustMQDiskFillingUp
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: { job: robustmq, instance: a, severity: warning }
+            exp_annotations:
+              summary: "A disk of a will be full within a day"
+              description: "Shorten the retention, or add space (docs/disks.md#retention)."
+  - interval: 1m
+    input_series:
+      - { series: 'journal_wal_sync_seconds_bucket{job="robustmq",instance="a",le="1"}', values: 0+60x20 }
+      - { series: 'journal_wal_sync_seconds_bucket{job="robustmq",instance="a",le="+Inf"}', values: 0+60x20 }
+    alert_rule_test:
+      - { alertname: RobustMQDiskSlow, eval_time: 5m }
+      - alertname: RobustMQDiskSlow
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { instance: a, severity: warning }
+            exp_annotations:
+              summary: "The p99 fsync latency of a is 990ms"
+              description: "Acknowledgements wait for fsync. Reduce other load on the disk, or use a faster one."
+  - interval: 1m
+    input_series:
+      - { series: 'mqtt_losses_unconfirmed{job="robustmq",instance="a"}', values: 0x5 1x5 }
+    alert_rule_test:
+      - { alertname: RobustMQMessagesLost, eval_time: 5m }
+      - alertname: RobustMQMessagesLost
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { job: robustmq, instance: a, severity: critical }
+            exp_annotations:
+              summary: "Stored messages were lost"
+              description: "Run robust-server losses list."
+  - interval: 1m
+    input_series:
+      - { series: 'mqtt_limits_reached_total{job="robustmq",instance="a",limit="retention"}', values: 0x19 1x30 }
+    alert_rule_test:
+      - { alertname: RobustMQUnreadMessagesDeleted, eval_time: 40m }
+      - alertname: RobustMQUnreadMessagesDeleted
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { job: robustmq, instance: a, limit: retention, severity: warning }
+            exp_annotations:
+              summary: "Retention deleted messages before a subscriber read them"
+              description: "The log names the subscriber. Raise the retention (docs/disks.md#retention)."
+  - interval: 1m
+    input_series:
+      - { series: 'mqtt_messages_dropped_total{job="robustmq",instance="a",reason="congested"}', values: 0+60x20 }
+    alert_rule_test:
+      - { alertname: RobustMQSlowConsumers, eval_time: 5m }
+      - alertname: RobustMQSlowConsumers
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "Messages for slow consumers are being dropped"
+              description: "Run robust-server events to find the clients."
+  - interval: 1m
+    input_series:
+      - { series: 'mqtt_sessions_online{job="robustmq",instance="a"}', values: 1000x10 500x10 }
+    alert_rule_test:
+      - { alertname: RobustMQClientsDisconnected, eval_time: 10m }
+      - alertname: RobustMQClientsDisconnected
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "Over 30% of the clients disconnected within ten minutes"
+              description: "Run robust-server events for the reasons."
+  - interval: 1m
+    input_series:
+      - { series: 'mqtt_connect_refused_total{job="robustmq",instance="a"}', values: 0+600x20 }
+      - { series: 'mqtt_connect_accepted_total{job="robustmq",instance="a"}', values: 0+60x20 }
+    alert_rule_test:
+      - { alertname: RobustMQConnectionsRefused, eval_time: 5m }
+      - alertname: RobustMQConnectionsRefused
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "10 connections per second are refused"
+              description: "Run robust-server events for the clients and the reasons."
+  - interval: 1m
+    input_series:
+      - { series: 'process_open_fds{job="robustmq",instance="a"}', values: 500x5 950x5 }
+      - { series: 'process_max_fds{job="robustmq",instance="a"}', values: 1000x11 }
+    alert_rule_test:
+      - { alertname: RobustMQFileDescriptorsLow, eval_time: 5m }
+      - alertname: RobustMQFileDescriptorsLow
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { job: robustmq, instance: a, severity: warning }
+            exp_annotations:
+              summary: "a uses over 90% of its file descriptors"
+              description: "Raise the open files limit (LimitNOFILE), and restart the node."
+  - interval: 1m
+    input_series:
+      - { series: 'bridge_behind_seconds{job="robustmq",instance="a",bridge="cloud"}', values: 0x5 600x10 }
+    alert_rule_test:
+      - { alertname: RobustMQBridgeLagging, eval_time: 8m }
+      - alertname: RobustMQBridgeLagging
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { bridge: cloud, severity: warning }
+            exp_annotations:
+              summary: "The bridge cloud lags by 10m 0s"
+              description: "Run robust-server bridges list."
+  - interval: 1m
+    input_series:
+      - { series: 'backup_last_success_timestamp_seconds{job="robustmq",instance="a"}', values: 60x3000 }
+    alert_rule_test:
+      - { alertname: RobustMQBackupTooOld, eval_time: 47h }
+      - alertname: RobustMQBackupTooOld
+        eval_time: 49h1m
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "The last successful backup is 2d 1h 0m 0s old"
+              description: "Run robust-server status, and read the log of the backup job."

@@ -1,0 +1,111 @@
+# Prometheus alerts for one RobustMQ cluster that is scraped as the job `robustmq`.
+groups:
+  - name: robustmq
+    rules:
+      - alert: RobustMQNodeDown
+        expr: up{job="robustmq"} == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not respond"
+          description: "Start the node, or replace it (docs/recovery.md#replace-one-node)."
+      - alert: RobustMQNoBroker
+        expr: absent(mqtt_connections{job="robustmq"})
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "No node serves MQTT clients"
+          description: "Run robust-server status on any node."
+      - alert: RobustMQNodeHasProblems
+        expr: health_problems{job="robustmq"} > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A health check of {{ $labels.instance }} is failing or degraded"
+          description: "Run robust-server status on that node."
+      - alert: RobustMQNoMetadataLeader
+        expr: meta_raft_leader_known{job="robustmq"} == 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no metadata leader"
+          description: "A majority of the nodes must be running and reachable on port 1228."
+      - alert: RobustMQUnderReplicated
+        expr: max(journal_under_replicated_segments{job="robustmq"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} segments are under-replicated"
+          description: "Another failure may lose messages. Start or replace the missing node (docs/recovery.md#replace-one-node)."
+      - alert: RobustMQDiskUnusable
+        expr: journal_disk_state{job="robustmq"} > 0 or meta_disk_short{job="robustmq"} > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "A disk of {{ $labels.instance }} is full, stalled or failed"
+          description: "Free space or replace the disk (docs/disks.md)."
+      - alert: RobustMQDiskFillingUp
+        expr: predict_linear(journal_disk_free_bytes{job="robustmq"}[6h], 86400) < 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "A disk of {{ $labels.instance }} will be full within a day"
+          description: "Shorten the retention, or add space (docs/disks.md#retention)."
+      - alert: RobustMQDiskSlow
+        expr: histogram_quantile(0.99, sum by (instance, le) (rate(journal_wal_sync_seconds_bucket{job="robustmq"}[5m]))) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The p99 fsync latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          description: "Acknowledgements wait for fsync. Reduce other load on the disk, or use a faster one."
+      - alert: RobustMQMessagesLost
+        expr: mqtt_losses_unconfirmed{job="robustmq"} > 0 or journal_data_loss_shards{job="robustmq"} > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Stored messages were lost"
+          description: "Run robust-server losses list."
+      - alert: RobustMQUnreadMessagesDeleted
+        expr: increase(mqtt_limits_reached_total{job="robustmq",limit="retention"}[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Retention deleted messages before a subscriber read them"
+          description: "The log names the subscriber. Raise the retention (docs/disks.md#retention)."
+      - alert: RobustMQSlowConsumers
+        expr: sum(rate(mqtt_messages_dropped_total{job="robustmq",reason=~"congested|queueFull"}[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Messages for slow consumers are being dropped"
+          description: "Run robust-server events to find the clients."
+      - alert: RobustMQClientsDisconnected
+        expr: sum(mqtt_sessions_online{job="robustmq"}) < 0.7 * sum(mqtt_sessions_online{job="robustmq"} offset 10m) and sum(mqtt_sessions_online{job="robustmq"} offset 10m) > 20
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Over 30% of the clients disconnected within ten minutes"
+          description: "Run robust-server events for the reasons."
+      - alert: RobustMQConnectionsRefused
+        expr: sum(rate(mqtt_connect_refused_total{job="robustmq"}[5m])) > 1 + 0.2 * sum(rate(mqtt_connect_accepted_total{job="robustmq"}[5m]))
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value | humanize }} connections per second are refused"
+          description: "Run robust-server events for the clients and the reasons."
+      - alert: RobustMQFileDescriptorsLow
+        expr: process_open_fds{job="robustmq"} / process_max_fds{job="robustmq"} > 0.9
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses over 90% of its file descriptors"
+          description: "Raise the open files limit (LimitNOFILE), and restart the node."
+      - alert: RobustMQBridgeLagging
+        expr: max by (bridge) (bridge_behind_seconds{job="robustmq"}) > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The bridge {{ $labels.bridge }} lags by {{ $value | humanizeDuration }}"
+          description: "Run robust-server bridges list."
+      - alert: RobustMQBackupTooOld
+        expr: time() - max(backup_last_success_timestamp_seconds{job="robustmq"} > 0) > 2 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "The last successful backup is {{ $value | humanizeDuration }} old"
+          description: "Run robust-server status, and read the log of the backup job."
