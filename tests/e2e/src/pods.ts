@@ -1,12 +1,12 @@
-// The StatefulSet of docs/kubernetes.md as processes of this machine. A pod has a name only while it runs, and another
+// The StatefulSet of the Helm chart as processes of this machine. A pod has a name only while it runs, and another
 // address each time.
 
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseAllDocuments } from 'yaml';
-import { blocksIn } from './manual.js';
-import { repositoryRoot, ServerProcess } from './server-process.js';
+import { repositoryRoot, runCommand, ServerProcess } from './server-process.js';
 
 interface Port {
   readonly name: string;
@@ -44,6 +44,8 @@ export interface Manifest {
   readonly clients: Manifest['service'];
   readonly budget: { readonly spec: { readonly maxUnavailable: number; readonly selector: Labels } };
   readonly settings: { readonly metadata: { readonly name: string }; readonly data: Readonly<Record<string, string>> };
+  readonly backup: Manifest['set']['spec']['template'] | undefined;
+  readonly backupClaim: object | undefined;
   readonly set: {
     readonly metadata: { readonly name: string };
     readonly spec: {
@@ -64,13 +66,29 @@ export interface Manifest {
   };
 }
 
-export function readManifest(): Manifest {
-  const block = blocksIn(repositoryRoot, 'docs/kubernetes.md').find(({ language }) => language === 'yaml');
-  const [service, clients, budget, settings, set] = parseAllDocuments(block?.text ?? '').map((one) => one.toJS());
-  return { service, clients, budget, settings, set };
+export const helm = (args: readonly string[], input = ''): string =>
+  execFileSync('helm', args, { cwd: repositoryRoot, encoding: 'utf8', input, stdio: 'pipe' });
+
+export const CHART = './packaging/helm/robustmq';
+
+/** Renders the chart with a values file, given as text. */
+export function renderChart(values = ''): Manifest {
+  const rendered = helm(['template', 'robustmq', CHART, '--values', '-'], values);
+  const objects = parseAllDocuments(rendered).map((one) => one.toJS());
+  const find = (kind: string, name = 'robustmq') =>
+    objects.find((one) => one?.kind === kind && one.metadata.name === name);
+  return {
+    service: find('Service', 'robustmq-nodes'),
+    clients: find('Service'),
+    budget: find('PodDisruptionBudget'),
+    settings: find('ConfigMap'),
+    set: find('StatefulSet'),
+    backup: find('CronJob', 'robustmq-backup')?.spec.jobTemplate.spec.template,
+    backupClaim: find('PersistentVolumeClaim', 'robustmq-backup'),
+  };
 }
 
-export const POD_SECRET = 'a long random text';
+const POD_SECRET = 'a long random text';
 
 /** Addresses of this machine that nobody else uses: on Linux all that begin with 127 are its own. */
 const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 100) % 250}.`;
@@ -116,17 +134,13 @@ export class Pods {
   /** `text`: its settings, where they are not those of the manifest. */
   async start(ordinal: number, text?: string): Promise<Pod> {
     const { set, service, settings } = this.#manifest;
-    const { args, env, volumeMounts } = set.spec.template.spec.containers[0];
+    const { args, volumeMounts } = set.spec.template.spec.containers[0];
     const name = `${set.metadata.name}-${ordinal}`;
     const address = LOOPBACK + ++this.#addresses;
-    const known = { POD_NAME: name, ROBUSTMQ_GRPC__SECRET: POD_SECRET };
-    const given = Object.fromEntries(env.map((one) => [one.name, one.value ?? known[one.name as keyof typeof known]]));
     const path = args.at(-1)?.replace('$(POD_NAME)', name) ?? '';
     const mounted = volumeMounts.find(({ mountPath }) => path.startsWith(`${mountPath}/`))?.mountPath ?? '';
     const file = join(this.#directory, `${name}.toml`);
     await writeFile(file, text ?? settings.data[path.slice(mounted.length + 1)] ?? '');
-    const names = join(this.#directory, 'names.json');
-    const program = `data:text/javascript,${encodeURIComponent(namesFrom(names, service.metadata.name))}`;
     // In a pod these are all addresses; here each pod has its own.
     const binds = {
       ...{ 'grpc.bind': 1228, 'mqtt.cluster.bind': 1229, 'http.bind': 8080 },
@@ -138,11 +152,32 @@ export class Pods {
       dataPath: join(this.#directory, name),
       args: ['--config', file],
       set: { ...set_, advertise_host: `${name}.${service.metadata.name}` },
-      env: { ...given, ...ofServices(this.#manifest.clients), NODE_OPTIONS: `--import=${program}` },
+      env: { ...this.#environment(), ...ofServices(this.#manifest.clients) },
     });
     const pod = { address, server };
     this.#running.set(ordinal, pod);
     return pod;
+  }
+
+  /** Runs a command as `kubectl exec` does. */
+  exec(ordinal: number, args: readonly string[]): ReturnType<typeof runCommand> {
+    const dataPath = join(this.#directory, `${this.#manifest.set.metadata.name}-${ordinal}`);
+    return runCommand(args, { env: { ROBUSTMQ_DATA_PATH: dataPath, ...this.#environment() } });
+  }
+
+  /** Runs the CronJob's pod, with its volumes in the test's directory. */
+  backUp(): ReturnType<typeof runCommand> {
+    const args = this.#manifest.backup?.spec.containers[0].args ?? [];
+    const local = args.map((arg) => arg.replace(/=(\/etc\/robustmq)?\//, `=${this.#directory}/`));
+    return runCommand(local, { env: { ROBUSTMQ_DATA_PATH: join(this.#directory, 'empty'), ...this.#environment() } });
+  }
+
+  #environment(): Record<string, string> {
+    const names = namesFrom(join(this.#directory, 'names.json'), this.#manifest.service.metadata.name);
+    return {
+      ROBUSTMQ_GRPC__SECRET: POD_SECRET,
+      NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(names)}`,
+    };
   }
 
   /** The pod is gone with its volume. */
@@ -172,7 +207,7 @@ export class Pods {
   }
 }
 
-/** What Kubernetes tells every container of a service, in variables that begin like those of our settings. */
+/** The variables that Kubernetes sets for a Service unless a pod opts out. They have the prefix of our settings. */
 function ofServices({ metadata: { name }, spec: { ports } }: Manifest['service']): Record<string, string> {
   const prefix = name.toUpperCase();
   const [first] = ports;

@@ -1,22 +1,21 @@
-// docs/kubernetes.md: the manifest says what the server needs, and its pods are a cluster although their names come and
-// go.
+// The Helm chart and docs/kubernetes.md: the rendered objects match the server, and their pods form a cluster although
+// their addresses change.
 
-import { execFile } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
-import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import mqtt from 'mqtt';
+import { parse as parseToml } from 'smol-toml';
 import { cleanUp, cleanups, connect, DASHBOARD } from '../src/clients.js';
-import { blocksIn } from '../src/manual.js';
-import { dockerfile, POD_SECRET, type Pod, Pods, readManifest } from '../src/pods.js';
+import { itWith } from '../src/it-with.js';
+import { blocksIn, commandsIn } from '../src/manual.js';
+import { CHART, dockerfile, helm, type Pod, Pods, renderChart } from '../src/pods.js';
 import { repositoryRoot, runCommand } from '../src/server-process.js';
 
-const manifest = readManifest();
-const { service, clients, budget, settings, set } = manifest;
-const { template, selector, volumeClaimTemplates } = set.spec;
-const [container] = template.spec.containers;
+const it = itWith('helm', 'the Helm chart');
+const PAGE = 'docs/kubernetes.md';
+const commandWith = (text: string) => commandsIn(repositoryRoot, PAGE).find((line) => line.includes(text)) ?? '';
 
 let directory = '';
 beforeEach(async () => {
@@ -27,7 +26,45 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-it('the objects of the manifest belong together, and have the ports and folders of the server', async () => {
+it("the chart passes helm lint, has the server's version, and is installed by the manual's command", async () => {
+  expect(helm(['lint', '--strict', CHART])).toContain('0 chart(s) failed');
+  const { version } = JSON.parse(await readFile(join(repositoryRoot, 'package.json'), 'utf8'));
+  const [, , ...args] = commandWith('helm install').split(' ');
+  expect(helm(['template', ...args])).toContain(`image: "REGISTRY/robustmq:${version}"`);
+});
+
+it('misspelled and contradictory values are rejected', () => {
+  expect(() => renderChart('backup: { enable: true }')).toThrow('enable');
+  expect(() => renderChart('backup: { s3: bucket }')).toThrow('s3');
+  expect(() => renderChart('nodeIds: [1]')).toThrow('founders lists more nodes than nodeIds');
+});
+
+it('the server accepts the rendered settings', async () => {
+  const example = blocksIn(repositoryRoot, PAGE).find(({ language }) => language === 'yaml')?.text;
+  const single = 'nodeIds: [1]\nfounders: [1]\nsettings: { meta: { disk_reserve_bytes: 100000000 } }';
+  for (const values of [example, single]) {
+    const file = join(directory, 'settings.toml');
+    await writeFile(file, renderChart(values).settings.data['robustmq-0.toml'] ?? '');
+    const env = { ROBUSTMQ_GRPC__SECRET: 'a long random text' };
+    const { code, stderr } = await runCommand(['config', 'check', '--config', file], { env, cwd: directory });
+    expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+  }
+});
+
+it('the backup pod gets a volume unless it writes to S3, and is not selected as a server', () => {
+  expect(renderChart().backup).toBeUndefined();
+  const { backup, backupClaim, clients } = renderChart('backup: { enabled: true }');
+  expect(backupClaim).toBeDefined();
+  expect(backup?.metadata.labels).not.toMatchObject(clients.spec.selector);
+  const toS3 = renderChart('backup: { enabled: true, s3: "s3://bucket/mq" }');
+  expect(toS3.backupClaim).toBeUndefined();
+  expect(toS3.backup?.spec.containers[0].args).toEqual(expect.arrayContaining(['--to=s3://bucket/mq', '--keep=7']));
+});
+
+it('the objects match each other, and the ports and directories of the server', async () => {
+  const { service, clients, budget, settings, set } = renderChart();
+  const { template, selector, volumeClaimTemplates } = set.spec;
+  const [container] = template.spec.containers;
   // Otherwise pod 1 would wait until pod 0 is ready, and pod 0 for the name of pod 1.
   expect(set.spec).toMatchObject({ podManagementPolicy: 'Parallel', serviceName: service.metadata.name });
   expect(service.spec).toMatchObject({ clusterIP: 'None', publishNotReadyAddresses: true });
@@ -41,11 +78,9 @@ it('the objects of the manifest belong together, and have the ports and folders 
     expect(chosen).toEqual(labels);
   expect(budget.spec.maxUnavailable).toBe(1);
 
-  const env = Object.fromEntries(
-    container.env.flatMap(({ name, value }) => (value === undefined ? [] : [[name, value]])),
-  );
-  const { stdout } = await runCommand(['config', 'print'], {
-    env: { ...env, ROBUSTMQ_GRPC__SECRET: 'a long random text' },
+  await writeFile(join(directory, 'settings.toml'), settings.data['robustmq-0.toml'] ?? '');
+  const { stdout } = await runCommand(['config', 'print', '--config', 'settings.toml'], {
+    env: { ROBUSTMQ_GRPC__SECRET: 'a long random text' },
     cwd: directory,
   });
   const listens = [...stdout.matchAll(/^(?:# )?bind = "(.*):(\d+)"/gm)].map(([, host, port]) => [Number(port), host]);
@@ -59,23 +94,23 @@ it('the objects of the manifest belong together, and have the ports and folders 
 
   const names = Array.from({ length: set.spec.replicas }, (_, pod) => `${set.metadata.name}-${pod}`);
   expect(Object.keys(settings.data)).toEqual(names.map((name) => `${name}.toml`));
-  for (const [pod, text] of Object.values(settings.data).entries()) {
-    expect(text).toContain(`node_id = ${pod + 1}\n`);
-    for (const [peer, name] of names.entries())
-      expect(text).toContain(`${peer + 1} = "${name}.${service.metadata.name}:1228"`);
-  }
+  const peers = Object.fromEntries(names.map((name, pod) => [pod + 1, `${name}.${service.metadata.name}:1228`]));
+  for (const [pod, text] of Object.values(settings.data).entries())
+    expect(parseToml(text)).toMatchObject({ node_id: pod + 1, meta: { peers } });
 
   const [data] = volumeClaimTemplates;
   const mount = container.volumeMounts.find(({ name }) => name === data?.metadata.name);
   expect(dockerfile()).toContain(`ROBUSTMQ_DATA_PATH=${mount?.mountPath}\n`);
-  // The user `node` of the image, to whom the volume has to belong.
-  expect(template.spec.securityContext).toEqual({ runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 });
+  // The image's user must own the volume.
+  expect(template.spec.securityContext).toMatchObject({ runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 });
   expect(template.spec.terminationGracePeriodSeconds).toBeGreaterThan(20); // shutdown.deadline_ms
 });
 
-(process.platform === 'linux' ? it : it.skip)(
-  'pods found a cluster, and it survives that one gets another address, that all are gone at once, and that a volume is lost',
+(process.platform === 'linux' ? it : test.skip)(
+  'the pods form a cluster that survives a new address, a crash of all pods and a lost volume, and can be backed up',
   async () => {
+    const manifest = renderChart('backup: { enabled: true }');
+    const [container] = manifest.set.spec.template.spec.containers;
     await using pods = new Pods(manifest, directory);
     const probe = async ({ address }: Pod, { httpGet: { path, port } }: typeof container.livenessProbe) => {
       const number = container.ports.find(({ name }) => name === port)?.containerPort;
@@ -120,12 +155,12 @@ it('the objects of the manifest belong together, and have the ports and folders 
     expect(got).toEqual(['at another address', 'after all were gone']);
 
     await pods.lose(1);
-    const at = ['--user', `any:${POD_SECRET}`, `--endpoints=${back[1].address}:1228`];
-    const env = { ...process.env, ETCDCTL_API: '3' };
-    await promisify(execFile)('etcdctl', [...at, 'member', 'remove', '2'], { env });
-    const joins = blocksIn(repositoryRoot, 'docs/kubernetes.md').find(({ language }) => language === 'toml');
-    const next = await pods.start(1, joins?.text);
+    const removal = pods.exec(0, commandWith('brokers remove').split('robust-server ')[1]?.split(' ') ?? []);
+    const replaced = renderChart(`nodeIds: [${/nodeIds=\{(.*)\}/.exec(commandWith('helm upgrade'))?.[1]}]`);
+    expect(replaced.set).toEqual(manifest.set); // the other pods are not restarted
+    const next = await pods.start(1, replaced.settings.data['robustmq-1.toml']);
     await next.server.waitFor(({ msg }) => msg === 'this node is a voting member now');
+    expect(await removal).toMatchObject({ code: 0 });
   },
   600_000,
 );

@@ -1,0 +1,63 @@
+{{- define "robustmq.name" -}}
+{{- if contains "robustmq" .Release.Name }}{{ .Release.Name | trunc 40 | trimSuffix "-" }}{{ else }}{{ printf "%s-robustmq" (.Release.Name | trunc 31 | trimSuffix "-") }}{{ end }}
+{{- end }}
+
+{{- define "robustmq.labels" -}}
+app.kubernetes.io/name: robustmq
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* Excludes backup pods, which must not receive clients or count towards the disruption budget. */}}
+{{- define "robustmq.selector" -}}
+{{ include "robustmq.labels" . }}
+app.kubernetes.io/component: server
+{{- end }}
+
+{{/* The fields that server and backup pods share. */}}
+{{- define "robustmq.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false # their variables would start with ROBUSTMQ_, like settings
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch # avoids scanning a large volume at each start
+  seccompProfile: { type: RuntimeDefault }
+imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
+{{- end }}
+
+{{- define "robustmq.container" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+{{- end }}
+
+{{- define "robustmq.env" -}}
+- name: ROBUSTMQ_GRPC__SECRET
+  valueFrom: { secretKeyRef: { name: {{ .Values.existingSecret | default (include "robustmq.name" .) }}, key: secret } }
+{{- range .Values.env }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{- define "robustmq.volumeMounts" -}}
+- { name: settings, mountPath: /etc/robustmq }
+- { name: tmp, mountPath: /tmp }
+{{- range .Values.volumeMounts }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{- define "robustmq.volumes" -}}
+- { name: settings, configMap: { name: {{ include "robustmq.name" . }} } }
+- { name: tmp, emptyDir: {} }
+{{- range .Values.volumes }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,56 @@
+{{- $name := include "robustmq.name" . }}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-nodes # gives each pod a stable host name
+  labels: {{- include "robustmq.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true # pods must find each other before they are ready
+  selector: {{- include "robustmq.selector" . | nindent 4 }}
+  ports:
+    - { name: grpc, port: 1228 }
+    - { name: brokers, port: 1229 }
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {{- include "robustmq.labels" . | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .Values.service.type }}
+  selector: {{- include "robustmq.selector" . | nindent 4 }}
+  ports:
+    {{- range $listener, $port := .Values.service.ports }}
+    - { name: {{ $listener }}, port: {{ int $port }} }
+    {{- end }}
+{{- if gt (len .Values.nodeIds) 1 }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+  labels: {{- include "robustmq.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "robustmq.selector" . | nindent 6 }}
+{{- end }}
+{{- if .Values.podMonitor }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ $name }}
+  labels: {{- include "robustmq.labels" . | nindent 4 }}
+spec:
+  selector:
+    matchLabels: {{- include "robustmq.selector" . | nindent 6 }}
+  podMetricsEndpoints:
+    - port: http
+      relabelings:
+        - { targetLabel: job, replacement: robustmq } # the alerts and the dashboard select this job
+{{- end }}

@@ -1,0 +1,67 @@
+{{- $name := include "robustmq.name" . }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- include "robustmq.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ $name }}-nodes
+  replicas: {{ len .Values.nodeIds }}
+  podManagementPolicy: Parallel # no pod is ready without a quorum
+  minReadySeconds: 30 # lets replicas catch up during an upgrade
+  selector:
+    matchLabels: {{- include "robustmq.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "robustmq.selector" . | nindent 8 }}
+      annotations:
+        # Excludes nodeIds: replacing a lost node must not restart the two that are left.
+        checksum/settings: {{ toJson .Values.settings | sha256sum | quote }}
+    spec:
+      {{- include "robustmq.pod" . | nindent 6 }}
+      terminationGracePeriodSeconds: 30
+      {{- if .Values.spread }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "robustmq.selector" . | nindent 18 }}
+      {{- end }}
+      containers:
+        - name: robustmq
+          {{- include "robustmq.container" . | nindent 10 }}
+          args: [start, --config, /etc/robustmq/$(POD_NAME).toml]
+          env:
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            {{- include "robustmq.env" . | nindent 12 }}
+          ports:
+            {{- range $listener, $port := .Values.service.ports }}
+            - { name: {{ $listener }}, containerPort: {{ int $port }} }
+            {{- end }}
+            - { name: http, containerPort: 8080 }
+          readinessProbe: # whether the pod accepts clients
+            httpGet: { path: /health/ready, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          livenessProbe: # whether a restart would help
+            httpGet: { path: /health/live, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            {{- include "robustmq.volumeMounts" . | nindent 12 }}
+      volumes: {{- include "robustmq.volumes" . | nindent 8 }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: { storage: {{ quote .Values.storage.size }} }

@@ -1,0 +1,65 @@
+# The node id of each pod, starting with pod 0. An id is permanently tied to its volume: if pod 1 loses its volume,
+# replace its id with one that was never used, as in [1, 4, 3].
+nodeIds: [1, 2, 3]
+# The nodes that bootstrap the cluster; all others join it. Never change this after the installation.
+# For a single node, set both lists to [1].
+founders: [1, 2, 3]
+
+image:
+  repository: robustmq # the name under which you pushed the image
+  tag: "" # default: the chart's appVersion
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# A Secret whose key `secret` holds grpc.secret. If this is empty, the chart generates one. Tools that only render the
+# templates, such as Argo CD, would generate a new one each time, and must set this.
+existingSecret: ""
+
+# The content of robust-server.toml, as YAML. A change restarts the pods one at a time.
+settings:
+  http:
+    open: [health, metrics]
+
+# Added to the server and backup pods, for example for passwords and certificates.
+env: []
+volumes: []
+volumeMounts: []
+
+storage:
+  size: 20Gi
+  className: "" # default: the cluster's default class
+
+service:
+  type: ClusterIP # LoadBalancer exposes it externally
+  annotations: {}
+  # Add the port of each listener that `settings` enables, such as `tls: 8883`.
+  ports:
+    mqtt: 1883
+    ws: 8083
+
+resources:
+  requests: { cpu: 500m, memory: 1Gi }
+  limits: { memory: 2Gi }
+
+# Requires a separate machine for each pod. Disable it only for trials.
+spread: true
+nodeSelector: {}
+tolerations: []
+
+# Creates a PodMonitor for the Prometheus Operator.
+podMonitor: false
+
+backup:
+  enabled: false
+  schedule: "0 3 * * *"
+  keep: 7
+  # s3://BUCKET/PREFIX, with `settings.backup.s3`. If this is empty, backups go to a volume.
+  s3: ""
+  volume:
+    existingClaim: "" # default: the chart creates a claim, which `helm uninstall` does not delete
+    size: 40Gi
+    className: ""
+  # Added to the backup pod only, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY from a Secret.
+  env: []
+  resources:
+    requests: { cpu: 100m, memory: 256Mi }
