@@ -1,30 +1,48 @@
 # syntax=docker/dockerfile:1
-# Two stages: build the release archive as `pnpm package` does, then unpack it on a bare Node image.
+# Builds the Debian package, and installs it on a minimal Debian.
 #
 #   docker build -f docker/Dockerfile -t robustmq .
+#
+# With `--build-context package=dist`, it installs the package that `npm run release` has built instead.
 
-FROM node:22-bookworm-slim AS build
+FROM node:24-bookworm-slim AS node
+
+FROM node AS build
 WORKDIR /src
 COPY . .
-RUN npx --yes pnpm@10.34.7 install --frozen-lockfile \
- && npx pnpm run package \
- && mkdir /opt/robustmq \
- && tar -xzf dist/robustmq-*.tar.gz --strip-components=1 -C /opt/robustmq
+RUN npm run package -- --deb --compression none
 
-FROM node:22-bookworm-slim
+FROM scratch AS package
+COPY --from=build /src/dist/*.deb /
+
+FROM debian:12-slim
 LABEL org.opencontainers.image.title="RobustMQ" \
       org.opencontainers.image.licenses="Apache-2.0"
-COPY --from=build /opt/robustmq /opt/robustmq
-RUN ln -s /opt/robustmq/bin/* /usr/local/bin/ \
- && mkdir /data && chown node:node /data
-USER node
+# Volumes belong to uid 1000, so the user is created before the package would choose another id.
+# `node` is an alias for it, which derived images use.
+RUN groupadd --gid 1000 robustmq \
+ && groupadd --gid 1000 --non-unique node \
+ && useradd --uid 1000 --gid 1000 --home-dir /home/node --create-home robustmq \
+ && useradd --uid 1000 --gid 1000 --home-dir /home/node --non-unique node \
+ && install --directory --owner=1000 --group=1000 /data
+RUN --mount=type=bind,from=package,target=/package \
+    dpkg --install /package/robustmq_*_"$(dpkg --print-architecture)".deb \
+ && rm /etc/robustmq/robust-server.toml
+# Derived images add libraries with `npm install --prefix /opt`. These take precedence over the package's own.
+COPY --from=node /usr/local/lib/node_modules/npm /usr/local/lib/node_modules/npm
+RUN ln -s /usr/lib/robustmq/bin/* /usr/lib/robustmq/lib/node /usr/local/bin/ \
+ && ln -s ../lib/node_modules/npm/bin/npm-cli.js /usr/local/bin/npm \
+ && ln -s ../lib/node_modules/npm/bin/npx-cli.js /usr/local/bin/npx \
+ && ln -s /usr/lib/robustmq /opt/robustmq \
+ && ln -s /opt/node_modules /usr/lib/robustmq/lib/node_modules
+USER 1000:1000
 WORKDIR /data
 VOLUME /data
 ENV ROBUSTMQ_DATA_PATH=/data
-# MQTT and MQTT over WebSocket; health and metrics once http.bind is 0.0.0.0:8080, the cluster once grpc.bind is 0.0.0.0:1228
+# MQTT, and MQTT over WebSocket. HTTP and gRPC are reachable once http.bind and grpc.bind are set to 0.0.0.0.
 EXPOSE 1883 8083 8080 1228
-# Also a node that stands by for the broker is healthy. Each check starts a program: it runs every 5 s until the
-# first one succeeds, and then every 30 s. Swarm ends what is unhealthy: a node that reads a large log is not, for so long.
+# `status` finds the server at any http.bind, and also succeeds on a standby. The start period is long because Swarm
+# kills an unhealthy container, and recovering a large log takes time.
 HEALTHCHECK --interval=30s --timeout=10s --start-period=30m CMD ["robust-server", "status"]
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["robust-server"]

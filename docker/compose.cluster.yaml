@@ -1,5 +1,5 @@
-# Three nodes that keep everything three times, and all serve clients: connect to any of them, at 127.0.0.1:1883, 1893 or 1903.
-# The loss of one costs its clients a new connection.
+# Three nodes with a replication factor of 3. Connect to any of them, at 127.0.0.1:1883, 1893 or 1903.
+# If a node fails, its clients reconnect to another.
 #
 #   echo "ROBUSTMQ_SECRET=$(openssl rand -hex 32)" > docker/.env
 #   docker compose -f docker/compose.cluster.yaml up
@@ -17,11 +17,11 @@ x-node: &node
 x-environment: &environment
   ROBUSTMQ_CLUSTER_NAME: robustmq
   ROBUSTMQ_GRPC__BIND: 0.0.0.0:1228
-  ROBUSTMQ_GRPC__SECRET: ${ROBUSTMQ_SECRET:?set it to a long random text, the same for every node}
+  ROBUSTMQ_GRPC__SECRET: ${ROBUSTMQ_SECRET:?set it to a long random string}
   ROBUSTMQ_META__PEERS__1: node1:1228
   ROBUSTMQ_META__PEERS__2: node2:1228
   ROBUSTMQ_META__PEERS__3: node3:1228
-  # To the container every client comes from another machine; who can reach the published ports is decided below.
+  # In a container, every client is remote. The ports below are published on localhost only.
   ROBUSTMQ_MQTT__AUTH__ANONYMOUS: everywhere
 
 services:

@@ -9,7 +9,7 @@ services:
       dockerfile: docker/Dockerfile
     image: robustmq
     environment:
-      # To the container every client comes from another machine; who can reach the published ports is decided below.
+      # In a container, every client is remote. The ports below are published on localhost only.
       ROBUSTMQ_MQTT__AUTH__ANONYMOUS: everywhere
     ports:
       - "127.0.0.1:1883:1883"
@@ -17,7 +17,7 @@ services:
     volumes:
       - data:/data
     restart: unless-stopped
-    # Longer than shutdown.deadline_ms, so that an orderly stop is never cut short.
+    # Longer than shutdown.deadline_ms, so that a graceful shutdown can finish.
     stop_grace_period: 30s
     ulimits:
       nofile: 120000

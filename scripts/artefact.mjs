@@ -1,5 +1,4 @@
-// What people install, whichever way it comes to them: the commands in bin/, what they run in lib/, and what they read
-// beside it.
+// The files that all packages have in common: the commands in bin/, their bundles in lib/, and the documentation.
 import { spawnSync } from 'node:child_process';
 import {
   chmodSync,
@@ -15,6 +14,7 @@ import {
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { PACKAGES, writeLibraries } from './libraries.mjs';
+import { packagesIn, writeThirdParty } from './third-party.mjs';
 
 export const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const SERVER = join(root, 'apps/robust-server');
@@ -23,13 +23,14 @@ const PROGRAMS = ['robust-server', 'meta-only', 'broker-only', 'robust-bench'].m
   folder: join(root, 'apps', name),
   name,
 }));
-/** Where package.json says that the artefact lies when this repository itself is installed. */
-const PLACE = './dist/package/';
+/** The artefact's path in package.json, for an installation from this repository. */
+const PREFIX = './dist/package/';
 
 export const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 
 /**
- * Writes everything into a folder. `platform`: whose native part it has, such as `linux-x64`; those of all by default.
+ * Writes the artefact, and returns the npm packages in its bundles. `platform`, such as `linux-x64`, selects the native
+ * addon; the default is all of them.
  */
 export async function writeArtefact(folder, { platform } = {}) {
   for (const { folder: app, name } of PROGRAMS)
@@ -45,10 +46,14 @@ export async function writeArtefact(folder, { platform } = {}) {
   copyFileSync(join(SERVER, 'dist/listener-process.mjs'), join(folder, 'lib/listener-process.mjs'));
   for (const file of nativesOf(platform))
     copyFileSync(join(SERVER, 'dist/native', file), join(folder, 'lib/native', file));
-  await writeLibraries(root, join(folder, 'lib'));
+  const libraryInputs = await writeLibraries(root, join(folder, 'lib'));
   for (const part of [
     'config',
     'docs',
+    'packaging/debian/robust-server.toml',
+    'packaging/debian/robustmq.service',
+    'packaging/helm',
+    'packaging/monitoring',
     'benches/RESULTS.md',
     'LICENSE',
     'README.md',
@@ -57,14 +62,18 @@ export async function writeArtefact(folder, { platform } = {}) {
     'CONTRIBUTING.md',
   ])
     cpSync(join(root, part), join(folder, part), { recursive: true });
-  unlinkWhatIsMissing(folder);
-  const notices = PROGRAMS.map(({ folder: app }) => readFileSync(join(app, 'dist/THIRD-PARTY-NOTICES.txt'), 'utf8'));
-  writeFileSync(join(folder, 'THIRD-PARTY-NOTICES.txt'), mergedNotices(notices));
+  removeBrokenLinks(folder);
+  const inPrograms = PROGRAMS.flatMap(({ folder: app }) =>
+    JSON.parse(readFileSync(join(app, 'dist/third-party.json'), 'utf8')),
+  );
+  const packages = [...inPrograms, ...packagesIn(libraryInputs)];
+  writeThirdParty(folder, manifest, packages);
   writeFileSync(join(folder, 'package.json'), `${JSON.stringify(publishedManifest(), undefined, 2)}\n`);
+  return packages;
 }
 
-/** Pages for contributors link to sources, which are not in the artefact: there the words stay, and the link goes. */
-function unlinkWhatIsMissing(folder) {
+/** Replaces links to files outside the artefact, such as sources, with their text. */
+function removeBrokenLinks(folder) {
   for (const page of readdirSync(folder, { recursive: true }).filter((file) => file.endsWith('.md'))) {
     const text = readFileSync(join(folder, page), 'utf8');
     const isThere = (target) =>
@@ -82,12 +91,12 @@ export function nativesOf(platform) {
   return files.filter((file) => !platform || file.replace(/^classic-level-|(-musl)?\.node$/g, '') === platform);
 }
 
-/** That of this repository, as far as it concerns who installs it, with the paths of the artefact. */
+/** The fields of the root package.json that users need, with the paths of the artefact. */
 function publishedManifest() {
   const { name, version, description, keywords, license, type, engines, bin, exports } = manifest;
   const scripts = { start: 'exec bin/robust-server start' }; // README says `npm start`
-  const told = { name, version, description, keywords, license, type, engines, bin, exports, scripts };
-  return JSON.parse(JSON.stringify(told).replaceAll(PLACE, './').replaceAll(PLACE.slice(2), ''));
+  const published = { name, version, description, keywords, license, type, engines, bin, exports, scripts };
+  return JSON.parse(JSON.stringify(published).replaceAll(PREFIX, './').replaceAll(PREFIX.slice(2), ''));
 }
 
 /** Builds the commands and the libraries that have changed. */
@@ -100,10 +109,4 @@ export function run(command, args, cwd = root) {
   const env = { ...process.env, PATH: `${join(root, 'node_modules/.bin')}:${process.env.PATH}` };
   const { status } = spawnSync(command, args, { cwd, env, stdio: ['ignore', 'inherit', 'inherit'] });
   if (status !== 0) process.exit(status ?? 1);
-}
-
-/** Each package once, whichever bundles hold it. */
-function mergedNotices(texts) {
-  const rule = `\n${'-'.repeat(78)}\n\n`;
-  return [...new Set(texts.flatMap((text) => text.split(rule)))].sort().join(rule);
 }

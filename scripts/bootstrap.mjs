@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// What `npm start`, `npm test`, `npm run test:all`, `npm run package` and bin/robust-server run: on a machine with only Node, npm and git,
-// install the pinned pnpm and the locked dependencies, build, and go. Uses nothing but Node itself.
+// The entry point of `npm start`, `npm test`, `npm run test:all|package|release` and bin/robust-server. It installs the
+// pinned pnpm and the locked dependencies, builds, and runs the task. It imports only Node's own modules.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -23,8 +23,9 @@ if (task === 'start') {
   installAll();
   if (task === 'test') test(['short'], rest);
   else if (task === 'test-all') test(['short', 'long'], rest);
-  else if (task === 'package') run(process.execPath, [join(root, 'scripts/package.mjs'), ...rest], process.cwd());
-  else fail(64, `usage: bootstrap.mjs start|build|test|test-all|package, not "${task ?? ''}"`);
+  else if (task === 'package' || task === 'release')
+    run(process.execPath, [join(root, `scripts/${task}.mjs`), ...rest], process.cwd());
+  else fail(64, `usage: bootstrap.mjs start|build|test|test-all|package|release, not "${task ?? ''}"`);
 }
 
 function requireNode() {
@@ -46,7 +47,7 @@ function installAll() {
   if (!isInstalled()) install([]);
 }
 
-/** What the server consists of is a sixth of what its developers need. */
+/** The server needs only a sixth of the development dependencies. */
 function installForStart() {
   if (isInstalled() || read(START_LOCK) === read('pnpm-lock.yaml')) return;
   install(['--prod', '--filter=@robustmq/robust-server...']);
@@ -78,7 +79,7 @@ function runServer(args) {
   server.on('exit', (code, signal) => process.exit(code ?? (signal === 'SIGINT' ? 130 : 143)));
 }
 
-/** Folders count as well: their date says that a file was added or removed. */
+/** Directories count too: their mtime changes when a file is added or removed. */
 function isOlderThanSources(built) {
   if (!existsSync(built)) return true;
   const builtMs = statSync(built).mtimeMs;

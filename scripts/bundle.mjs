@@ -1,24 +1,16 @@
 #!/usr/bin/env node
-// Bundles the app in the current folder into dist/<app>.mjs: one file, straight from the sources of all packages,
-// with the native part of `level` beside it in dist/native/ and a launcher in dist/bin/. Servers have the pages of
-// apps/dashboard inside.
-import {
-  chmodSync,
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+// Bundles the app in the current directory from the sources of all packages into dist/<app>.mjs. Also writes the native
+// addon of `level` to dist/native/, a launcher to dist/bin/, and the list of bundled npm packages to
+// dist/third-party.json. Servers include the pages of apps/dashboard.
+import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { BUNDLED, lettersOfOneColumn, nativeIn } from './bundling.mjs';
 import { directImports } from './direct-imports.mjs';
+import { packagesIn } from './third-party.mjs';
 
-/** That of the server is there even if only what `npm start` needs was installed. */
+/** The server's esbuild exists even after the partial installation of `npm start`. */
 const { build } = createRequire(new URL('../apps/robust-server/package.json', import.meta.url))('esbuild');
 const app = basename(process.cwd());
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -56,31 +48,32 @@ const { metafile } = await build({
   metafile: true,
   plugins: [nativeIn('native'), bridgesBeside, lettersOfOneColumn, directImports(join(root, 'packages'))],
 });
+const inputs = [...Object.keys(metafile.inputs), ...sources];
 if (isServer) {
   assertCommandsAreLight(metafile.inputs);
-  const entryPoints = [join(root, 'packages/bridges/src/index.ts')];
-  await build({ ...BUNDLED, entryPoints, outfile: `dist/${BRIDGES}` });
-  assertNarrow(`dist/${BRIDGES}`);
+  await buildBeside('packages/bridges/src/index.ts', `dist/${BRIDGES}`);
 }
 
 assertNarrow(`dist/${app}.mjs`);
 
-// Servers with a broker start it beside themselves (mqtt.processes).
-const listenerProcess = 'dist/listener-process.mjs';
-if (['robust-server', 'broker-only'].includes(app)) {
-  const entry = join(root, 'packages/mqtt-broker/src/processes/main.ts');
-  await build({ ...BUNDLED, entryPoints: [entry], outfile: listenerProcess });
-  assertNarrow(listenerProcess);
-}
+// Servers with a broker spawn this program for mqtt.processes.
+if (['robust-server', 'broker-only'].includes(app))
+  await buildBeside('packages/mqtt-broker/src/processes/main.ts', 'dist/listener-process.mjs');
 
 const usesLevel = Object.keys(metafile.inputs).some((input) => input.includes('classic-level'));
 if (usesLevel) copyNatives();
 writeLauncher();
-writeNotices();
+writeFileSync('dist/third-party.json', JSON.stringify(packagesIn(inputs)));
+
+async function buildBeside(entry, outfile) {
+  const built = await build({ ...BUNDLED, entryPoints: [join(root, entry)], outfile, metafile: true });
+  inputs.push(...Object.keys(built.metafile.inputs));
+  assertNarrow(outfile);
+}
 
 /**
- * `status` is to answer at once: every command evaluates main.ts and what that file imports, and import() has the rest.
- * The server is recognized by its gRPC.
+ * Commands such as `status` must start quickly, so main.ts may reach the server only through import(). A static import
+ * of gRPC shows a violation.
  */
 function assertCommandsAreLight(inputs) {
   const importers = new Map([['src/main.ts', undefined]]);
@@ -89,11 +82,10 @@ function assertCommandsAreLight(inputs) {
       if (kind !== 'dynamic-import' && !importers.has(path)) importers.set(path, file);
   const way = [[...importers.keys()].find((file) => file.includes('/@grpc/grpc-js/'))];
   while (importers.has(way.at(-1))) way.push(importers.get(way.at(-1)));
-  if (way.length > 1)
-    throw new Error(`each command would load gRPC, which import() can have wait: ${way.slice(0, -1).join(' <- ')}`);
+  if (way.length > 1) throw new Error(`every command would load gRPC; use import(): ${way.slice(0, -1).join(' <- ')}`);
 }
 
-/** V8 keeps the text of the program, and takes two bytes for each character as soon as one needs them. */
+/** V8 retains the source text, at two bytes per character if any character needs two. */
 function assertNarrow(bundle) {
   const wide = /.{0,40}[^\0-\x7f].{0,40}/.exec(readFileSync(bundle, 'utf8'));
   if (wide) throw new Error(`${bundle} has a character outside ASCII: ${wide[0]}`);
@@ -115,22 +107,4 @@ function writeLauncher() {
   const launcher = readFileSync(join(root, 'scripts/launcher.sh'), 'utf8').replaceAll('@APP@', app);
   writeFileSync(`dist/bin/${app}`, launcher);
   chmodSync(`dist/bin/${app}`, 0o755);
-}
-
-/** The licence text of every package that is inside the bundle: their licences ask for it. */
-function writeNotices() {
-  const folders = new Set();
-  for (const input of [...Object.keys(metafile.inputs), ...sources]) {
-    const match = /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(input);
-    if (match?.[1]) folders.add(match[1]);
-  }
-  const notices = [...folders].map(noticeOf).sort();
-  writeFileSync('dist/THIRD-PARTY-NOTICES.txt', notices.join(`\n${'-'.repeat(78)}\n\n`));
-}
-
-function noticeOf(folder) {
-  const { name, version: packageVersion, license } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
-  const file = readdirSync(folder).find((entry) => /^(licen[cs]e|copying)/i.test(entry));
-  const text = file ? readFileSync(join(folder, file), 'utf8') : 'The package carries no licence file of its own.\n';
-  return `${name} ${packageVersion} (${typeof license === 'string' ? license : license?.type})\n\n${text}`;
 }

@@ -13,7 +13,10 @@ done
 home=$(cd "$(dirname "$self")/.." && pwd)
 bundle=$home/lib/@APP@.mjs
 [ -f "$bundle" ] || bundle=$home/@APP@.mjs
-node=${ROBUSTMQ_NODE:-node}
+# The Debian package has its own Node.
+node=$home/lib/node
+[ -x "$node" ] || node=node
+node=${ROBUSTMQ_NODE:-$node}
 if ! command -v "$node" >/dev/null 2>&1; then
   echo "@APP@: Node.js 20.19 or newer is needed and '$node' is not found: install it, or set ROBUSTMQ_NODE to its path" >&2
   exit 69

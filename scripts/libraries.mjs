@@ -1,4 +1,4 @@
-// The libraries of the workspace as one set of files without dependencies: for each door of a package, such as
+// The libraries of the workspace as one set of files without dependencies: for each entry point of a package, such as
 // `mqtt-broker/testing`, lib/packages/mqtt-broker/testing.js and lib/types/mqtt-broker/testing.d.ts.
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
@@ -15,52 +15,54 @@ export const PACKAGES = [
   'mqtt-broker',
   'node-runtime',
 ];
-/** The conformance suite is for tests with jest, which its user has. */
+/** The conformance suite runs under its user's jest. */
 const EXTERNAL = [...BUNDLED.external, '@jest/globals'];
 
-/** Needs the built packages, for their types. */
+/** Needs the built packages, for their types. Returns the paths of the bundled source files. */
 export async function writeLibraries(root, lib) {
-  const doors = PACKAGES.flatMap((name) => doorsOf(root, name));
-  await build({
+  const entries = PACKAGES.flatMap((name) => entriesOf(root, name));
+  const { metafile } = await build({
     ...BUNDLED,
     external: EXTERNAL,
-    entryPoints: Object.fromEntries(doors.map(({ door, source }) => [door, source])),
+    entryPoints: Object.fromEntries(entries.map(({ entry, source }) => [entry, source])),
     outdir: join(lib, 'packages'),
     splitting: true,
+    metafile: true,
     chunkNames: 'shared/[name]-[hash]',
     plugins: [nativeIn('../../native')],
   });
   const foreign = new ForeignTypes(join(lib, 'types/foreign'));
   for (const name of PACKAGES) copyTypes(root, name, { types: join(lib, 'types'), foreign });
-  for (const { door, types } of doors) writeDoor(join(lib, 'types'), door, types);
+  for (const { entry, types } of entries) writeEntry(join(lib, 'types'), entry, types);
+  return Object.keys(metafile.inputs);
 }
 
-/** What others import of a package. */
-function doorsOf(root, name) {
+/** The entry points of a package. */
+function entriesOf(root, name) {
   const folder = join(root, 'packages', name);
   const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
   return Object.entries(exports).flatMap(([path, target]) => {
     const { '@robustmq/source': source, types } = target;
     if (source === undefined) return [];
-    const door = (stem) => ({
-      door: join(name, path.replace('*', stem)),
+    const entry = (stem) => ({
+      entry: join(name, path.replace('*', stem)),
       source: join(folder, source.replace('*', stem)),
       types: join(name, types.replace('*', stem).replace('./dist/', '')),
     });
-    if (!path.includes('*')) return [door('')];
+    if (!path.includes('*')) return [entry('')];
     const files = readdirSync(dirname(join(folder, source))).filter((file) => /^[^.]+\.ts$/.test(file));
-    return files.map((file) => door(file.replace(/\.ts$/, '')));
+    return files.map((file) => entry(file.replace(/\.ts$/, '')));
   });
 }
 
-/** Between packages types are found by their place, not by the name of a package. */
+/** Imports between packages become relative paths. */
 function copyTypes(root, name, { types, foreign }) {
   const dist = join(root, 'packages', name, 'dist');
-  if (!existsSync(dist)) throw new Error(`${dist} is not there: run npx pnpm build first`);
+  if (!existsSync(dist)) throw new Error(`${dist} is missing: run npx pnpm build first`);
   for (const file of readdirSync(dist, { recursive: true })) {
     if (!file.endsWith('.d.ts')) continue;
     const target = join(types, name, file);
-    const place = (_, quote, door) => `${quote}${asImport(relative(dirname(target), join(types, door)))}.js${quote}`;
+    const place = (_, quote, entry) => `${quote}${asImport(relative(dirname(target), join(types, entry)))}.js${quote}`;
     const source = join(dist, file);
     const text = readFileSync(source, 'utf8').replace(/(["'])@robustmq\/([^"']+)\1/g, place);
     mkdirSync(dirname(target), { recursive: true });
@@ -68,8 +70,8 @@ function copyTypes(root, name, { types, foreign }) {
   }
 }
 
-function writeDoor(types, door, file) {
-  const target = join(types, `${door}.d.ts`);
+function writeEntry(types, entry, file) {
+  const target = join(types, `${entry}.d.ts`);
   if (target === join(types, file)) return; // it is the file itself
   const from = relative(dirname(target), join(types, file)).replace(/\.d\.ts$/, '.js');
   writeFileSync(target, `export * from '${asImport(from)}';\n`);

@@ -109,6 +109,7 @@ const OF_SERVERS = {
       'one-or-many',
       'replaced-nodes',
       'kubernetes',
+      'debian',
       'damaged-member',
       'earlier-version',
       'rolling-upgrade',

@@ -1,30 +1,35 @@
 #!/usr/bin/env node
-// Makes what people download, in dist/ or --out FOLDER:
-//   robustmq-<version>-<os>-<arch>.tar.gz   unpack it, and ./bin/robust-server start
-//   robustmq-<version>.tgz                  npm install -g it
-//   libraries/*.tgz                         npm install all of them, for programs that import @robustmq/…
-// The first two hold the same files, the second one with the native part of every platform. `--platform linux-arm64`
-// makes the archive of another platform; `--built` takes what npx pnpm build has built, also when sources have changed.
+// Builds the packages into dist/ or --out DIRECTORY:
+//   robustmq-<version>-<os>-<arch>.tar.gz   unpack it, and run bin/robust-server
+//   robustmq-<version>.tgz                  for npm install; the same files, with the native addon of every platform
+//   robustmq-<version>.cdx.json             the SBOM of both
+//   robustmq-chart-<version>.tgz            the Helm chart
+//   libraries/*.tgz                         for programs that import @robustmq/…
+// `--deb` adds a Debian package for this machine's architecture and its SBOM; `--compression` is passed to dpkg-deb.
+// `--platform linux-arm64` builds the archive for another platform. `--built` uses the existing build output.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { create } from 'tar';
 import { buildWorkspace, manifest, nativesOf, root, writeArtefact } from './artefact.mjs';
+import { writeDeb } from './debian.mjs';
 import { PACKAGES } from './libraries.mjs';
 
 const { values: options } = parseArgs({
   options: {
     platform: { type: 'string', default: `${process.platform}-${process.arch}` },
     built: { type: 'boolean', default: false },
+    deb: { type: 'boolean', default: false },
+    compression: { type: 'string', default: 'xz' },
     out: { type: 'string', default: join(root, 'dist') },
   },
 });
 if (!options.built) buildWorkspace();
 if (nativesOf(options.platform).length === 0) {
   console.error(
-    `There is no native part for ${options.platform}: the platforms are those of apps/robust-server/dist/native`,
+    `There is no native addon for ${options.platform}. Choose a platform from apps/robust-server/dist/native`,
   );
   process.exit(64);
 }
@@ -35,9 +40,13 @@ try {
   const folder = `robustmq-${version}-${options.platform}`;
   await pack({ platform: options.platform }, folder, `${folder}.tar.gz`);
   await pack({}, 'package', `robustmq-${version}.tgz`); // the folder that npm expects
+  copyFileSync(join(stage, 'package/sbom.cdx.json'), join(options.out, `robustmq-${version}.cdx.json`));
 } finally {
   rmSync(stage, { recursive: true, force: true });
 }
+const chart = join(options.out, `robustmq-chart-${version}.tgz`);
+await create({ file: chart, cwd: join(root, 'packaging/helm'), gzip: true, portable: true }, ['robustmq']);
+if (options.deb) console.log(await writeDeb(options.out, options.compression));
 await Promise.all(PACKAGES.map(packLibrary));
 console.log(join(options.out, 'libraries'));
 
@@ -48,7 +57,7 @@ async function pack(what, folder, name) {
   console.log(`${file} (${(statSync(file).size / 1e6).toFixed(2)} MB)`);
 }
 
-/** As it would be published: pnpm replaces what only this workspace understands. */
+/** pnpm replaces the workspace: and catalog: ranges, as it does when publishing. */
 async function packLibrary(name) {
   const pnpm = join(root, 'node_modules/.bin/pnpm');
   const args = ['pack', '--pack-destination', resolve(options.out, 'libraries')];

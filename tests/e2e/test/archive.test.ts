@@ -38,7 +38,16 @@ describe('the archive', () => {
 
   it('holds the command, its configuration, and the licences', async () => {
     expect(await readdir(home)).toEqual(
-      expect.arrayContaining(['LICENSE', 'README.md', 'THIRD-PARTY-NOTICES.txt', 'bin', 'config', 'docs', 'lib']),
+      expect.arrayContaining([
+        'LICENSE',
+        'README.md',
+        'THIRD-PARTY-NOTICES.txt',
+        'sbom.cdx.json',
+        'bin',
+        'config',
+        'docs',
+        'lib',
+      ]),
     );
     for (const file of ['robust-server.toml', 'cluster-node.toml']) {
       const check = await runCommand(['config', 'check', '--config', join(home, 'config', file)], {
@@ -64,7 +73,7 @@ describe('the archive', () => {
     async (install) => {
       const project = await mkdtemp(join(scratch, 'project-'));
       await writeFile(join(project, 'package.json'), '{"private": true, "type": "module"}');
-      const [file = ''] = (await readdir(scratch)).filter((name) => name.endsWith('.tgz'));
+      const [file = ''] = (await readdir(scratch)).filter((name) => /^robustmq-\d.*\.tgz$/.test(name));
       const program = `
       import { createBroker } from 'robustmq';
       const broker = await createBroker({ port: 0 });

@@ -1,7 +1,7 @@
-// No container engine is at hand where the tests run, so this checks what can be checked without one: that the
-// files agree with each other, with the artefact and with the command line, and that nodes with the environment of the
-// cluster serve together.
+// Checks the Docker files without a container engine: their ports and settings, and that nodes with the cluster's
+// environment serve together. debian.test.ts runs the Dockerfile's final stage.
 
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
@@ -58,16 +58,12 @@ async function configOf(service: Service) {
 describe('Dockerfile', () => {
   const dockerfile = read('docker/Dockerfile');
 
-  it('installs the pnpm of the workspace', () => {
-    expect(dockerfile).toContain(JSON.parse(read('package.json'))['packageManager']);
-  });
-
-  it('starts and checks the command that the archive has', async () => {
-    expect(JSON.parse(read('package.json')).bin['robust-server']).toMatch(/\/bin\/robust-server$/);
-    expect(dockerfile).toContain('ln -s /opt/robustmq/bin/* /usr/local/bin/');
-    expect(dockerfile).toMatch(/HEALTHCHECK --interval=30s .*--start-period=30m CMD \["robust-server", "status"\]/);
-    const status = await runCommand(['status', '--help']);
-    expect(status.code).toBe(0);
+  it('gets every source file in its build context', () => {
+    const patterns = read('docker/Dockerfile.dockerignore').trim().split('\n');
+    const matching = (pattern: string) =>
+      `:(glob${pattern.startsWith('!') ? ',exclude' : ''})${pattern.replace('!', '')}/**`;
+    const ignored = execFileSync('git', ['ls-files', '--', ...patterns.map(matching)], { cwd: repositoryRoot });
+    expect(ignored.toString()).toBe('');
   });
 
   it('exposes the default ports', async () => {

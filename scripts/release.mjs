@@ -1,0 +1,84 @@
+#!/usr/bin/env node
+// Builds and checks the files of a release in dist/. If changesets are pending, it first sets the next version, and
+// finally commits and tags it. It publishes nothing: .github/workflows/release.yml does that for a pushed tag.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { manifest, root, run } from './artefact.mjs';
+import { canBuildDeb } from './debian.mjs';
+import { applyChangesets, pendingChangesets } from './versioning.mjs';
+
+const { values: options } = parseArgs({ options: { compression: { type: 'string', default: 'xz' } } });
+const dist = join(root, 'dist');
+const git = (...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8' });
+
+const hasChangesets = pendingChangesets(root).length > 0;
+const version = hasChangesets ? setNextVersion() : manifest.version;
+const tag = `v${version}`;
+
+rmSync(dist, { recursive: true, force: true });
+const deb = canBuildDeb() ? ['--deb', '--compression', options.compression] : [];
+run(process.execPath, [join(root, 'scripts/package.mjs'), ...deb]);
+const files = readdirSync(dist, { recursive: true })
+  .filter((file) => file !== 'libraries')
+  .sort();
+const checksumOf = (file) =>
+  createHash('sha256')
+    .update(readFileSync(join(dist, file)))
+    .digest('hex');
+writeFileSync(join(dist, 'SHA256SUMS'), files.map((file) => `${checksumOf(file)}  ${file}\n`).join(''));
+
+const checks = [
+  ['publint', 'run', `dist/robustmq-${version}.tgz`],
+  ['helm', 'lint', '--strict', `dist/robustmq-chart-${version}.tgz`],
+  ['promtool', 'test', 'rules', 'packaging/monitoring/robustmq-alerts.test.yml'],
+  ...files
+    .filter((file) => file.endsWith('.deb'))
+    .map((file) => ['lintian', '--fail-on=error,warning', `dist/${file}`]),
+].map(([tool, ...args]) => ({ tool, wasRun: check(tool, args) }));
+
+const isNew = version !== manifest.version;
+const isTagged = isNew && commitAndTag();
+
+console.log(`\nRobustMQ ${version}, in dist/:\n${[...files, 'SHA256SUMS'].map((file) => `  ${file}`).join('\n')}`);
+if (deb.length === 0) console.log('No .deb was built: that requires Linux and dpkg-deb.');
+for (const { tool, wasRun } of checks) console.log(`${tool}: ${wasRun ? 'passed' : 'skipped, not installed'}`);
+console.log('Nothing was published.');
+if (isTagged) console.log('To publish: git push --follow-tags');
+else if (isNew)
+  console.log(`To publish, commit the changes, then: git tag -a ${tag} -m ${tag} && git push --follow-tags`);
+else console.log(`The version is unchanged. To publish it once: git tag -a ${tag} -m ${tag} && git push origin ${tag}`);
+
+function setNextVersion() {
+  const changes = git('status', '--porcelain', '--', '.', ':!.changeset');
+  if (changes !== '') {
+    console.error(`The release commit would include these changes. Commit or discard them first:\n${changes}`);
+    process.exit(1);
+  }
+  const next = applyChangesets(root);
+  // Records the HTTP API, which later releases may only extend.
+  const test = [join(root, 'scripts/jest.mjs'), 'test/dashboard-openapi.test.ts'];
+  run('env', ['RELEASE=1', process.execPath, ...test], join(root, 'packages/roles'));
+  return next;
+}
+
+/** Returns false if the tool is not installed. Exits if the check fails. */
+function check(tool, args) {
+  const env = { ...process.env, PATH: `${join(root, 'node_modules/.bin')}:${process.env.PATH}` };
+  const { error, status, stdout, stderr } = spawnSync(tool, args, { cwd: root, env, encoding: 'utf8' });
+  if (error?.code === 'ENOENT') return false;
+  if (status === 0) return true;
+  console.error(`${tool} ${args.join(' ')} failed, so nothing was committed or tagged:\n${stdout}${stderr}`);
+  process.exit(1);
+}
+
+/** Returns false if Git refuses, for example without user.email. Git prints the reason. */
+function commitAndTag() {
+  const steps = [
+    ['commit', '--quiet', '--all', '--message', `release: ${version}`],
+    ['tag', '--annotate', tag, '--message', tag],
+  ];
+  return steps.every((args) => spawnSync('git', args, { cwd: root, stdio: 'inherit' }).status === 0);
+}

@@ -1,0 +1,46 @@
+// Turns the pending changesets into the next version, in every file that names the version.
+import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+
+/** Where the version is written outside the workspace's packages: a file, and the text that precedes the version. */
+export const VERSION_MENTIONS = {
+  'package.json': /"version": "/,
+  'packages/mqtt-broker/src/protocol/version.ts': /BROKER_VERSION = '/,
+  'packaging/helm/robustmq/Chart.yaml': /[vV]ersion: /,
+  'docs/install.md': /robustmq(?:-chart)?[-_]/,
+  'docs/embed.md': /robustmq-/,
+  'docs/run.md': /robust-server /,
+};
+
+export const pendingChangesets = (root) =>
+  readdirSync(join(root, '.changeset')).filter((file) => file.endsWith('.md') && file !== 'README.md');
+
+/** Consumes the changesets, and returns the new version. */
+export function applyChangesets(root) {
+  const read = (path) => readFileSync(join(root, path), 'utf8');
+  const entries = pendingChangesets(root)
+    .map((file) =>
+      read(`.changeset/${file}`)
+        .replace(/^\s*---[\s\S]*?^---/m, '')
+        .trim(),
+    )
+    .filter((text) => text !== '')
+    .map((text) => `- ${text.replace(/\r?\n(?=.)/g, '\n  ')}\n`);
+  const { version: previous } = JSON.parse(read('package.json'));
+  const changeset = createRequire(import.meta.url).resolve('@changesets/cli/bin.js');
+  execFileSync(process.execPath, [changeset, 'version'], { cwd: root, stdio: ['ignore', 'inherit', 'inherit'] });
+  const { version } = JSON.parse(read('apps/robust-server/package.json'));
+  if (version === previous) return version;
+  for (const [path, before] of Object.entries(VERSION_MENTIONS)) {
+    const mention = new RegExp(`(?<=${before.source})${previous.replaceAll('.', '\\.')}`, 'g');
+    writeFileSync(join(root, path), read(path).replace(mention, version));
+  }
+  const section = `## ${version}\n\n${entries.join('')}\n`;
+  writeFileSync(
+    join(root, 'CHANGELOG.md'),
+    read('CHANGELOG.md').replace(/^(?=## )/m, () => section),
+  );
+  return version;
+}

@@ -1,0 +1,166 @@
+// The Debian package, the commands of docs/install.md and the Dockerfile's final stage, each in a throwaway root.
+
+import { execFile } from 'node:child_process';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { cp, mkdtemp, readdir, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { itWith } from '../src/it-with.js';
+import { commandsIn } from '../src/manual.js';
+import { repositoryRoot } from '../src/server-process.js';
+import { canCreateRoot, ThrowawayRoot } from '../src/throwaway-root.js';
+
+const run = promisify(execFile);
+const isPossible =
+  ['/usr/bin/apt', '/usr/bin/systemctl', '/usr/bin/mosquitto_sub'].every((path) => existsSync(path)) && canCreateRoot();
+if (!isPossible)
+  process.stderr.write(
+    'skipped: the Debian package, which needs root, overlayfs, apt, systemd and mosquitto-clients\n',
+  );
+
+const CONFIG = '/etc/robustmq/robust-server.toml';
+const SERVER_PID = 'cat /run/robustmq.service.pid';
+const SUBSCRIBER = 'mosquitto_sub -c -i display -q 1 -t plant/#';
+const manual = commandsIn(repositoryRoot, 'docs/install.md');
+
+function fromManual(start: string): string {
+  const command = manual.find((line) => line.startsWith(start));
+  if (command === undefined) throw new Error(`docs/install.md has no command that starts with ${start}`);
+  return command;
+}
+
+/** Repeats a command for up to a minute until it succeeds. */
+const retried = (command: string) => `for _ in $(seq 300); do ${command} && exit; sleep 0.2; done; exit 1`;
+const READY = retried('mosquitto_pub -t ready -n 2>/dev/null');
+
+let packages = '';
+let deb = '';
+
+async function rootWithSystemd(): Promise<ThrowawayRoot> {
+  const root = await ThrowawayRoot.create(packages);
+  await root.run(`mv /usr/bin/systemctl /usr/bin/systemctl.real && install systemctl.sh /usr/bin/systemctl
+    mkdir -p /run/systemd/system`);
+  return root;
+}
+
+(isPossible ? describe : describe.skip)('the Debian package', () => {
+  beforeAll(async () => {
+    packages = await mkdtemp(join(tmpdir(), 'robustmq-deb-'));
+    const build = `import { writeDeb } from '${repositoryRoot}/scripts/debian.mjs'; await writeDeb('${packages}', 'none');`;
+    await run(process.execPath, ['--input-type=module', '--eval', build]);
+    deb = (await readdir(packages)).find((file) => file.endsWith('.deb')) ?? '';
+    await cp(new URL('../src/systemctl.sh', import.meta.url), join(packages, 'systemctl.sh'));
+    await run('chmod', ['755', packages]);
+  }, 300_000);
+  afterAll(() => rm(packages, { recursive: true, force: true }));
+
+  it('is installed, upgraded, removed and purged without a terminal, and loses no message', async () => {
+    await using root = await rootWithSystemd();
+    await root.run(fromManual('apt install').replace('amd64', '$(dpkg --print-architecture)'));
+    await root.run(READY);
+    await root.run(`systemctl is-enabled robustmq && ! systemctl is-enabled robustmq-backup.timer`);
+    expect(await root.run(`stat -c '%U:%G %a' ${CONFIG} /var/lib/robustmq`)).toBe(
+      'root:robustmq 640\nrobustmq:robustmq 750\n',
+    );
+    expect(await root.run(`$(readlink /proc/$(${SERVER_PID})/exe) --version`)).toMatch(/^v24\./);
+    expect(await root.run('cd /usr/lib/systemd/system && systemd-analyze verify robustmq*')).toBe('');
+    await root.run(`${SUBSCRIBER} -E && mosquitto_pub -q 1 -t plant/press -m installed`);
+
+    await root.run(`printf '[log]\\nlevel = "debug"\\n' >> ${CONFIG}`);
+    for (const start of ['robust-server status', 'systemctl reload', 'systemctl enable --now robustmq-backup'])
+      await root.run(fromManual(start));
+
+    // The next version ships another default configuration, which must not cause a question.
+    const before = await root.run(SERVER_PID);
+    await root.run(`dpkg-deb --raw-extract ${deb} /tmp/next && cd /tmp
+      sed -i 's/^Version: .*/&+1/' next/DEBIAN/control && echo '# changed' >> next/usr/share/robustmq/robust-server.toml
+      dpkg-deb -Znone --build next next.deb && rm -r next && dpkg --install next.deb && rm next.deb`);
+    await root.run(READY);
+    expect(await root.run(SERVER_PID)).not.toBe(before);
+    expect(await root.run(`tail -n 1 ${CONFIG}`)).toBe('level = "debug"\n');
+    await root.run('mosquitto_pub -q 1 -t plant/press -m upgraded');
+
+    await root.run(`dpkg --remove robustmq && test -e ${CONFIG} && ! systemctl is-active robustmq`);
+    expect(await root.run('apt-get purge --yes robustmq')).toContain('/var/lib/robustmq contains data and was kept');
+    expect(await root.run("find /etc /usr/lib /usr/bin -maxdepth 4 -name 'robust[m-]*'")).toBe('');
+    await root.run(`dpkg --install ${deb}`);
+    await root.run(READY);
+    expect(await root.run(`${SUBSCRIBER} -C 2 -W 60`)).toBe('installed\nupgraded\n');
+  }, 300_000);
+
+  it('leaves an existing configuration alone, and stays disabled while another broker has the port', async () => {
+    await using root = await rootWithSystemd();
+    await root.run(`mkdir /etc/robustmq && echo 'node_id = 7' > ${CONFIG}`);
+    await root
+      .start(`perl -MIO::Socket::INET -e '$| = 1; $s = IO::Socket::INET->new(LocalPort => 1883, Listen => 1);
+      print "listening"; sleep'`)
+      .until(/listening/);
+    expect(await root.run(`dpkg --install ${deb}`)).toContain('port 1883 is in use');
+    await root.run(`dpkg-reconfigure robustmq && ! systemctl is-enabled robustmq && ! systemctl is-active robustmq`);
+    expect(await root.run(`cat ${CONFIG}`)).toBe('node_id = 7\n');
+  });
+
+  it('is not needed for the service: the manual sets one up from the files of the archive', async () => {
+    await using root = await rootWithSystemd();
+    const commands = ['useradd', 'install -D', 'sed'].map(fromManual);
+    await root.run(`dpkg-deb --extract ${deb} /opt/unpacked && cd /opt/unpacked/usr/lib/robustmq && PATH=$PWD/bin:$PATH
+      ${[...commands, manual.findLast((line) => line.startsWith('systemctl'))].join('\n')}`);
+    await root.run(READY);
+    expect(await root.run('ls /var/lib/robustmq')).toContain('journal');
+  });
+
+  it("is installed by the Dockerfile's final stage, whose image serves, is healthy and can be extended", async () => {
+    await using root = await ThrowawayRoot.create(packages);
+    const { stdout: npm } = await run('sh', ['-c', 'command -v npm']);
+    await cp(dirname(dirname(realpathSync(npm.trim()))), join(packages, 'npm'), { recursive: true });
+    const dockerfile = readFileSync(join(repositoryRoot, 'docker/Dockerfile'), 'utf8').replaceAll('\\\n', '');
+    const stage = dockerfile.slice(dockerfile.lastIndexOf('\nFROM '));
+    for (const [, kind, rest = ''] of stage.matchAll(/^(RUN|COPY)(?: --\S+)* (.*)$/gm)) {
+      const target = rest.split(' ').at(-1);
+      await root.run(kind === 'RUN' ? rest : `mkdir -p ${target} && cp -r npm/. ${target}`);
+    }
+    const field = (name: string) => new RegExp(`^${name} (.*)$`, 'm').exec(stage)?.[1] ?? '';
+    const words = (name: string) => JSON.parse(field(name).replace(/^[^[]*/, '')).join(' ');
+    const inContainer = (command: string) =>
+      `chroot --userspec=${field('USER')} / env -C ${field('WORKDIR')} HOME=/home/node ${field('ENV')} ${command}`;
+
+    await expect(root.run(inContainer(words('HEALTHCHECK')))).rejects.toThrow('exited with 69');
+    const server = root.start(inContainer(`ROBUSTMQ_HTTP__BIND=0.0.0.0:9090 ${words('ENTRYPOINT')} ${words('CMD')}`));
+    await server.until(/"msg":"ready"/);
+    await root.run(`mosquitto_pub -q 1 -r -t plant/press -m on && ${inContainer(words('HEALTHCHECK'))}`);
+    expect(await root.run('id -u node && stat -c %u /data/journal')).toBe('1000\n1000\n');
+
+    const load = (name: string, exported: string) =>
+      root.run(
+        `cd /opt/robustmq/lib && node --input-type=module -e "console.log((await import('${name}')).${exported})"`,
+      );
+    expect(await load('@aws-sdk/client-s3', 'S3Client.name')).toMatch(/^S3Client/);
+    expect(await load('ioredis', 'Redis.name')).toContain('Redis');
+    expect(await load('pg', 'Client.name')).toContain('Client');
+    await root.run(`mkdir /tmp/pg && cd /tmp/pg && echo '{"name":"pg","version":"8.99.0"}' > package.json
+      echo 'exports.origin = "derived"' > index.js && npm install --offline --install-links --prefix /opt /tmp/pg`);
+    expect(await load('pg', 'origin')).toBe('derived\n');
+  }, 300_000);
+
+  it('has an SBOM with Node, the storage clients and the libraries of every bundle', () => {
+    const sbom = JSON.parse(readFileSync(join(packages, deb.replace(/deb$/, 'cdx.json')), 'utf8'));
+    const components: { readonly name: string; readonly purl: string }[] = sbom.components;
+    expect(sbom).toMatchObject({ bomFormat: 'CycloneDX', metadata: { component: { name: 'robustmq' } } });
+    const names = components.map(({ name }) => name);
+    expect(names).toEqual(expect.arrayContaining(['node', 'pg', '@aws-sdk/client-s3', '@grpc/grpc-js', 'preact']));
+    expect(names).not.toContain('jest');
+    expect(new Set(components.map(({ purl }) => purl)).size).toBe(components.length);
+  });
+
+  itWith('lintian', 'a check of the Debian package')(
+    'passes lintian',
+    async () => {
+      const uncompressed = 'uses-no-compression-for-control-tarball,uses-no-compression-for-data-tarball';
+      const args = ['--fail-on=none', `--suppress-tags=${uncompressed}`, join(packages, deb)];
+      expect((await run('lintian', args)).stdout).toBe('');
+    },
+    300_000,
+  );
+});

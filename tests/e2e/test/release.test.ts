@@ -1,0 +1,46 @@
+// The versioning step of `npm run release`, on a copy of the files that it changes, and the release workflow.
+
+import { execFileSync } from 'node:child_process';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from '@jest/globals';
+import { itWith } from '../src/it-with.js';
+import { repositoryRoot } from '../src/server-process.js';
+
+const copy = mkdtempSync(join(tmpdir(), 'robustmq-release-'));
+afterAll(() => rmSync(copy, { recursive: true, force: true }));
+
+const inRepository = (command: string, ...args: string[]) =>
+  execFileSync(command, args, { cwd: repositoryRoot, encoding: 'utf8' });
+
+it('changesets become the next version in every file that names it, and a section of the changelog', () => {
+  const named = ['*package.json', 'docs/*.md', 'packaging/helm', '*/protocol/version.ts'];
+  const files = inRepository('git', 'ls-files', '--', ...named)
+    .trim()
+    .split('\n');
+  for (const file of [...files, 'pnpm-workspace.yaml', '.changeset/config.json', 'CHANGELOG.md'])
+    cpSync(join(repositoryRoot, file), join(copy, file));
+  const read = (file: string) => readFileSync(join(copy, file), 'utf8');
+  const { version } = JSON.parse(read('package.json'));
+  const next = version.replace(/\d+$/, (patch: string) => Number(patch) + 1);
+  const changelog = read('CHANGELOG.md');
+  writeFileSync(join(copy, '.changeset/fix.md'), '---\n"@robustmq/wal": patch\n---\n\nCosts $& less.\nSecond line.\n');
+
+  const apply = `import { applyChangesets } from './scripts/versioning.mjs'; applyChangesets('${copy}');`;
+  inRepository(process.execPath, '--input-type=module', '--eval', apply);
+
+  const mention = (of: string) =>
+    new RegExp(`(version"?: "?|VERSION = '|robust[\\w-]*[-_ ])${of.replaceAll('.', '\\.')}`, 'i');
+  expect(files.filter((file) => mention(version).test(read(file)))).toEqual([]);
+  expect(files.filter((file) => mention(next).test(read(file)))).toEqual(
+    expect.arrayContaining(['package.json', 'apps/robust-server/package.json', 'docs/install.md']),
+  );
+  const section = `## ${next}\n\n- Costs $& less.\n  Second line.\n\n`;
+  expect(read('CHANGELOG.md')).toBe(`# Changelog\n\n${section}${changelog.slice(changelog.indexOf('## '))}`);
+  expect(readdirSync(join(copy, '.changeset'))).toEqual(['config.json']);
+});
+
+itWith('actionlint', 'a check of the release workflow')('the workflow passes actionlint', () => {
+  expect(inRepository('actionlint', '.github/workflows/release.yml')).toBe('');
+});
