@@ -62,7 +62,7 @@ async function messagesIn(storage: ShardStorage | undefined): Promise<number> {
 
 describe('storage rules', () => {
   it.each([
-    [['redis'], /it is "<storage> <topic filter>"/],
+    [['redis'], /the format is "<storage> <topic filter>"/],
     [['re/dis a/#'], /a storage name must be/],
     [['redis a#'], /does not fill a level/],
     [['redis $share/g/a'], /must not have \$share/],

@@ -42,7 +42,7 @@ it('kills a process that hangs, and starts another one', async () => {
   expect(lines).toEqual([]);
   await advance(1500);
   expect(lines).toEqual([
-    'listener process 1 has ended: it did not respond for 5 s, and was killed. Its clients must reconnect, and it is restarted in 0.1 s',
+    'listener process 1 has exited: it did not respond for 5 s, and was killed. Its clients must reconnect, and it is restarted in 0.1 s',
   ]);
   expect(startedAtMs).toHaveLength(2);
   await close();
