@@ -8,5 +8,5 @@ it('refuses a data directory whose restore was interrupted by a power failure', 
   await disk.makeDirectory('/data');
   await writeRequest(disk, '/data', 'restoring');
   disk.crash();
-  await expect(readRequest(disk, '/data')).rejects.toThrow('was restored in part only');
+  await expect(readRequest(disk, '/data')).rejects.toThrow('is incomplete, because');
 });

@@ -52,7 +52,7 @@ export async function readRequest(disk: Disk, dataPath: string): Promise<Recover
   if (format === FORMAT && Array.isArray(lost) && lost.every(Number.isSafeInteger))
     return { lost, addresses: addressesIn(addresses) };
   if (format !== FORMAT || !restoring) throw unreadable(path);
-  const message = `${dataPath} was restored in part only, because that was cut short: empty it, and run \`restore\` again`;
+  const message = `${dataPath} is incomplete, because \`restore\` or \`import\` was interrupted: empty it, and run that command again`;
   throw new RuntimeError('DATA_PATH_CORRUPT', message);
 }
 
