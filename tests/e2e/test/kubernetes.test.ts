@@ -158,8 +158,13 @@ it('the objects match each other, and the ports and directories of the server', 
     const removal = pods.exec(0, commandWith('brokers remove').split('robust-server ')[1]?.split(' ') ?? []);
     const replaced = renderChart(`nodeIds: [${/nodeIds=\{(.*)\}/.exec(commandWith('helm upgrade'))?.[1]}]`);
     expect(replaced.set).toEqual(manifest.set); // the other pods are not restarted
-    const next = await pods.start(1, replaced.settings.data['robustmq-1.toml']);
-    await next.server.waitFor(({ msg }) => msg === 'this node is a voting member now');
+    // The kubelet restarts the pod, which exits until node 2 is removed from the membership.
+    for (let hasJoined = false; !hasJoined; ) {
+      const { server } = await pods.start(1, replaced.settings.data['robustmq-1.toml']);
+      const joined = server.waitFor(({ msg }) => msg === 'this node is a voting member now');
+      hasJoined = await joined.then(Boolean, () => false);
+      if (!hasJoined) expect(server.text).toContain('is the address of node 2');
+    }
     expect(await removal).toMatchObject({ code: 0 });
   },
   600_000,
