@@ -211,6 +211,7 @@ module.exports = {
       'memory',
       'start',
       'import',
+      'backup',
       'cli',
     ]),
     {

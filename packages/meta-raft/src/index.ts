@@ -21,3 +21,4 @@ export {
 } from './repair/repair-quorum.js';
 export { type RestoreDeps, type RestoredState, type RestoreOptions, restoreSnapshot } from './restore-snapshot.js';
 export { type MetaDeps, startMeta } from './start-meta.js';
+export { type SnapshotChange, snapshotChanges } from './storage/snapshot-changes.js';

@@ -27,6 +27,8 @@ export interface RestoreOptions {
   readonly directory: string;
   readonly clusterName: string;
   readonly nodeId: number;
+  /** The groups that the node will run. If given, a snapshot with other groups is rejected with INVALID. */
+  readonly groups?: readonly string[];
 }
 
 export interface RestoreDeps {
@@ -63,6 +65,10 @@ export async function restoreSnapshot(options: RestoreOptions, deps: RestoreDeps
     });
     try {
       const streams = await openSnapshotFile(file);
+      assertGroups(
+        streams.map(({ group }) => groupNameOf(group) ?? String(group)),
+        options.groups,
+      );
       const logs: LogStart[] = [];
       const restored: RestoredState[] = [];
       for (const { group, chunks } of streams) {
@@ -92,6 +98,12 @@ export async function restoreSnapshot(options: RestoreOptions, deps: RestoreDeps
   } finally {
     await lock.release();
   }
+}
+
+function assertGroups(found: readonly string[], wanted = found): void {
+  if (found.toSorted().join() === wanted.toSorted().join()) return;
+  const message = `The snapshot has the Raft groups ${found.join(', ')}. Set meta.groups to exactly these.`;
+  throw new MetaError('INVALID', message);
 }
 
 async function checkEmpty(disk: Disk, directory: string): Promise<void> {

@@ -107,6 +107,26 @@ export const RUNTIME_ERRORS = {
     exitCode: EXIT_CODES.runtime,
     when: 'the client is still connected after a disconnect request, or a node did not confirm the disconnect',
   },
+  BACKUP_REFUSED: {
+    next: 'never',
+    exitCode: EXIT_CODES.config,
+    when: 'the cluster cannot be backed up, or the backup location is unsuitable or has no backup that this version reads',
+  },
+  BACKUP_RUNNING: {
+    next: 'later',
+    exitCode: EXIT_CODES.unavailable,
+    when: 'another backup of the cluster is in progress',
+  },
+  BACKUP_FAILED: {
+    next: 'later',
+    exitCode: EXIT_CODES.runtime,
+    when: 'the backup location cannot be read or written, or the backup was interrupted',
+  },
+  BACKUP_DAMAGED: {
+    next: 'never',
+    exitCode: EXIT_CODES.runtime,
+    when: 'a file of a backup is missing, truncated or corrupt; the message names it',
+  },
   INTERRUPTED: {
     next: 'never',
     exitCode: EXIT_CODES.interrupted,

@@ -8,8 +8,13 @@ export {
   lostRanges,
 } from '../lost-nodes/declare-nodes-lost.js';
 export type { OldDirectories } from '../lost-nodes/old-journal-reader.js';
-export { type JournalRestored, type JournalRestoreOptions, restoreJournal } from '../lost-nodes/restore-journal.js';
-export { JOURNAL_KEYS, type LostRange } from '../model/meta-records.js';
+export {
+  type JournalBackup,
+  type JournalRestored,
+  type JournalRestoreOptions,
+  restoreJournal,
+} from '../lost-nodes/restore-journal.js';
+export { decodeSegment, decodeShard, JOURNAL_KEYS, type LostRange } from '../model/meta-records.js';
 export { countGoingOnAlone, plannedCopies } from '../model/placement.js';
 export {
   forgetJournalNode,

@@ -1,4 +1,4 @@
-// Builds the journal of a new node from restored metadata and the directories of old nodes.
+// Builds the journal of a new node from restored metadata and either the directories of old nodes or a backup.
 //
 // All records of old nodes, disks and writers are replaced. Shards keep their names and offsets, because sessions store
 // them. Segments are copied and verified batch by batch. The old directories are not modified.
@@ -12,6 +12,7 @@ import { randomUUID } from 'node:crypto';
 import type { MetaClient, Operation } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
+import type { StoredRecord } from '@robustmq/storage-adapter';
 import type { Disk } from '@robustmq/wal';
 import { extendDigest } from '../batch/batch-format.js';
 import { openJournalDirectory } from '../disk/journal-directory.js';
@@ -23,6 +24,7 @@ import {
   type SegmentRecord,
   type ShardRecord,
 } from '../model/meta-records.js';
+import { type RetentionPause, withPause } from '../model/retention-pauses.js';
 import { JournalRegistry } from '../registry/journal-registry.js';
 import { OPERATIONS_MAX, withMetaErrors } from '../registry/meta-operations.js';
 import { closedRecordAt } from '../segment/closed-segment-record.js';
@@ -31,6 +33,7 @@ import { DirectoryFiles } from '../segment/segment-files.js';
 import { holeOf, OFFSETS_OF_SEGMENT_MAX } from './node-loss-plan.js';
 import { batchesOfAny, type OldDirectories, OldJournal } from './old-journal-reader.js';
 import { type ChainSegment, restoredChain } from './restored-segment-chain.js';
+import { SegmentBuilder } from './segment-builder.js';
 
 export interface JournalRestoreOptions {
   /** The new node's journal directory. It must be empty or not exist. */
@@ -41,6 +44,16 @@ export interface JournalRestoreOptions {
   readonly replicationFactor: number;
   /** The surviving directories. If there are none, the shards start empty, after all their previous offsets. */
   readonly from: readonly OldDirectories[];
+  /** Supplies the records instead of `from`. */
+  readonly backup?: JournalBackup;
+}
+
+export interface JournalBackup {
+  /** The time between the backup and the restore, which does not count toward retention. */
+  readonly pause: RetentionPause;
+  readonly segmentBytes: number;
+  /** Returns a shard's log end and its records in offset order. A shard that the backup lacks is restored empty. */
+  shard(name: string): { readonly end: number; readonly pages: AsyncIterable<readonly StoredRecord[]> } | undefined;
 }
 
 export interface JournalRestored {
@@ -82,7 +95,10 @@ export async function restoreJournal(
     });
     for (const { record } of shards) {
       const own = found.filter(({ name }) => name.shardUid === record.uid);
-      const restored = await restorer.restore(record, segments.get(record.uid) ?? [], restoredChain(own));
+      const listed = segments.get(record.uid) ?? [];
+      const restored = options.backup
+        ? await restorer.restoreBackup(record, listed, options.backup)
+        : await restorer.restore(record, listed, restoredChain(own));
       await files.syncAll(); // before the metadata refers to them
       await putInOrder(meta, restored);
     }
@@ -175,10 +191,11 @@ class ShardRestorer {
 
   /** Restores one shard. `known` lists its segments in the metadata. */
   async restore(
-    { name, uid, config, ...old }: ShardRecord,
+    old: ShardRecord,
     known: readonly SegmentRecord[],
     chain: readonly ChainSegment[],
   ): Promise<RestoredShard> {
+    const { name } = old;
     const segments: SegmentRecord[] = [];
     const recordLost = (from: number, to: number) => {
       for (const range of withoutHoles({ from, to }, known))
@@ -202,8 +219,39 @@ class ShardRestorer {
     const foundEnd = end ?? old.logStart;
     const knownEnd = Math.max(foundEnd, ...known.map((segment) => segment.end ?? segment.base));
     recordLost(foundEnd, knownEnd);
+    const lastEpoch = Math.max(old.epoch, ...chain.map(({ segment }) => segment.name.epoch));
+    return this.#reopen({ ...old, epoch: lastEpoch }, segments, knownEnd);
+  }
+
+  /** Restores one shard from a backup. */
+  async restoreBackup(
+    old: ShardRecord,
+    known: readonly SegmentRecord[],
+    backup: JournalBackup,
+  ): Promise<RestoredShard> {
+    const { end = old.logStart, pages = [] } = backup.shard(old.name) ?? {};
+    const { segmentBytes, pause } = backup;
+    const options = { shardUid: old.uid, firstEpoch: old.epoch + 1, segmentBytes, home: this.#home };
+    const builder = new SegmentBuilder(this.#files, options);
+    for await (const records of pages) {
+      await builder.add(records);
+      this.records += records.length;
+    }
+    const segments = await builder.finish();
+    const knownEnd = known.reduce((most, segment) => Math.max(most, segment.end ?? segment.base), end);
+    const pauses = withPause(old.pauses ?? [], pause);
+    return this.#reopen({ ...old, epoch: old.epoch + segments.length, pauses }, segments, knownEnd);
+  }
+
+  /** Appends a hole and an open segment, above all offsets that the old cluster may have assigned. */
+  #reopen(
+    { name, uid, config, pauses, ...old }: ShardRecord,
+    segments: SegmentRecord[],
+    knownEnd: number,
+  ): RestoredShard {
+    const foundEnd = segments.at(-1)?.end ?? old.logStart;
     const base = knownEnd + OFFSETS_OF_SEGMENT_MAX;
-    const holeEpoch = Math.max(old.epoch, ...chain.map(({ segment }) => segment.name.epoch)) + 1;
+    const holeEpoch = old.epoch + 1;
     const epoch = holeEpoch + 1;
     assert(
       segments.every((segment) => segment.epoch < holeEpoch),
@@ -216,7 +264,8 @@ class ShardRestorer {
       replication: this.#replication,
       writer: { node: this.#home.node, token: `restored/${randomUUID()}` },
     };
-    return { shard: { name, uid, config, epoch, ...(this.#replication > 1 ? shared : {}), logStart }, segments };
+    const shard = { name, uid, config, epoch, ...(this.#replication > 1 ? shared : {}), logStart };
+    return { shard: pauses ? { ...shard, pauses } : shard, segments };
   }
 
   async #copy({ segment, copies, limit }: ChainSegment): Promise<CopiedSegment> {

@@ -25,6 +25,7 @@ import { createHash } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
 import type { ShardConfig, ShardId } from '@robustmq/storage-adapter';
 import { JournalError } from './errors.js';
+import type { RetentionPause } from './retention-pauses.js';
 
 /** The metadata store's key limit, in bytes. These keys are ASCII. */
 const KEY_LENGTH_MAX = 4_096;
@@ -164,6 +165,8 @@ export interface ShardRecord {
   /** The highest epoch claimed by each named, concurrent writer. */
   readonly claims?: Readonly<Record<string, number>>;
   readonly logStart: number;
+  /** The periods that the shard spent in a backup, oldest first. */
+  readonly pauses?: readonly RetentionPause[];
 }
 
 /** A disk that an operator has declared permanently lost. */

@@ -15,6 +15,7 @@ import type { Claim } from '@robustmq/storage-adapter';
 import type { JournalDisks } from '../disk/journal-disks.js';
 import { JournalError } from '../model/errors.js';
 import type { SegmentRecord } from '../model/meta-records.js';
+import { retentionCutoff } from '../model/retention-pauses.js';
 import type { JournalRegistry } from '../registry/journal-registry.js';
 import { countPerTransaction } from '../registry/meta-operations.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
@@ -107,7 +108,7 @@ export class ShardTrimmer {
     await this.enforceSize(handle);
     const { cleanup, retentionMs } = handle.log.config;
     if (cleanup === 'delete' && retentionMs !== undefined)
-      await this.trim(handle, await this.#youngerThan(handle.log, retentionMs));
+      await this.trim(handle, await this.#youngerThan(handle, retentionMs));
   }
 
   /** Removes the oldest segments that exceed the shard's size limit, if it has one. */
@@ -133,8 +134,10 @@ export class ShardTrimmer {
    * Returns the exact offset of the first record within the retention time, so that a short retention works with any
    * segment size.
    */
-  async #youngerThan(log: ShardLog, retentionMs: number): Promise<number> {
-    return await this.#deps.reader.offsetAtTime(log, this.#deps.clock.wallTime() - retentionMs);
+  async #youngerThan({ log, registration }: ShardHandle, retentionMs: number): Promise<number> {
+    const { clock, reader } = this.#deps;
+    const { pauses } = registration.current.record;
+    return await reader.offsetAtTime(log, retentionCutoff(clock.wallTime(), retentionMs, pauses));
   }
 
   /** Deletes files that have a tombstone. On failure they remain until the next startup. */

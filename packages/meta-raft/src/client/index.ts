@@ -6,6 +6,7 @@ export { type ConnectEtcdOptions, type ConnectMetaOptions, DEFAULT_REQUEST_LIMIT
 export { CHANNEL_OPTIONS } from './endpoints.js';
 export { type Fence, FencedMetaClient, raiseFence } from './fenced-meta-client.js';
 export { type AskedNode, clusterIdAt } from './fetch-cluster-id.js';
+export { fetchSnapshot } from './fetch-snapshot.js';
 export { channelCredentials } from './first-byte-timeout.js';
 export { LeaseRenewer } from './lease-renewer.js';
 export type { KnownMembers } from './member-discovery.js';

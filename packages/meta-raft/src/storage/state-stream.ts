@@ -58,13 +58,34 @@ export interface DecodedStateStream {
 
 export async function decodeStateStream(chunks: AsyncIterable<Buffer>): Promise<DecodedStateStream> {
   const source = new ChunkSource(chunks[Symbol.asyncIterator]());
-  const header = await source.next((read) => {
-    if (read.u32() !== MAGIC) throw damaged('its magic number is wrong');
-    const format = read.u8();
-    if (format !== FORMAT) throw damaged(`its format is ${format}, this version reads ${FORMAT}`);
-    return Buffer.from(read.bytes());
-  });
-  return { header: decodeHeader(header), records: decodeRows(source) };
+  return { header: decodeHeader(await source.next(readHeader)), records: decodeOnlyRows(source) };
+}
+
+/** Yields the rows of concatenated streams. Ignores the trailer of a snapshot file, which is at least four bytes. */
+export async function* decodeStateStreams(chunks: AsyncIterable<Buffer>): AsyncGenerator<readonly StoredRecord[]> {
+  const iterator = chunks[Symbol.asyncIterator]();
+  const source = new ChunkSource(iterator);
+  try {
+    do {
+      await source.next(readHeader);
+      yield* decodeRows(source);
+    } while ((await source.peek((read) => read.u32())) === MAGIC);
+    while (!(await iterator.next()).done); // lets the source verify the complete file
+  } finally {
+    await iterator.return?.();
+  }
+}
+
+function readHeader(read: ByteReader): Buffer {
+  if (read.u32() !== MAGIC) throw damaged('its magic number is wrong');
+  const format = read.u8();
+  if (format !== FORMAT) throw damaged(`its format is ${format}, this version reads ${FORMAT}`);
+  return Buffer.from(read.bytes());
+}
+
+async function* decodeOnlyRows(source: ChunkSource): AsyncGenerator<readonly StoredRecord[]> {
+  yield* decodeRows(source);
+  await source.expectEnd();
 }
 
 async function* decodeRows(source: ChunkSource): AsyncGenerator<readonly StoredRecord[]> {
@@ -78,7 +99,6 @@ async function* decodeRows(source: ChunkSource): AsyncGenerator<readonly StoredR
     yield rows;
     if (row === 'end') break;
   }
-  await source.expectEnd();
 }
 
 function readRow(read: ByteReader): StoredRecord | 'end' {
@@ -108,6 +128,13 @@ class ChunkSource {
       this.#buffered = Buffer.concat([this.#buffered.subarray(this.#at), chunk.value]);
       this.#at = 0;
     }
+  }
+
+  /** Like next(), but does not consume the value. */
+  async peek<T>(parse: (read: ByteReader) => T): Promise<T> {
+    const { start, value } = await this.next((read) => ({ start: read.position, value: parse(read) }));
+    this.#at = start;
+    return value;
   }
 
   /** Parses a value, or returns undefined if it is incomplete. */

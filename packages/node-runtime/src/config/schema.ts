@@ -179,6 +179,15 @@ const shutdown = z
   })
   .prefault({});
 
+const backup = z
+  .strictObject({
+    pace: setting(
+      z.number().min(0.01).max(1).prefault(0.25),
+      'The fraction of time that `backup create` spends reading messages from the servers. It pauses for the rest, to limit its load. With 1 it never pauses.',
+    ),
+  })
+  .prefault({});
+
 const settings = z.strictObject({
   cluster_name: setting(name.prefault('robustmq'), 'The name of the cluster. It is recorded in the data directory.'),
   node_id: setting(
@@ -211,6 +220,7 @@ const settings = z.strictObject({
   journal,
   mqtt,
   bridges,
+  backup,
   log,
   start,
   shutdown,

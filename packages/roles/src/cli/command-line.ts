@@ -20,6 +20,7 @@ import { showStatus, stopNode, withRunningAddresses } from '../node/status-and-s
 import { ACCESS_GROUPS, accessCommands } from './access-command-definitions.js';
 import { tryRules, tryRulesCommand } from './acl-dry-run.js';
 import { auditReloadCommands } from './audit-reload-commands.js';
+import { BACKUP_GROUP, backupCommands } from './backup-commands.js';
 import { BRIDGE_GROUP, bridgeCommands } from './bridge-commands.js';
 import { retryCommands } from './bridge-retry-commands.js';
 import { BROKER_GROUP, brokerCommands } from './broker-commands.js';
@@ -51,6 +52,7 @@ const GROUPS = {
   ...BRIDGE_GROUP,
   ...ACCESS_GROUPS,
   ...JOURNAL_GROUP,
+  ...BACKUP_GROUP,
   ...META_GROUP,
 };
 
@@ -62,6 +64,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
   const existing = (flags: ConfigFlags) => loadWithIdentity(load, flags);
   const remark = (text: string) => process.stderr.write(`${text}\n`);
   const terminal = { print: (line: string) => print(commandOf(app.name, line)), remark, input: process.stdin };
+  const stoppable = { ...terminal, stop: context.stopSignal };
   return {
     name: app.name,
     about: app.summary,
@@ -72,7 +75,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
       dashboardCommand(async (flags) => printLoginUrl(load(flags), terminal)),
       ...auditReloadCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...diagnosticCommands((work) => async (flags) => work(load(flags), flags, terminal)),
-      ...watchCommands((work) => async (flags) => work(load(flags), flags, { ...terminal, stop: context.stopSignal })),
+      ...watchCommands((work) => async (flags) => work(load(flags), flags, stoppable)),
       ...retainedCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...configCommands(app, load),
       ...clientCommands({
@@ -87,6 +90,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
       ...accessCommands((work) => async (flags) => work(await running(flags), flags, terminal)),
       tryRulesCommand(async (flags) => tryRules(load(flags), flags, terminal)),
       ...journalCommands((work) => async (flags) => work(await running(flags), flags, print)),
+      ...backupCommands({ version: app.version, load, running, terminal: stoppable }),
       ...recoveryCommands({
         repair: async (flags) => {
           const isRead = process.stdout.isTTY === true;
@@ -98,7 +102,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
         recover: async (flags) =>
           (await import('./recovery/recover-command.js')).recoverCluster(existing(flags), flags, terminal),
         restore: async (flags) =>
-          (await import('./recovery/restore-command.js')).restoreCluster(load(flags), flags, print),
+          (await import('./recovery/restore-command.js')).restoreCluster(load(flags), flags, stoppable),
         repairMeta: async (flags) =>
           (await import('./recovery/meta-repair.js')).repairMeta(existing(flags).config, flags, print),
         restoreMeta: async (flags) =>

@@ -19,13 +19,11 @@ import { reachable } from './local-address.js';
  */
 export async function metaClientFor(config: Config, deps: ConnectMetaDeps, group?: GroupName): Promise<MetaClient> {
   if (config.meta.backend === 'etcd') return connectEtcd(await etcdOptions(config), deps);
-  const peers = [...config.meta.peers.values()];
-  const endpoints = (peers.length > 0 ? peers : [reachable(config.grpc.bind)]).map(formatAddress);
   const { secret, tls: files } = config.grpc;
   const tls = await loadRpcTls(files);
   return connectMeta(
     {
-      endpoints,
+      endpoints: metaEndpoints(config),
       members: await readKnownMembers(config.data_path),
       ...(secret === undefined ? {} : { secret }),
       ...(tls ? { credentials: tls.client } : {}),
@@ -33,6 +31,11 @@ export async function metaClientFor(config: Config, deps: ConnectMetaDeps, group
     },
     deps,
   );
+}
+
+/** Returns the configured addresses of the nodes with the meta role. */
+export function metaEndpoints({ meta, grpc }: Config): string[] {
+  return (meta.peers.size > 0 ? [...meta.peers.values()] : [reachable(grpc.bind)]).map(formatAddress);
 }
 
 async function etcdOptions({ meta, cluster_name: cluster }: Config): Promise<ConnectEtcdOptions> {

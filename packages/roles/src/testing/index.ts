@@ -1,3 +1,10 @@
 // Broker failover internals for simulations. Apps use only claimBroker() and startBrokerRole().
+
+// The backup core, which takes its effects as arguments.
+export type { BackupStore } from '../backup/backup-store.js';
+export { openBackup } from '../backup/catalog.js';
+export { checkBackup } from '../backup/check-backup.js';
+export { createBackup } from '../backup/create-backup.js';
+export { readShard } from '../backup/record-file.js';
 export { BrokerClaim } from '../claim/broker-claim.js';
 export { closeWhenLost, startClaimedBroker } from '../start/fenced-broker-start.js';

@@ -54,11 +54,11 @@ export function recoveryCommands(on: RecoveryHandlers): Command<Promise<ExitCode
     }),
     command({
       typed: 'restore',
-      about:
-        'when all nodes are lost: make this new node a cluster from a snapshot of the metadata, and from the journals that are left',
+      about: 'create a cluster on this new node from a backup, or from a metadata snapshot and the surviving journals',
       args: {},
       flags: CLUSTER_RESTORE_FLAGS,
       examples: [
+        { typed: 'restore --from /backup', does: 'the newest backup, into an empty data directory' },
         { typed: 'restore --from snapshot.db --journal /mnt/old/journal', does: 'into an empty data directory' },
       ],
       run: on.restore,

@@ -60,7 +60,12 @@ export interface RestoreClusterFlags {
 }
 
 export const CLUSTER_RESTORE_FLAGS = {
-  ...RESTORE_FLAGS,
+  ...CONFIG_FLAGS,
+  from: {
+    type: 'string',
+    demandOption: true,
+    describe: 'a backup directory, the manifest of one backup in it, or a file from etcdctl snapshot save',
+  },
   journal: {
     type: 'string',
     array: true,

@@ -1,0 +1,44 @@
+import { Metadata, type ServiceError } from '@grpc/grpc-js';
+import type { Clock } from '@robustmq/stdx/clock';
+import { MetaError } from '../errors.js';
+import { MaintenanceClient, type SnapshotResponse } from '../gen/etcdserverpb/rpc.js';
+import { CHANNEL_OPTIONS } from './endpoints.js';
+import type { AskedNode } from './fetch-cluster-id.js';
+import { channelCredentials } from './first-byte-timeout.js';
+import { fromRpcFailure } from './rpc-status.js';
+
+/** The node reads its whole state once before it sends the first chunk. */
+const CHUNK_TIMEOUT_MS = 120_000;
+
+/**
+ * Streams a snapshot file (storage/snapshot-file.ts) from one node. It contains every change that was acknowledged
+ * before the call. Throws a MetaError.
+ */
+export async function* fetchSnapshot(
+  { address, secret, credentials }: AskedNode,
+  { clock }: { readonly clock: Clock },
+): AsyncGenerator<Buffer> {
+  const client = new MaintenanceClient(address, channelCredentials(credentials), CHANNEL_OPTIONS);
+  const metadata = new Metadata();
+  if (secret !== undefined) metadata.set('authorization', `Bearer ${secret}`);
+  const call = client.snapshot({}, metadata);
+  call.on('error', () => {}); // cancel() emits an error after the loop has ended
+  let timer = clock.setTimer(CHUNK_TIMEOUT_MS, () => call.cancel());
+  let remainingBytes = 1;
+  try {
+    const responses: AsyncIterable<SnapshotResponse> = call;
+    for await (const response of responses) {
+      timer.cancel();
+      remainingBytes = Number(response.remainingBytes);
+      yield response.blob;
+      timer = clock.setTimer(CHUNK_TIMEOUT_MS, () => call.cancel());
+    }
+  } catch (failure) {
+    throw fromRpcFailure(failure as ServiceError, address); // only the call throws
+  } finally {
+    timer.cancel();
+    call.cancel();
+    client.close();
+  }
+  if (remainingBytes > 0) throw new MetaError('UNAVAILABLE', `The snapshot from ${address} ended early.`);
+}

@@ -1,0 +1,91 @@
+// Excludes the time that sessions spent in a backup from their expiry. Runs on restored metadata, before any broker
+// starts.
+//
+// The will delay is paused with its session, but the will's Message Expiry Interval is never extended: it is shortened
+// by the pause, and a will without any time left is discarded. The wills of clients that were connected are not due
+// yet, and are published at startup as after a crash.
+
+import type { MetaClient, Operation } from '@robustmq/meta-raft/client';
+import { MiB } from '@robustmq/stdx/byte-size';
+import { sessionsPrefix } from '../session/session-keys.js';
+import { BROKER_KEYS } from './broker-list.js';
+
+export interface PausedSessionStores {
+  /** The store of the broker list. */
+  readonly meta: MetaClient;
+  /** The store of the session records. */
+  readonly sessions: MetaClient;
+}
+
+/** The JSON fields that depend on time (session-record.ts, broker-list.ts). All others are preserved. */
+interface StoredTimes {
+  readonly lostAt?: unknown;
+  readonly offlineSince?: unknown;
+  readonly will?: StoredWill | undefined;
+  readonly late?: readonly StoredWill[] | undefined;
+}
+
+interface StoredWill {
+  readonly properties?: { readonly messageExpiryInterval?: number };
+}
+
+const PAGE_KEYS = 100;
+/** Below the request limit of the metadata service. A larger record is written alone. */
+const TRANSACTION_BYTES = MiB / 2;
+
+/** Moves all disconnect times forward by `pauseMs`, a whole number. Errors: MetaError. */
+export async function pauseSessions({ meta, sessions }: PausedSessionStores, pauseMs: number): Promise<void> {
+  if (pauseMs <= 0) return;
+  await rewrite(meta, BROKER_KEYS.epochs, (life) =>
+    typeof life.lostAt === 'number' ? { ...life, lostAt: life.lostAt + pauseMs } : undefined,
+  );
+  await rewrite(sessions, sessionsPrefix(), (session) => {
+    const { offlineSince, will } = session;
+    const late = session.late?.flatMap((one) => agedWill(one, pauseMs) ?? []);
+    const aged = { ...session, late: late?.length ? late : undefined };
+    if (typeof offlineSince !== 'number') return late && aged;
+    return { ...aged, offlineSince: offlineSince + pauseMs, will: will && agedWill(will, pauseMs) };
+  });
+}
+
+function agedWill(will: StoredWill, pauseMs: number): StoredWill | undefined {
+  const seconds = will.properties?.messageExpiryInterval;
+  if (seconds === undefined) return will;
+  const messageExpiryInterval = seconds - Math.ceil(pauseMs / 1000);
+  return messageExpiryInterval > 0 ? { ...will, properties: { ...will.properties, messageExpiryInterval } } : undefined;
+}
+
+/** Replaces the JSON values under a prefix. `change` returns undefined to leave a value unchanged. */
+async function rewrite(
+  meta: MetaClient,
+  prefix: string,
+  change: (stored: StoredTimes) => StoredTimes | undefined,
+): Promise<void> {
+  for (let after: string | undefined; ; ) {
+    const { kvs } = await meta.range({ prefix }, { limit: PAGE_KEYS, ...(after === undefined ? {} : { after }) });
+    let then: Operation[] = [];
+    let bytes = 0;
+    for (const { key, value: stored } of kvs) {
+      const value = changed(stored, change);
+      if (value === undefined) continue;
+      bytes += key.length + value.length;
+      if (bytes > TRANSACTION_BYTES && then.length > 0) {
+        await meta.transact({ when: [], then });
+        [then, bytes] = [[], key.length + value.length];
+      }
+      then.push({ put: { key, value } });
+    }
+    if (then.length > 0) await meta.transact({ when: [], then });
+    after = kvs.at(-1)?.key;
+    if (kvs.length < PAGE_KEYS) return;
+  }
+}
+
+function changed(stored: Buffer, change: (stored: StoredTimes) => StoredTimes | undefined): Buffer | undefined {
+  try {
+    const value = change(JSON.parse(stored.toString()));
+    return value && Buffer.from(JSON.stringify(value));
+  } catch {
+    return undefined; // the broker reports a corrupt record at startup
+  }
+}

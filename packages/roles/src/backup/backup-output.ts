@@ -1,0 +1,74 @@
+// Formats the output and the progress of the backup commands.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import type { BackupStore } from './backup-store.js';
+import type { Manifest } from './manifest.js';
+import { otherStoragesOf } from './shard-kinds.js';
+
+export interface BackupTerminal {
+  readonly print: (line: string) => unknown;
+  /** Writes to standard error. */
+  readonly remark: (line: string) => unknown;
+  readonly stop: AbortSignal;
+}
+
+const PROGRESS_EVERY_MS = 5_000;
+
+export function counted(count: number, noun: string): string {
+  return `${count.toLocaleString('en-US')} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+export function formatBytes(bytes: number): string {
+  const power = Math.min(4, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
+  const value = bytes / 1000 ** power;
+  return `${value.toFixed(power > 0 && value < 10 ? 1 : 0)} ${['B', 'kB', 'MB', 'GB', 'TB'][power]}`;
+}
+
+export function formatContent({ sessions, messages, retained, users, rules }: Manifest['counts']): string {
+  return [
+    counted(sessions, 'session'),
+    counted(messages, 'message'),
+    counted(retained, 'retained message'),
+    counted(users, 'user'),
+    counted(rules, 'access rule'),
+  ].join(', ');
+}
+
+/** Returns a warning for each storage whose messages the backup lacks. */
+export function omissionsOf({ shards }: Manifest): string[] {
+  return otherStoragesOf(shards).map(
+    (storage) => `NOT INCLUDED: the messages that streams or storage rules store in ${storage}`,
+  );
+}
+
+/** Returns a function that reports a line if the previous report, or the start, is several seconds ago. */
+export function progressReporter(clock: Clock, remark: BackupTerminal['remark']): (line: () => string) => void {
+  let reportedMs = clock.now();
+  return (line) => {
+    if (clock.now() - reportedMs < PROGRESS_EVERY_MS) return;
+    reportedMs = clock.now();
+    remark(line());
+  };
+}
+
+/** Returns a view of the store that passes the number of bytes read so far to `onRead`, which may throw to abort. */
+export function observeReads(store: BackupStore, onRead: (bytes: number) => void): BackupStore {
+  const positions = new Map<string, number>();
+  let total = 0;
+  return {
+    location: store.location,
+    put: (name, chunks) => store.put(name, chunks),
+    list: () => store.list(),
+    delete: (name) => store.delete(name),
+    async *get(name) {
+      total -= positions.get(name) ?? 0; // a file counts once, even if it is read again
+      positions.set(name, 0);
+      for await (const chunk of store.get(name)) {
+        positions.set(name, (positions.get(name) ?? 0) + chunk.length);
+        total += chunk.length;
+        onRead(total);
+        yield chunk;
+      }
+    },
+  };
+}

@@ -1,0 +1,49 @@
+// The metadata keys of backups. Values are JSON, and times are Unix milliseconds.
+//
+//   backup/running   {"host":"a","pid":17,"sinceMs":1766…}   the lock of the running backup, attached to its lease
+//   backup/last      BackupStatus
+
+import type { CallOptions, MetaClient } from '@robustmq/meta-raft/client';
+import * as z from 'zod';
+import type { BackupStore } from './backup-store.js';
+import { bytesOf, type Manifest } from './manifest.js';
+
+export const BACKUP_KEYS = { running: 'backup/running', last: 'backup/last' } as const;
+
+const statusSchema = z.object({
+  /** The latest run that has ended. It succeeded unless it has `error`. */
+  attempt: z.object({ atMs: z.number(), error: z.string().optional() }),
+  /** The latest successful run. */
+  success: z
+    .object({
+      name: z.string(),
+      location: z.string(),
+      createdMs: z.number(),
+      finishedMs: z.number(),
+      bytes: z.number(),
+    })
+    .optional(),
+});
+
+export type BackupStatus = z.output<typeof statusSchema>;
+
+export type BackupSuccess = NonNullable<BackupStatus['success']>;
+
+export function successOf(manifest: Manifest, { location }: BackupStore, finishedMs: number): BackupSuccess {
+  return { name: manifest.name, location, createdMs: manifest.createdMs, finishedMs, bytes: bytesOf(manifest) };
+}
+
+/** Returns undefined if no backup has run, or the value is unreadable. Errors: MetaError. */
+export async function readBackupStatus(meta: MetaClient, options?: CallOptions): Promise<BackupStatus | undefined> {
+  const found = await meta.get(BACKUP_KEYS.last, options);
+  try {
+    return found && statusSchema.parse(JSON.parse(found.value.toString()));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Errors: MetaError. */
+export async function writeBackupStatus(meta: MetaClient, status: BackupStatus): Promise<void> {
+  await meta.put(BACKUP_KEYS.last, Buffer.from(JSON.stringify(status)));
+}

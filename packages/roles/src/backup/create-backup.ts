@@ -1,0 +1,139 @@
+// Backs up a cluster while it serves. The backup contains every message that was acknowledged before it started, unless
+// the cluster deleted the message before it was copied.
+//
+// The order of the copies matters:
+//   1. The metadata, so that no cursor is beyond the copied records.
+//   2. The session logs, in case a broker stops and its log is deleted before step 6.
+//   3. The delayed messages. One that becomes due is deleted there after it was appended to a message shard.
+//   4. The log ends of all message shards and streams, then their records up to those ends.
+//   5. The retained messages, so that none is older than a copied message of its topic.
+//   6. The session logs again, so that they contain the PUBREL of each copied QoS 2 message. Otherwise the restored
+//      broker would take a new message with the same packet id for a duplicate.
+//   7. The manifest, after all files are durable.
+
+import { RuntimeError } from '@robustmq/node-runtime';
+import { putFile, readFile } from './backup-store.js';
+import { assertComplete, listBackups, prune } from './catalog.js';
+import { type Inventory, type SnapshotDecoder, takeInventory } from './inventory.js';
+import {
+  type BackupShard,
+  backupNameAt,
+  encodeManifest,
+  filesOf,
+  type Manifest,
+  timeOfBackupName,
+} from './manifest.js';
+import { ShardCopier, type ShardCopierDeps } from './shard-copier.js';
+import { kindOf, type ShardKind } from './shard-kinds.js';
+
+export interface BackupOptions {
+  readonly clusterName: string;
+  readonly version: string;
+  /** The settings as TOML, without secrets. */
+  readonly settings: string;
+  /** The fraction of time spent reading messages, above 0 and at most 1. */
+  readonly pace: number;
+  /** The number of backups to retain, including this one. Default: all. */
+  readonly keep?: number | undefined;
+}
+
+export interface BackupDeps extends ShardCopierDeps {
+  readonly metadata: { readonly snapshot: () => AsyncIterable<Buffer>; readonly keys: SnapshotDecoder };
+  /** Rejects if this run has lost the backup lock. Called before the manifest is written. */
+  readonly confirm?: () => Promise<void>;
+}
+
+export interface CreatedBackup {
+  readonly manifest: Manifest;
+  /** The size of the files that are not shared with earlier backups. */
+  readonly newBytes: number;
+  /** The names of the backups that `keep` has deleted. */
+  readonly deleted: readonly string[];
+}
+
+/** The caller holds the backup lock. Errors: BACKUP_REFUSED, BACKUP_FAILED, and those of the dependencies. */
+export async function createBackup(options: BackupOptions, deps: BackupDeps): Promise<CreatedBackup> {
+  const { store, clock, confirm = async () => {} } = deps;
+  const { newestMs, previous } = await inspectStore(options, deps);
+  await prune(store); // frees the space of an interrupted run
+  // Names stay unique and ordered, even within one second or after the clock has moved back.
+  const name = backupNameAt(Math.max(clock.wallTime(), newestMs + 1000));
+  let manifest: Manifest;
+  try {
+    manifest = await copyCluster({ ...options, name, previous }, deps);
+    await confirm();
+    await assertComplete(store, manifest);
+    await store.put(`${name}.json`, [encodeManifest(manifest)]);
+  } catch (error) {
+    await confirm()
+      .then(() => prune(store))
+      .catch(() => {}); // the next run deletes the files
+    throw error;
+  }
+  const own = filesOf(manifest).filter((file) => file.name.startsWith(`files/${name}`));
+  return {
+    manifest,
+    newBytes: own.reduce((sum, { bytes }) => sum + bytes, 0),
+    deleted: await prune(store, options.keep),
+  };
+}
+
+/** Refuses a store whose backups this run must not delete or share files with. */
+async function inspectStore({ clusterName }: BackupOptions, { store }: BackupDeps) {
+  let newestMs = 0;
+  let previous: Manifest | undefined;
+  for await (const { name, manifest, problem } of listBackups(store)) {
+    if (problem?.code === 'BACKUP_REFUSED') throw problem;
+    if (manifest && manifest.cluster !== clusterName)
+      throw new RuntimeError(
+        'BACKUP_REFUSED',
+        `${store.location} contains backups of the cluster ${manifest.cluster}, not ${clusterName}. Use one location for each cluster`,
+      );
+    newestMs ||= timeOfBackupName(name) || 0;
+    previous ??= manifest;
+  }
+  return { newestMs, previous };
+}
+
+async function copyCluster(
+  options: BackupOptions & { readonly name: string; readonly previous: Manifest | undefined },
+  deps: BackupDeps,
+): Promise<Manifest> {
+  const { name, version, clusterName: cluster } = options;
+  const { store, clock } = deps;
+  const settings = await putFile(store, `files/${name}-settings.toml`, [Buffer.from(options.settings)]);
+  const createdMs = Math.floor(clock.wallTime());
+  const metadata = await putFile(store, `files/${name}-metadata.snapshot`, deps.metadata.snapshot());
+  const copier = new ShardCopier(options, deps);
+  const readInventory = () => takeInventory(deps.metadata.keys(readFile(store, metadata)));
+  const { shards, inventory } = await copyShards(copier, deps, readInventory);
+  const messages = shards
+    .filter((shard) => kindOf(shard.name) === 'messages')
+    .reduce((n, one) => n + recordsOf(one), 0);
+  const counts = { ...inventory.counts, messages, retained: copier.retained };
+  return { name, version, cluster, createdMs, counts, metadata, settings, shards };
+}
+
+/** The inventory is read after the log ends are fixed, so that steps 1 to 4 are close together in time. */
+async function copyShards(copier: ShardCopier, { storage }: BackupDeps, readInventory: () => Promise<Inventory>) {
+  const all = await storage.listShards();
+  const ofKind = (...kinds: ShardKind[]) => all.filter((shard) => kinds.includes(kindOf(shard)));
+  const copied: (BackupShard | undefined)[] = [];
+  for (const shard of ofKind('session-log')) copied.push(await copier.copyCaughtUp(shard));
+  for (const shard of ofKind('delayed')) copied.push(await copier.copyCaughtUp(shard));
+  const ends = await Promise.all(ofKind('messages', 'other').map((shard) => copier.describe(shard)));
+  const inventory = await readInventory();
+  for (const described of ends) {
+    if (described?.config.cleanup === 'compact') copied.push(await copier.copyCaughtUp(described.shard));
+    else if (described) copied.push(await copier.copyToEnd(described, inventory.segments.get(described.shard) ?? []));
+  }
+  for (const shard of ofKind('retained')) copied.push(await copier.copyCaughtUp(shard));
+  for (const shard of ofKind('session-log')) copied.push(await copier.copyCaughtUp(shard));
+  const latest = new Map(copied.flatMap((shard) => (shard ? [[shard.name, shard] as const] : [])));
+  return { shards: [...latest.values()], inventory };
+}
+
+/** Excludes the records of a shared file that are before the log start. */
+function recordsOf({ logStart, files }: BackupShard): number {
+  return files.reduce((sum, { records, from, to }) => sum + Math.min(records, to - Math.max(from, logStart)), 0);
+}

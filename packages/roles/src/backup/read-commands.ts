@@ -1,0 +1,99 @@
+// The commands that read a backup: `backup list`, `backup check` and `restore --from`. None needs a running cluster.
+
+import { snapshotChanges } from '@robustmq/meta-raft';
+import { EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import { systemClock as clock } from '@robustmq/stdx/clock';
+import { openSource } from './backup-location.js';
+import {
+  type BackupTerminal,
+  counted,
+  formatBytes,
+  formatContent,
+  observeReads,
+  omissionsOf,
+  progressReporter,
+} from './backup-output.js';
+import type { BackupStore } from './backup-store.js';
+import { type ListedBackup, listBackups, noBackup, openBackup } from './catalog.js';
+import { checkBackup } from './check-backup.js';
+import { bytesOf, type Manifest } from './manifest.js';
+import { restoreBackup } from './restore-backup.js';
+import { nextSteps } from './restore-node.js';
+
+export async function listCommand(
+  { from, json }: { readonly from: string; readonly json?: boolean | undefined },
+  { print }: BackupTerminal,
+): Promise<undefined> {
+  const { store, name } = openSource(from);
+  const rows: BackupRow[] = [];
+  for await (const backup of listBackups(store)) if ((name ?? backup.name) === backup.name) rows.push(rowOf(backup));
+  if (json) print(JSON.stringify(rows, undefined, 2));
+  else if (rows.length === 0) throw noBackup(store, await store.list());
+  else for (const row of rows) print(formatRow(row));
+}
+
+type BackupRow = ReturnType<typeof rowOf>;
+
+function rowOf({ name, manifest, problem }: ListedBackup) {
+  const { createdMs, version, counts } = manifest ?? {};
+  return { name, createdMs, version, counts, bytes: manifest && bytesOf(manifest), problem: problem?.message };
+}
+
+function formatRow({ name, counts, bytes = 0, problem }: BackupRow): string {
+  return `${name}   ${counts && !problem ? `${formatContent(counts)}, ${formatBytes(bytes)}` : `UNUSABLE: ${problem}`}`;
+}
+
+export async function checkCommand(
+  loaded: LoadedConfig,
+  { from, restore }: { readonly from: string; readonly restore?: boolean | undefined },
+  terminal: BackupTerminal,
+): Promise<undefined> {
+  const { store, name } = openSource(from);
+  const manifest = await openBackup(store, name);
+  const checking = withProgress('checking', { store, manifest }, terminal);
+  const counts = await checkBackup(manifest, { store: checking, keys: snapshotChanges, clock });
+  terminal.print(formatContent({ ...manifest.counts, ...counts }));
+  for (const line of omissionsOf(manifest)) terminal.print(line);
+  if (restore) {
+    const { trialRestore } = await import('./trial-restore.js');
+    await trialRestore(loaded, manifest, { store: withProgress('restoring', { store, manifest }, terminal), clock });
+    terminal.print('restored into a temporary directory: all sessions and messages are present');
+  }
+  terminal.print(`${manifest.name} is good: all files are intact, and every cursor is within the copied messages`);
+}
+
+export async function restoreCommand(loaded: LoadedConfig, from: string, terminal: BackupTerminal): Promise<ExitCode> {
+  const { store, name } = openSource(from);
+  const manifest = await openBackup(store, name);
+  const restoring = withProgress('restoring', { store, manifest }, terminal);
+  const restored = await restoreBackup(loaded, manifest, { store: restoring, clock });
+  const { counts, settings } = restored;
+  const { bridges, journal, cluster_name: cluster } = loaded.config;
+  const lines = [
+    `${formatContent({ ...manifest.counts, ...counts })}: as of ${manifest.name}`,
+    ...omissionsOf(manifest),
+    counts.expired > 0 &&
+      `expired by their Message Expiry Interval and not delivered: ${counted(counts.expired, 'message')}`,
+    cluster !== manifest.cluster && `the backup is of the cluster ${manifest.cluster}; it is restored as ${cluster}`,
+    (Object.keys(bridges).length > 0 || /^\[bridges\./m.test(settings)) &&
+      'if the original cluster still runs, start this one without [bridges]: both would forward the same messages',
+    (journal.tier.bucket !== undefined || /^\[journal\.tier\]\nbucket =/m.test(settings)) &&
+      "if the original cluster still runs, give this one another journal.tier.prefix: each would delete the other's objects",
+    ...nextSteps(loaded, restored),
+  ];
+  for (const line of lines) if (line) terminal.print(line);
+  return EXIT_CODES.ok;
+}
+
+/** Returns a store that reports the progress of reading a backup, and stops at a signal. */
+function withProgress(
+  action: string,
+  { store, manifest }: { readonly store: BackupStore; readonly manifest: Manifest },
+  { remark, stop }: BackupTerminal,
+): BackupStore {
+  const report = progressReporter(clock, remark);
+  return observeReads(store, (bytes) => {
+    if (stop.aborted) throw new RuntimeError('INTERRUPTED', `${action} ${manifest.name} was interrupted`);
+    report(() => `${action} ${manifest.name}: ${formatBytes(bytes)} of ${formatBytes(bytesOf(manifest))}`);
+  });
+}

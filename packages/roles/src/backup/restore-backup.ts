@@ -1,0 +1,86 @@
+// Restores a backup into an empty data directory.
+//
+// The time between the backup and the restore does not count toward session expiry or retention. Messages are restored
+// unchanged, so their Message Expiry Intervals and the due times of delayed messages keep running.
+
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import type { JournalBackup } from '@robustmq/journal-engine/client';
+import type { MetaService } from '@robustmq/meta-raft';
+import { pauseSessions } from '@robustmq/mqtt-broker/cluster';
+import { type Config, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { StoredRecord } from '@robustmq/storage-adapter';
+import { fillDataDirectory } from '../recovery/fill-data-directory.js';
+import { successOf, writeBackupStatus } from './backup-status.js';
+import { type BackupStore, readFile } from './backup-store.js';
+import type { BackupShard, Manifest } from './manifest.js';
+import { readShard } from './record-file.js';
+import { type RestoredNode, restoreNode } from './restore-node.js';
+import { MessageCounter, type MessageCounts } from './shard-kinds.js';
+
+export interface RestoreBackupDeps {
+  readonly store: BackupStore;
+  readonly clock: Clock;
+}
+
+export interface RestoredBackup extends RestoredNode {
+  readonly counts: MessageCounts;
+  /** The settings with which the backup was created, as TOML. */
+  readonly settings: string;
+}
+
+/** Errors: BACKUP_REFUSED, BACKUP_DAMAGED, BACKUP_FAILED, and those of fillDataDirectory(). */
+export async function restoreBackup(
+  loaded: LoadedConfig,
+  manifest: Manifest,
+  { store, clock }: RestoreBackupDeps,
+): Promise<RestoredBackup> {
+  const { config } = loaded;
+  assertBuiltInStores(config);
+  const settings = await text(readFile(store, manifest.settings));
+  const nowMs = Math.floor(clock.wallTime());
+  const counter = new MessageCounter(nowMs);
+  async function* countedPages(shard: BackupShard): AsyncGenerator<readonly StoredRecord[]> {
+    for await (const records of readShard(store, shard)) {
+      counter.add(shard.name, records);
+      yield records;
+    }
+  }
+  const shards = new Map(manifest.shards.map((shard) => [shard.name, { end: shard.end, pages: countedPages(shard) }]));
+  const backup: JournalBackup = {
+    pause: { fromMs: manifest.createdMs, toMs: nowMs },
+    segmentBytes: config.journal.segment_bytes,
+    shard: (name) => shards.get(name),
+  };
+  const finish = async (meta: MetaService) => {
+    const sessions = config.meta.groups.includes('mqtt') ? meta.group('mqtt').client : meta.client;
+    await pauseSessions({ meta: meta.client, sessions }, nowMs - manifest.createdMs);
+    // The snapshot predates the outcome of its own backup.
+    const success = successOf(manifest, store, manifest.createdMs);
+    await writeBackupStatus(meta.client, { attempt: { atMs: manifest.createdMs }, success });
+  };
+  return await fillDataDirectory(config, async (directories) => {
+    const file = join(config.data_path, 'restore.snapshot');
+    try {
+      await writeFile(file, readFile(store, manifest.metadata), { mode: 0o600 });
+      const source = { snapshot: { file, groups: config.meta.groups }, messages: { from: [], backup }, finish };
+      return { ...(await restoreNode(loaded, directories, source)), counts: counter.counts, settings };
+    } finally {
+      await rm(file, { force: true });
+    }
+  });
+}
+
+/** Backups cover the built-in metadata service and the journal. Throws BACKUP_REFUSED for other settings. */
+export function assertBuiltInStores({ meta, storage }: Config): void {
+  const refuse = (why: string) => new RuntimeError('BACKUP_REFUSED', `${why} (docs/backup.md)`);
+  if (meta.backend === 'etcd')
+    throw refuse('the metadata is in etcd (meta.backend): back it up and restore it with the tools of etcd');
+  if (storage.type === 'memory') throw refuse('storage.type is memory, which stores no messages: use journal');
+  if (storage.type === 'level')
+    throw refuse('storage.type is level, but backups require journal: stop the node and copy its data directory');
+  if (storage.type !== 'journal')
+    throw refuse(`storage.type is ${storage.type}, but backups require journal: use the tools of that storage`);
+}

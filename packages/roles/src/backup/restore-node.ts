@@ -1,0 +1,61 @@
+// Turns an empty data directory into a single-node cluster, from a metadata snapshot and a source of messages.
+
+import { type JournalRestored, type JournalRestoreOptions, restoreJournal } from '@robustmq/journal-engine/client';
+import { type MetaService, type RestoredState, type RestoreOptions, restoreSnapshot } from '@robustmq/meta-raft';
+import type { LoadedConfig } from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import { createPrng } from '@robustmq/stdx/prng';
+import { forgetAllHolders } from '../claim/claim-record.js';
+import { replicationFactorForNewShards } from '../node/replica-count.js';
+import type { EmptyDirectories } from '../recovery/fill-data-directory.js';
+import { metaDirectoryError } from '../recovery/meta-directory-error.js';
+import { openStandalone } from '../recovery/standalone-metadata.js';
+import { randomSeed } from '../rpc-clients/random-seed.js';
+import { BACKUP_KEYS } from './backup-status.js';
+
+export interface RestoreSource {
+  readonly snapshot: Pick<RestoreOptions, 'file' | 'groups'>;
+  readonly messages: Pick<JournalRestoreOptions, 'from' | 'backup'>;
+  /** Runs after the messages are restored, while the metadata is still open. */
+  readonly finish?: (meta: MetaService) => Promise<void>;
+}
+
+export interface RestoredNode {
+  readonly state: RestoredState;
+  readonly journal: JournalRestored;
+  readonly replicationFactor: number;
+}
+
+export async function restoreNode(
+  loaded: LoadedConfig,
+  { disk, metaDirectory: directory, journalDirectory }: EmptyDirectories,
+  { snapshot, messages, finish }: RestoreSource,
+): Promise<RestoredNode> {
+  const { config } = loaded;
+  const identity = { nodeId: config.node_id, clusterName: config.cluster_name };
+  try {
+    const prng = createPrng(randomSeed());
+    const state = await restoreSnapshot({ ...snapshot, ...identity, directory }, { disk, prng });
+    await using standalone = await openStandalone(config, { directory, disk });
+    const { client } = standalone.meta;
+    await forgetAllHolders(client);
+    await client.delete({ key: BACKUP_KEYS.running });
+    const replicationFactor = await replicationFactorForNewShards(loaded, client);
+    const options = { ...messages, ...identity, directory: journalDirectory, replicationFactor };
+    const journal = await restoreJournal(client, options, { disk, clock: systemClock });
+    await finish?.(standalone.meta);
+    return { state, journal, replicationFactor };
+  } catch (error) {
+    throw metaDirectoryError(error);
+  }
+}
+
+/** The last lines of the output of `restore`. */
+export function nextSteps({ config }: LoadedConfig, { replicationFactor: replicas }: RestoredNode): string[] {
+  return [
+    `done: node ${config.node_id} is now a single-node cluster. Start it`,
+    replicas === 1
+      ? 'each message has one replica (journal.replication_factor): for more, empty the directory, set it to 3 and restore again'
+      : `then add nodes: each with an empty data_path, a unique node_id, and meta.join = true; messages get up to ${replicas} replicas as nodes join`,
+  ];
+}

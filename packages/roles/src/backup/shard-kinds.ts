@@ -1,0 +1,74 @@
+// Classifies shards by name (docs/contributing/formats.md), and counts the messages in them.
+
+import { StoredMessage } from '@robustmq/mqtt-broker/cluster';
+import type { StoredRecord } from '@robustmq/storage-adapter';
+
+/** `messages` includes streams. A `cache` can be rebuilt, and is not backed up. */
+export type ShardKind = 'session-log' | 'delayed' | 'messages' | 'retained' | 'cache' | 'other';
+
+const KINDS: ReadonlyMap<string | undefined, ShardKind> = new Map([
+  ['session-log', 'session-log'],
+  ['delayed', 'delayed'],
+  ['messages', 'messages'],
+  ['streams', 'messages'],
+  ['at', 'messages'],
+  ['retained', 'retained'],
+  ['cache', 'cache'],
+]);
+
+export function kindOf(shard: string): ShardKind {
+  return KINDS.get(/^mqtt\/[^/]+\/([^/]+)/.exec(shard)?.[1]) ?? 'other';
+}
+
+/** Returns the storages other than the journal that hold messages of streams or storage rules (log/shard-slots.ts). */
+export function otherStoragesOf(shards: readonly { readonly name: string }[]): string[] {
+  const storages = shards.flatMap(({ name }) => /^mqtt\/[^/]+\/streams\/[^.]*\.(.+)$/.exec(name)?.[1] ?? []);
+  return [...new Set(storages)].filter((storage) => storage !== 'journal');
+}
+
+export interface MessageCounts {
+  readonly messages: number;
+  readonly retained: number;
+  readonly delayed: number;
+  /** How many of the above have exceeded their Message Expiry Interval. */
+  readonly expired: number;
+}
+
+export class MessageCounter {
+  readonly #nowMs: number;
+  #messages = 0;
+  #expiredMessages = 0;
+  /** Whether the latest record of each key has expired. */
+  readonly #keyed = { retained: new Map<string, boolean>(), delayed: new Map<string, boolean>() };
+
+  constructor(nowMs: number) {
+    this.#nowMs = nowMs;
+  }
+
+  add(shard: string, records: readonly StoredRecord[]): void {
+    const kind = kindOf(shard);
+    if (kind === 'messages') {
+      this.#messages += records.length;
+      for (const { payload } of records) if (this.#isExpired(payload)) this.#expiredMessages++;
+    } else if (kind === 'retained' || kind === 'delayed') {
+      for (const { key, payload } of records) {
+        if (payload.length === 0) this.#keyed[kind].delete(`${shard} ${key}`);
+        else this.#keyed[kind].set(`${shard} ${key}`, this.#isExpired(payload));
+      }
+    }
+  }
+
+  get counts(): MessageCounts {
+    const { retained, delayed } = this.#keyed;
+    const expired = this.#expiredMessages + [...retained.values(), ...delayed.values()].filter(Boolean).length;
+    return { messages: this.#messages, retained: retained.size, delayed: delayed.size, expired };
+  }
+
+  #isExpired(payload: Buffer): boolean {
+    try {
+      return (new StoredMessage(payload).expiresAtMs ?? Number.POSITIVE_INFINITY) <= this.#nowMs;
+    } catch {
+      return false; // the broker reports an unreadable message
+    }
+  }
+}

@@ -1,0 +1,73 @@
+// Defines the backup commands. Their code is in ../backup, and is loaded on demand.
+
+import type { Config, LoadedConfig } from '@robustmq/node-runtime';
+import type { BackupTerminal } from '../backup/backup-output.js';
+import type { BackupCluster } from '../backup/create-command.js';
+import { type Command, command } from '../cli-parser/program.js';
+import { CONFIG_FLAGS, type ConfigFlags } from './config-flags.js';
+import { changeMetadata } from './metadata-access.js';
+
+export const BACKUP_GROUP = { backup: 'create, list and verify backups' };
+
+export interface BackupCommandDeps {
+  readonly version: string;
+  readonly load: (flags: ConfigFlags) => LoadedConfig;
+  readonly running: (flags: ConfigFlags) => Promise<Config>;
+  readonly terminal: BackupTerminal;
+}
+
+const FROM_FLAG = {
+  from: { type: 'string', demandOption: true, describe: 'a backup directory, or the manifest of one backup in it' },
+} as const;
+
+export function backupCommands({ version, load, running, terminal }: BackupCommandDeps): Command<Promise<undefined>>[] {
+  const clusterOf = (flags: ConfigFlags): BackupCluster => ({
+    version,
+    loaded: load(flags),
+    connect: async (work) => {
+      const config = await running(flags);
+      return changeMetadata(config, String, (meta) => work(meta, config));
+    },
+  });
+  return [
+    command({
+      typed: 'backup create',
+      about: 'back up the messages, sessions, users and rules of a running cluster',
+      args: {},
+      flags: {
+        ...CONFIG_FLAGS,
+        to: { type: 'string', demandOption: true, describe: 'the backup directory; its backups share unchanged files' },
+        keep: { type: 'number', describe: 'afterwards, delete all but this many backups' },
+      },
+      examples: [
+        { typed: 'backup create --to /backup', does: 'add a backup to the directory' },
+        { typed: 'backup create --to /backup --keep 7', does: 'and retain the newest seven' },
+      ],
+      run: async (flags) =>
+        (await import('../backup/create-command.js')).createCommand(clusterOf(flags), flags, terminal),
+    }),
+    command({
+      typed: 'backup list',
+      about: 'list the backups in a directory, newest first',
+      args: {},
+      flags: { ...CONFIG_FLAGS, ...FROM_FLAG, json: { type: 'boolean', describe: 'print JSON' } },
+      examples: [{ typed: 'backup list --from /backup', does: 'show what each backup contains' }],
+      run: async (flags) => (await import('../backup/read-commands.js')).listCommand(flags, terminal),
+    }),
+    command({
+      typed: 'backup check',
+      about: 'read a backup completely, and verify it',
+      args: {},
+      flags: {
+        ...CONFIG_FLAGS,
+        ...FROM_FLAG,
+        restore: {
+          type: 'boolean',
+          describe: 'also restore it into a temporary directory (TMPDIR), and count the result',
+        },
+      },
+      examples: [{ typed: 'backup check --from /backup', does: 'verify the newest backup' }],
+      run: async (flags) => (await import('../backup/read-commands.js')).checkCommand(load(flags), flags, terminal),
+    }),
+  ];
+}
