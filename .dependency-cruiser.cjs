@@ -192,6 +192,7 @@ module.exports = {
       'subscribe',
       'pipeline',
       'session-lifecycle',
+      'import',
       'admin',
       'engine',
       'connection',

@@ -20,10 +20,20 @@ export type { CreateBrokerOptions } from './create-broker-options.js';
 export type { DeliveredMessage, LocalMessage, MessageListener } from './delivery/local-message.js';
 export type { EngineStats } from './engine-api/engine-contract.js';
 export type { EngineOptions } from './engine-api/engine-options.js';
+export type { Finding } from './import/findings.js';
+export type {
+  ImportSource,
+  SourceDelivery,
+  SourceMessage,
+  SourceSession,
+  SourceSubscription,
+} from './import/import-source.js';
+export type { ImportStores } from './import/write-import.js';
 export type { ProgramMessage } from './in-process-pubsub.js';
 export type { BrokerLogger } from './logger-adapter.js';
 export type { BrokerOptions, LimitOptions, ListenerOptions } from './options.js';
 export { type BrokerSettings, CHANGEABLE_SETTINGS, optionsFromSettings } from './options-from-settings.js';
+export { type ImportOptions, type PlannedImport, planImport } from './plan-import.js';
 export { MQTT_ERRORS, MqttError, type MqttErrorCode } from './protocol/errors.js';
 export type { MessageProperties, PublishPacket, QoS, SubscriptionRequest } from './protocol/packets.js';
 export { ReasonCode } from './protocol/reason-codes.js';

@@ -128,8 +128,8 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     const onReleased = (entry: Inflight) => this.#onReleased(entry);
     const inflight = new DurableInflight({ logStep, onPacketIdStored, onReleased }, from);
     const window = new SendWindow(this.#deps.options.inflightMax, this.#deps.stats);
-    for (const { packetId, stage } of inflight.values())
-      window.ids.occupy(packetId, stage === 'sent' ? PacketIdState.qos2 : PacketIdState.released);
+    for (const { packetId, stage, qos } of inflight.values())
+      window.ids.occupy(packetId, PacketIdState[stage === 'sent' ? (`qos${qos}` as const) : 'released']);
     return { window, inflight };
   }
 
@@ -501,19 +501,20 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     else if (this.capacity > 0) this.#deps.onCapacity();
   }
 
+  #mayRead({ port }: DeliveryLink, { topicName }: OutgoingMessage): boolean {
+    const isAllowed = this.#deps.mayRead(port, topicName);
+    if (!isAllowed) this.#deps.stats.drop('revoked', { client: port.clientId, topic: topicName });
+    return isAllowed;
+  }
+
   async #resendOne(link: DeliveryLink, entry: Inflight): Promise<void> {
     const { at, packetId, qos } = entry;
     const found = entry.message ?? (at && (await this.#deps.reader.readAt(at, this.consumer)));
     if (this.#link !== link || this.#resend[0] !== entry) return; // disconnected meanwhile
     this.#resend.shift();
     if (this.#inflight.get(packetId) !== entry || entry.stage !== 'sent') return; // acknowledged meanwhile
-    if (found === undefined) {
-      this.#abandon(entry); // deleted by retention
-      return;
-    }
-    if (!this.#deps.mayRead(link.port, found.topicName)) {
-      this.#deps.stats.drop('revoked', { client: link.port.clientId, topic: found.topicName });
-      this.#abandon(entry);
+    if (found === undefined || !this.#mayRead(link, found)) {
+      this.#abandon(entry); // deleted by retention, or the permission was revoked
       return;
     }
     const { message: asPublished, terms } = this.#asSent(found, entry, link);
@@ -572,14 +573,15 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     }
   }
 
-  /** Handles a message read from the log. */
+  /** Handles a message read from the log. No SUBSCRIBE has checked the permission for an imported message. */
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {
     const terms = this.#inflight.isKnown(at) ? undefined : this.#deps.grantFor(message, at);
-    if (terms === undefined || terms.qos === 0 || message.qos === 0) return 'taken'; // not for this session
+    const isImported = at.shard === 0 && at.offset < (this.#deps.log.importedEnd ?? 0);
+    if (terms === undefined || (!isImported && (terms.qos === 0 || message.qos === 0))) return 'taken'; // not for it
     const link = this.#link;
     if (!checkExpiry(message, nowMs, this.#deps.stats, link?.port.clientId)) return 'taken';
     if (link === undefined || this.capacity === 0) return 'refused';
-    this.#send(link, { message, terms, at, assignment: undefined });
+    if (!isImported || this.#mayRead(link, message)) this.#send(link, { message, terms, at, assignment: undefined });
     return 'taken';
   }
 }

@@ -59,11 +59,13 @@ export interface Inflight {
   step: 'fine' | 'failed';
 }
 
-/** A QoS 2 delivery restored after a restart. */
+/** A delivery restored after a restart. */
 export interface RestoredDelivery {
   readonly packetId: number;
   readonly at: LoggedPosition;
   readonly stage: 'sent' | 'released';
+  /** Default: 2. Only imported deliveries have QoS 1. */
+  readonly qos?: 1 | 2;
 }
 
 export interface DurableInflightDeps {
@@ -113,11 +115,11 @@ export class DurableInflight {
   ) {
     this.#deps = deps;
     for (const at of from.done) this.#done.add(at);
-    for (const { packetId, at: logged, stage: noted } of from.deliveries) {
+    for (const { packetId, at: logged, stage: noted, qos = 2 } of from.deliveries) {
       const { source, at } = fromLoggedPosition(logged);
       const unknown = { message: undefined, terms: undefined, assignment: undefined, attempt: 'first' } as const;
       const stage = at === undefined ? 'released' : noted; // release it if it cannot be resent
-      this.#entries.set(packetId, { packetId, qos: 2, source, at, ...unknown, stage, step: 'fine' });
+      this.#entries.set(packetId, { packetId, qos, source, at, ...unknown, stage, step: 'fine' });
       if (source === 'own' && at !== undefined) this.#restored.add(at);
     }
   }

@@ -3,7 +3,7 @@
 // Invariants:
 //   - A live reader has received all dispatched messages of the shard, and receives new messages directly.
 //   - Every stored message that the reader has yet to receive is in an unread range or in the offline index.
-//   - Unread messages in a retired shard are delivered before later messages in other shards.
+//   - Unread messages in a retired shard, and imported messages, are delivered before later messages in other shards.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { StoredAt } from './message-position.js';
@@ -37,6 +37,8 @@ export interface LogPositionsDeps {
   readonly ends: () => readonly number[];
   /** Message shards that hold old messages and get no new ones. */
   readonly retired: ReadonlySet<number>;
+  /** The end of the reader's imported messages in shard 0 (session/imported-queue.ts). */
+  readonly importedEnd?: number;
   readonly places: OfflineIndexView;
 }
 
@@ -116,6 +118,7 @@ export class LogPositions {
   isLive(shard: number): boolean {
     if (this.#unread === undefined) return true;
     if (this.#unread.has(shard)) return false;
+    if ((this.#unread.get(0)?.first?.from ?? Number.POSITIVE_INFINITY) < (this.#deps.importedEnd ?? 0)) return false;
     if (this.#deps.retired.size > 0)
       for (const old of this.#unread.keys()) if (this.#deps.retired.has(old)) return false;
     return true;

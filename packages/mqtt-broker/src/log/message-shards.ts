@@ -112,7 +112,7 @@ export async function openMessageShards(
 }
 
 /** Returns the retention settings for one of `count` shards that share a storage's total limit. */
-function shardConfig(options: MessageShardOptions, count: number): ShardConfig {
+export function shardConfig(options: MessageShardOptions, count: number): ShardConfig {
   const limits = [
     options.messageRetentionBytes * (options.messageShards === undefined ? LEGACY_SHARD_COUNT : 1),
     Math.ceil(options.messageRetentionTotalBytes / count),

@@ -147,6 +147,10 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
     return this.#broker.dispatched.ends();
   }
 
+  get importedEnd(): number {
+    return this.session.imported?.end ?? 0;
+  }
+
   get retired(): ReadonlySet<number> {
     return this.#broker.shards.retired;
   }

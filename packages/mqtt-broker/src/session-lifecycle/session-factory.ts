@@ -4,6 +4,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { DurableDelivery } from '../delivery/durable-delivery.js';
 import { TransientDelivery } from '../delivery/transient-delivery.js';
 import type { UnreadRange } from '../log/log-positions.js';
+import { withImportedQueue } from '../session/imported-queue.js';
 import { RecordWriter } from '../session/record-writer.js';
 import { Session } from '../session/session.js';
 import type { RecoveredSession } from '../session/session-log-recovery.js';
@@ -73,7 +74,12 @@ export class SessionFactory {
     if (lifetime === 'transient') return new Session({ clientId, record, writer, lifetime, delivery: this.#transient });
     assert(positions.length === this.#deps.shards.ids.length, 'a log reader must have a cursor in each shard');
     const deliveries = [...(recovered?.outbound.values() ?? [])];
-    const from = { positions, unread, deliveries, done: recovered?.done ?? [] };
+    const found = { positions, unread, deliveries };
+    const imported = stored?.record.imported;
+    const from = {
+      ...(imported === undefined ? found : withImportedQueue(found, imported)),
+      done: recovered?.done ?? [],
+    };
     return new Session({
       clientId,
       record,

@@ -5,6 +5,7 @@
 // that end and persisted. Otherwise the session would skip the new messages.
 
 import type { StoredAt } from '../log/message-position.js';
+import { truncateQueue } from './imported-queue.js';
 import type { SessionStore, StoredSession } from './session-store.js';
 
 /** More shards than any broker has. */
@@ -47,6 +48,7 @@ export async function resetOffsetsFrom(
 
 export function refersToLostMessages({ record, subscriptions }: StoredSession, ends: readonly number[]): boolean {
   if (record.beginnings.some((offset, shard) => isBeyond({ shard, offset }, ends))) return true;
+  if (isBeyond({ shard: 0, offset: record.imported?.end ?? 0 }, ends)) return true;
   for (const { since, earlier = [] } of subscriptions)
     for (const places of [since, ...earlier.map(({ until }) => until)])
       for (const [shard, offset] of places) if (isBeyond({ shard, offset }, ends)) return true;
@@ -61,6 +63,7 @@ export async function capOffsets(
   const { clientId, record, subscriptions } = session;
   const within = (shard: number, offset: number) => Math.min(offset, ends[shard] ?? offset);
   const beginnings = record.beginnings.map((offset, shard) => within(shard, offset));
+  const imported = record.imported && truncateQueue(record.imported, within(0, record.imported.end));
   const allWithin = (places: ReadonlyMap<number, number>) =>
     new Map(Array.from(places, ([shard, offset]) => [shard, within(shard, offset)]));
   const changed = subscriptions.map((subscription) => ({
@@ -70,7 +73,7 @@ export async function capOffsets(
   }));
   const changes = {
     born: record.born,
-    record: { ...record, beginnings },
+    record: { ...record, beginnings, imported },
     subscriptions: new Map(changed.map((subscription) => [subscription.number, subscription])),
   };
   const revision = await store.write(clientId, changes, session.revision);

@@ -7,12 +7,13 @@
 //    "will":{"topic":"w","payload":"Z29uZQ==","qos":1,"retain":false,"username":"u","epoch":4,"properties":{…}},"late":[]}
 //
 // `late` lists wills of earlier connections that are not stored as messages yet, usually none. `untold` is true in
-// records written before the first CONNACK, and absent afterwards.
+// records written before the first CONNACK, and absent afterwards. `imported` is described in imported-queue.ts.
 //
 // Subscriptions have their own keys (subscription-record.ts). Format 1 stored them in this record, as `subscriptions`.
 
 import { MqttError } from '../protocol/errors.js';
 import type { Properties, QoS, Will } from '../protocol/packets.js';
+import { decodeImportedQueue, type ImportedQueue } from './imported-queue.js';
 import { list, object, text, wholeNumber } from './json-field-validators.js';
 import { decodeSubscriptionFields, type SubscriptionRecord } from './subscription-record.js';
 
@@ -81,6 +82,8 @@ export interface SessionRecord {
    * session.
    */
   readonly isUntold?: true | undefined;
+  /** Messages queued by another broker, until the client has received them. */
+  readonly imported?: ImportedQueue | undefined;
 }
 
 const FORMAT = 2;
@@ -101,6 +104,7 @@ export function encodeSessionRecord(record: SessionRecord): Buffer {
       offlineSince: offlineSinceMs,
       will: will && encodeWill(will),
       late: lateWills?.map(encodeWill),
+      imported: record.imported,
       at: holder?.broker,
       since: holder?.since,
       untold: isUntold,
@@ -138,6 +142,7 @@ interface WrittenSession {
   at?: unknown;
   since?: unknown;
   untold?: unknown;
+  imported?: unknown;
 }
 
 export interface WrittenRecord {
@@ -171,6 +176,7 @@ export function decodeSessionRecord(clientId: string, bytes: Buffer): WrittenRec
           ? undefined
           : { broker: wholeNumber(written.at, 'at'), since: wholeNumber(written.since, 'since') },
       isUntold: written.untold === true ? (true as const) : undefined,
+      imported: written.imported === undefined ? undefined : decodeImportedQueue(written.imported),
     };
     return { record, subscriptions };
   } catch (cause) {

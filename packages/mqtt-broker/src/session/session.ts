@@ -19,6 +19,7 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import { type SubscriptionTarget, topicMatches } from '../protocol/topic-filter.js';
 import type { FilterSubscribers } from '../routing/filter-subscribers.js';
 import { NO_SLOT, type Subscription } from '../routing/subscription.js';
+import { type ImportedQueue, rangeAt } from './imported-queue.js';
 import { IncomingPackets } from './inbound-qos2.js';
 import type { RecordWriter } from './record-writer.js';
 import type { SessionHolder, SessionRecord, WillRecord } from './session-record.js';
@@ -122,6 +123,7 @@ export class Session implements GroupMember {
   born = 0;
   /** The log end offsets of the message shards when the session was created. */
   beginnings: readonly number[] = [];
+  imported: ImportedQueue | undefined;
   /** The log end offsets at the time of a broker crash, if the client was connected then. */
   interruptedAt: readonly number[] | undefined;
   epoch = 0;
@@ -329,16 +331,37 @@ export class Session implements GroupMember {
   }
 
   record(): Required<SessionRecord> {
+    this.#dropConsumedImport();
+    const { imported } = this;
     const { username, born, beginnings, epoch, expirySeconds, offlineSinceMs, will, lateWills, holder } = this;
     const isUntold = this.ticket === 0 ? this.isUntold : undefined;
     assert(epoch >= born, 'the epoch must not predate the session');
     assert(holder === undefined || holder.since <= epoch, 'ownership must not start after the current epoch');
-    return { username, born, beginnings, epoch, expirySeconds, offlineSinceMs, will, lateWills, holder, isUntold };
+    return {
+      username,
+      born,
+      beginnings,
+      epoch,
+      expirySeconds,
+      offlineSinceMs,
+      will,
+      lateWills,
+      holder,
+      isUntold,
+      imported,
+    };
+  }
+
+  /** Raises the start offset too, because an older cursor would match the imported messages of other sessions. */
+  #dropConsumedImport(): void {
+    if (this.imported === undefined || (this.durable?.cursors()[0] ?? 0) < this.imported.end) return;
+    this.beginnings = [this.imported.end, ...this.beginnings.slice(1)];
+    this.imported = undefined;
   }
 
   /** The reverse of record(). */
   restoreFrom(record: SessionRecord): void {
-    const all = { lateWills: undefined, holder: undefined, isUntold: undefined, ...record };
+    const all = { lateWills: undefined, holder: undefined, isUntold: undefined, imported: undefined, ...record };
     // The type arguments make a field that Session lacks a compile error.
     Object.assign<Required<SessionRecord>, Required<SessionRecord>>(this, all);
   }
@@ -360,7 +383,14 @@ export class Session implements GroupMember {
    * matches.
    */
   grantFor(message: OutgoingMessage, at: StoredAt, index: FilterIndex): SubscriptionGrant | undefined {
-    const { topicName } = message;
+    const { topicName, qos } = message;
+    if (this.imported !== undefined && at.shard === 0 && at.offset < this.imported.end) {
+      const identifiers = rangeAt(this.imported, at.offset)?.slice(2);
+      if (identifiers === undefined) return undefined;
+      const subscriptionIdentifiers =
+        identifiers.length > 0 ? identifiers : this.#findGrant(message, at, index)?.subscriptionIdentifiers;
+      return { qos, retainAsPublished: true, subscriptionIdentifiers };
+    }
     // Options that depend on more than the topic are not cached.
     if (message.publisherId === this.clientId || this.mayStartAfter(at)) return this.#findGrant(message, at, index);
     if (this.#grants?.has(topicName)) return this.#grants.get(topicName);

@@ -1,0 +1,100 @@
+// Selects the sessions and subscriptions of an import source that fit the broker's limits.
+
+import { DEFAULT_REQUEST_LIMITS } from '@robustmq/meta-raft/client';
+import { bridgeClientId, isBridge } from '../access/bridge-client-id.js';
+import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import { parseTopicFilter } from '../protocol/topic-filter.js';
+import { sessionsPrefix } from '../session/session-keys.js';
+import type { Findings } from './findings.js';
+import type { ImportSource, SourceDelivery, SourceSession, SourceSubscription } from './import-source.js';
+import { queueOf, type SessionQueue } from './session-queue.js';
+import type { SourceMessages } from './source-messages.js';
+
+export interface SelectedSession extends SessionQueue {
+  readonly clientId: string;
+  /** The remaining lifetime, counted from the import. */
+  readonly expirySeconds: number;
+  readonly isShortened: boolean;
+  readonly subscriptions: readonly SourceSubscription[];
+}
+
+export interface SelectionDeps {
+  readonly source: ImportSource;
+  readonly messages: SourceMessages;
+  readonly engine: ResolvedEngineOptions;
+  /** By client id of a source bridge, the bridge that takes over its queue. */
+  readonly bridges: ReadonlyMap<string, string>;
+  readonly nowMs: number;
+}
+
+const NEVER = 0xffff_ffff;
+
+/** Yields the same sessions on every call. */
+export function* selectSessions(deps: SelectionDeps, skipped?: Findings): Generator<SelectedSession> {
+  const { source, messages, engine, bridges, nowMs } = deps;
+  let sessionsLeft = engine.sessionsMax;
+  let subscriptionsLeft = engine.subscriptionsNodeMax || Number.POSITIVE_INFINITY;
+  for (const session of source.sessions()) {
+    const { clientId, deliveries } = session;
+    const problem = sessionsLeft > 0 ? findProblem(session, deps) : 'over the limit (mqtt.limits.max_sessions)';
+    if (problem !== undefined) {
+      skipped?.add('session', problem, clientId);
+      for (const _ of deliveries) skipped?.add('queued message', 'the session is skipped', clientId);
+      continue;
+    }
+    sessionsLeft--;
+    const onSkipped = (why: string) => skipped?.add('queued message', why, clientId);
+    const bridge = bridges.get(clientId);
+    if (bridge !== undefined) {
+      // The bridge subscribes by itself.
+      const queue = queueOf(deliveries.flatMap(forBridge), { messages, onSkipped });
+      yield { clientId: bridgeClientId(bridge), expirySeconds: NEVER, isShortened: false, subscriptions: [], ...queue };
+      continue;
+    }
+    const subscriptions = selectSubscriptions(session, { engine, subscriptionsLeft }, skipped);
+    subscriptionsLeft -= subscriptions.length;
+    const wanted = Math.min(Math.ceil((session.expiresAtMs - nowMs) / 1000), NEVER);
+    const expirySeconds = Math.min(wanted, engine.sessionExpirySecondsMax);
+    const queue = queueOf(deliveries, { messages, onSkipped });
+    yield { clientId, expirySeconds, isShortened: expirySeconds < wanted, subscriptions, ...queue };
+  }
+}
+
+function findProblem({ clientId, expiresAtMs }: SourceSession, deps: SelectionDeps): string | undefined {
+  const { engine, bridges, nowMs } = deps;
+  if (bridges.has(clientId)) return undefined;
+  if (expiresAtMs <= nowMs) return 'expired';
+  if (engine.sessionExpirySecondsMax === 0) return 'mqtt.limits.session_expiry_max_seconds is 0';
+  if (clientId === '' || clientId.includes('\0') || !clientId.isWellFormed()) return 'the client id is not valid UTF-8';
+  if (isBridge(clientId)) return 'the client id is reserved for bridges';
+  const bytesMax = DEFAULT_REQUEST_LIMITS.keyBytesMax - sessionsPrefix(engine.tenant).length;
+  return Buffer.byteLength(clientId) > bytesMax ? `the client id is longer than ${bytesMax} bytes` : undefined;
+}
+
+/** A bridge forwards at QoS 1 and has its own packet ids. The remote broker already has a released message. */
+function forBridge(delivery: SourceDelivery): SourceDelivery[] {
+  if (delivery.stage === 'inbound') return [delivery];
+  return delivery.stage === 'released' ? [] : [{ ...delivery, stage: 'queued', qos: 1, identifier: undefined }];
+}
+
+function selectSubscriptions(
+  { subscriptions }: SourceSession,
+  { engine, subscriptionsLeft }: { readonly engine: ResolvedEngineOptions; readonly subscriptionsLeft: number },
+  skipped: Findings | undefined,
+): SourceSubscription[] {
+  const selected = new Map<string, SourceSubscription>();
+  const findProblem = (topicFilter: string) => {
+    if (!topicFilter.isWellFormed()) return 'the filter is not valid UTF-8';
+    const target = parseTopicFilter(topicFilter, { bytesMax: engine.topicBytesMax, levelsMax: engine.topicLevelsMax });
+    if (target.kind === 'invalid') return target.why;
+    if (target.kind !== 'plain') return 'the prefix has a special meaning here; the client must subscribe again';
+    if (selected.size >= engine.subscriptionsMax) return 'over the limit (mqtt.limits.max_subscriptions)';
+    return selected.size >= subscriptionsLeft ? 'over the limit (mqtt.limits.max_node_subscriptions)' : undefined;
+  };
+  for (const subscription of subscriptions) {
+    const problem = findProblem(subscription.topicFilter);
+    if (problem === undefined) selected.set(subscription.topicFilter, subscription);
+    else skipped?.add('subscription', problem, subscription.topicFilter);
+  }
+  return [...selected.values()];
+}

@@ -1,0 +1,26 @@
+// Imports the sessions, queued messages and retained messages of another broker into empty stores.
+
+import { createPlan, type ImportReport } from './import/import-plan.js';
+import type { ImportSource } from './import/import-source.js';
+import { type ImportStores, writeImport } from './import/write-import.js';
+import { type BrokerOptions, resolveBrokerOptions } from './options.js';
+
+export interface ImportOptions extends Pick<BrokerOptions, 'engine' | 'limits'> {
+  /** By client id of a source bridge, the bridge that takes over its queue. */
+  readonly bridges?: ReadonlyMap<string, string>;
+  readonly nowMs: number;
+}
+
+export interface PlannedImport {
+  readonly report: ImportReport;
+  /** Reads the source again. No broker may run on the stores. Errors: INVALID_OPTION, StorageError, MetaError. */
+  write(stores: ImportStores): Promise<void>;
+}
+
+/** Reads the whole source and writes nothing. Errors: INVALID_OPTION, and those of the source. */
+export function planImport(source: ImportSource, options: ImportOptions): PlannedImport {
+  const { bridges = new Map(), nowMs, ...broker } = options;
+  const { engine, limits } = resolveBrokerOptions(broker);
+  const plan = createPlan(source, { engine, packetBytesMax: limits.packetBytesMax, bridges, nowMs });
+  return { report: plan.report, write: (stores) => writeImport(plan, stores) };
+}
