@@ -4,11 +4,13 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname, networkInterfaces, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { checkBridges } from '../start/bridge-role.js';
 import type { Conversion } from './conversion.js';
 import { type Converted, convert } from './convert.js';
 import { Destination, identityIn } from './destination.js';
+import { type MosquittoDb, openMosquittoDb } from './mosquitto-db.js';
 import { labelled, printable, Report } from './report.js';
 import { Settings } from './settings.js';
 import { SourceFiles } from './source-files.js';
@@ -63,8 +65,8 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
       if (dryRun) for (const line of report.lines()) deps.print(line);
       throw new RuntimeError('CONFIG_INVALID', ['nothing was imported:', ...report.of('errors')].join('\n  '));
     }
-    // mosquitto.db: open converted.database here, add its report, and write it in `fill`.
-    const fill = async (): Promise<void> => {};
+    using database = openDatabase(converted, loaded, conversion);
+    const fill = async () => await database?.write(progressPrinter(deps.print));
     const toml = `# Imported from ${printable(resolve(file))}\n\n${settings.toToml(destination.directory)}`;
     if (!dryRun) await destination.write(settings, toml, fill);
   } finally {
@@ -118,6 +120,30 @@ async function validate(
     report.add('errors', explain(error));
     return undefined;
   }
+}
+
+/** Adds the content of mosquitto.db to the report. A bridge that is written as a comment keeps its queue for later. */
+function openDatabase(
+  { database: path, bridges }: Converted,
+  { config }: LoadedConfig,
+  { report }: Conversion,
+): MosquittoDb | undefined {
+  if (path === undefined) return undefined;
+  const database = openMosquittoDb(path, config, new Map(bridges.map((one) => [one.localClientId, one.name])));
+  for (const section of ['imported', 'differs', 'skipped'] as const)
+    for (const line of database.report[section]) report.add(section, line);
+  return database;
+}
+
+const PROGRESS_EVERY_MS = 5_000;
+
+function progressPrinter(print: ImportDeps['print']): (text: string) => void {
+  let lastMs = systemClock.now();
+  return (text) => {
+    if (systemClock.now() - lastMs < PROGRESS_EVERY_MS) return;
+    lastMs = systemClock.now();
+    print(labelled('writing', [text]).join(''));
+  };
 }
 
 function isRunning(pidFile: string | undefined): boolean {

@@ -1,0 +1,69 @@
+// Imports the sessions, queued messages and retained messages of mosquitto.db into an empty data directory.
+
+import { type Finding, MqttError, optionsFromSettings, type PlannedImport, planImport } from '@robustmq/mqtt-broker';
+import { type Config, RuntimeError } from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import { openFile } from './mosquitto-db-file.js';
+import { MosquittoSource } from './mosquitto-db-source.js';
+import { counted } from './report.js';
+import { checkTarget, fillStores } from './target-stores.js';
+
+export interface MosquittoDbReport {
+  readonly imported: readonly string[];
+  readonly differs: readonly string[];
+  readonly skipped: readonly string[];
+}
+
+export interface MosquittoDb extends Disposable {
+  readonly report: MosquittoDbReport;
+  /** Fills the empty data directory. A node refuses to start from it unless this has succeeded. */
+  write(onProgress?: (text: string) => void): Promise<void>;
+}
+
+/**
+ * Validates the whole file and writes nothing. `bridges` maps the local client id of each Mosquitto bridge to the
+ * bridge that takes over its queue. Errors: RuntimeError.
+ */
+export function openMosquittoDb(path: string, config: Config, bridges: ReadonlyMap<string, string>): MosquittoDb {
+  checkTarget(config);
+  const file = openFile(path);
+  try {
+    const nowMs = systemClock.wallTime();
+    const source = new MosquittoSource(file, nowMs);
+    const { engine, limits } = optionsFromSettings(config);
+    const plan = planImport(source, { engine, limits, bridges, nowMs });
+    return {
+      report: describeImport(source, plan),
+      write: (onProgress) => fillStores(config, (stores) => plan.write({ ...stores, onProgress })),
+      [Symbol.dispose]: () => file[Symbol.dispose](),
+    };
+  } catch (error) {
+    file[Symbol.dispose]();
+    throw error instanceof MqttError ? new RuntimeError('CONFIG_INVALID', error.message, { cause: error }) : error;
+  }
+}
+
+export function describeImport(source: MosquittoSource, { report }: Pick<PlannedImport, 'report'>): MosquittoDbReport {
+  const { sessions, subscriptions, queued, inflight, retained } = report;
+  const { dangling, unreferenced, isFinal } = source;
+  const unused = 'neither queued nor retained. Either for a client with a clean session, or the file is truncated';
+  const ofFile: Finding[] = [
+    { what: 'message', count: unreferenced, why: unused, names: [] },
+    { what: 'subscription', count: dangling.subscriptions, why: 'the session is not in the file', names: [] },
+    { what: 'retained message', count: dangling.retained, why: 'missing from the file', names: [] },
+  ];
+  const autosave = 'mosquitto.db was saved while Mosquitto was running, and lacks what has happened since';
+  return {
+    imported: [
+      `${counted(sessions, 'session')}, ${counted(subscriptions, 'subscription')}, ${counted(retained, 'retained message')}`,
+      `${counted(queued, 'queued message')}, ${counted(inflight, 'unfinished handshake')}`,
+    ],
+    differs: [...(isFinal ? [] : [autosave]), ...report.changed.map(describeFinding)],
+    skipped: [...report.skipped, ...ofFile.filter(({ count }) => count > 0)].map(describeFinding),
+  };
+}
+
+function describeFinding({ what, count, why, names }: Finding): string {
+  const relation = what === 'queued message' ? 'for ' : count > names.length ? 'such as ' : '';
+  return `${counted(count, what)}${names.length === 0 ? '' : ` (${relation}${names.join(', ')})`}: ${why}`;
+}
