@@ -4,7 +4,7 @@ import { STORAGE_LIMITS } from '@robustmq/storage-adapter';
 import { decodeProperties } from '../protocol/decode-properties.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';
-import { PacketReader } from '../protocol/packet-reader.js';
+import { PacketReader } from '../protocol/packet-field-reader.js';
 import type { MessageProperties } from '../protocol/packets.js';
 import { PropertyScope } from '../protocol/property-rules.js';
 import { checkTopicName, type TopicLimits } from '../protocol/topic-filter.js';
