@@ -21,7 +21,7 @@ export interface BrokerKind {
 export class Broker {
   readonly port: number;
   readonly #kind: BrokerKind;
-  readonly #directory = mkdtempSync(join(tmpdir(), 'broker-'));
+  readonly directory = mkdtempSync(join(tmpdir(), 'broker-'));
   #process: ChildProcess | undefined;
 
   private constructor(kind: BrokerKind, port: number) {
@@ -42,7 +42,7 @@ export class Broker {
 
   /** Starts the stopped broker. Resolves when it has accepted an MQTT client. */
   async restart(): Promise<void> {
-    const command = await this.#kind.command(this.port, this.#directory);
+    const command = await this.#kind.command(this.port, this.directory);
     this.#process = launch(pinned(SERVER_CORE, command), this.#kind.env);
     await waitForPort(this.#process, this.port);
     await poll('a CONNACK', () => runClient(this.port, [connectPacket(`probe${this.port}`, 'clean')]).then(() => true));
@@ -51,7 +51,7 @@ export class Broker {
   /** Kills the broker and deletes its data. */
   async remove(): Promise<void> {
     await stop(this.process);
-    rmSync(this.#directory, { recursive: true, force: true, maxRetries: 5 });
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 });
   }
 }
 

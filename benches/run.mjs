@@ -25,7 +25,10 @@ const SECTIONS = {
   cores: 3,
   load: 3,
   tarball: 3,
+  backup: 30,
 };
+/** Slow sections that run only when they are named. */
+const ON_REQUEST = ['backup'];
 const ROUNDS = 5;
 /** Time after the limit in which a section can finish its current measurement and report. */
 const GRACE_MS = 150_000;
@@ -61,7 +64,7 @@ const summary = [];
 const peers = new Set();
 if (!options.built) buildWorkspace();
 summary.push(`build: ${process.uptime().toFixed(0)} s`);
-for (const name of isFullRun ? Object.keys(SECTIONS) : positionals) {
+for (const name of isFullRun ? Object.keys(SECTIONS).filter((one) => !ON_REQUEST.includes(one)) : positionals) {
   console.error(`\n== ${name}`);
   const startedAt = performance.now();
   const report = await runSection(name).catch((error) => ({ failures: [`${name}: ${error.message}`] }));

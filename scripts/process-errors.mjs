@@ -22,6 +22,10 @@ const TODO = {
   STOP_DEADLINE: 'Check the server log for the component that is still closing.',
   NOT_SAFE: '`status` shows the missing replicas. Retry when replication is complete.',
   STILL_CONNECTED: 'Check the node with `status`, or block the client with `bans add`.',
+  BACKUP_REFUSED: 'Follow the advice in the message.',
+  BACKUP_RUNNING: 'Wait until the other backup has ended.',
+  BACKUP_FAILED: 'Correct the cause, then run the command again. Earlier backups are unchanged.',
+  BACKUP_DAMAGED: 'Use another backup from `backup list`. If the cluster still runs, create a new one.',
   INTERRUPTED: 'None.',
   CLOSE_FAILED: 'No acknowledged data is lost; the node recovers on its next start.',
 };

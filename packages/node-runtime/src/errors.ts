@@ -130,7 +130,7 @@ export const RUNTIME_ERRORS = {
   INTERRUPTED: {
     next: 'never',
     exitCode: EXIT_CODES.interrupted,
-    when: 'a shutdown signal arrived before startup was complete',
+    when: 'a shutdown signal arrived before startup or a command was complete',
   },
   CLOSE_FAILED: {
     next: 'never',
