@@ -7,7 +7,7 @@ import { join } from 'node:path';
 /** Where the version is written outside the workspace's packages: a file, and the text that precedes the version. */
 export const VERSION_MENTIONS = {
   'package.json': /"version": "/,
-  'packages/mqtt-broker/src/protocol/version.ts': /BROKER_VERSION = '/,
+  'packages/mqtt-broker/src/broker-version.ts': /BROKER_VERSION = '/,
   'packaging/helm/robustmq/Chart.yaml': /[vV]ersion: /,
   'docs/install.md': /robustmq(?:-chart)?[-_]/,
   'docs/embed.md': /robustmq-/,

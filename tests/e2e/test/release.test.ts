@@ -15,7 +15,7 @@ const inRepository = (command: string, ...args: string[]) =>
   execFileSync(command, args, { cwd: repositoryRoot, encoding: 'utf8' });
 
 it('changesets become the next version in every file that names it, and a section of the changelog', () => {
-  const named = ['*package.json', 'docs/*.md', 'packaging/helm', '*/protocol/version.ts'];
+  const named = ['*package.json', 'docs/*.md', 'packaging/helm', '*/broker-version.ts'];
   const files = inRepository('git', 'ls-files', '--', ...named)
     .trim()
     .split('\n');
