@@ -1,5 +1,4 @@
 export { MetaError, type MetaErrorCode } from './errors.js';
-export { META_OPEN_METHODS, META_SERVICES, type RpcMount } from './grpc-service-list.js';
 export type { MetaService } from './meta-service.js';
 export type { MetaOptions } from './options.js';
 export { copyMetadata } from './repair/copy-metadata.js';
@@ -20,5 +19,6 @@ export {
   repairQuorum,
 } from './repair/repair-quorum.js';
 export { type RestoreDeps, type RestoredState, type RestoreOptions, restoreSnapshot } from './restore-snapshot.js';
+export { META_OPEN_METHODS, META_SERVICES, type RpcMount } from './rpc-service-list.js';
 export { type MetaDeps, startMeta } from './start-meta.js';
 export { type SnapshotChange, snapshotChanges } from './storage/snapshot-changes.js';

@@ -6,7 +6,7 @@ import type { Disk } from '@robustmq/wal';
 import type { Introductions } from './driver/bootstrap-handshake.js';
 import type { PeerTransport } from './driver/peer-transport.js';
 import type { MetaError } from './errors.js';
-import type { RpcMount } from './grpc-service-list.js';
+import type { RpcMount } from './rpc-service-list.js';
 import type { LevelDatabase } from './storage/level-database.js';
 
 /** The dependencies of a metadata node: MetaDeps with the defaults applied. */

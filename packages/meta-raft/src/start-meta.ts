@@ -14,10 +14,10 @@ import { type Disk, nodeDisk } from '@robustmq/wal';
 import type { Introductions } from './driver/bootstrap-handshake.js';
 import type { PeerTransport } from './driver/peer-transport.js';
 import type { MetaError } from './errors.js';
-import type { RpcMount } from './grpc-service-list.js';
 import { MetaNode } from './meta-node.js';
 import type { MetaService } from './meta-service.js';
 import { type MetaOptions, resolveMetaOptions } from './options.js';
+import type { RpcMount } from './rpc-service-list.js';
 import type { LevelDatabase } from './storage/level-database.js';
 
 export interface MetaDeps {

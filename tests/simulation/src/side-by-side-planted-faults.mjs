@@ -150,7 +150,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
       ['this.#confirm(applied);\n    this.#acknowledged', 'void applied;\n    this.#acknowledged'],
       [
         "throw new MqttError('PROTOCOL_ERROR', 'the peer acknowledged more frames than were sent');",
-        'applied = this.#applied + this.records;',
+        'applied = this.#applied + this.#length;',
         `${CLUSTER}/unconfirmed-frames.ts`,
       ],
     ],

@@ -48,7 +48,7 @@ export interface BrokerEvent extends EventFields {
   readonly count: number;
 }
 
-/** Its times count from the start of the log, because V8 stores small integers without a heap allocation. */
+/** An event with times relative to the start of the log, because V8 stores small integers without a heap allocation. */
 type MutableEvent = { -readonly [Field in keyof BrokerEvent]: BrokerEvent[Field] };
 
 interface Ring {
