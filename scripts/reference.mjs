@@ -126,7 +126,7 @@ async function programsReference() {
   const { programOf: server } = await load('packages/roles/src/cli/command-line.ts');
   const { programOf: bench } = await load('apps/robust-bench/src/command-line.ts');
   const app = { name: 'robust-server', summary: 'The server, and the commands that look after it.' };
-  return commandsReference([server(app), bench({})]);
+  return commandsReference([server(app, {}), bench({})]);
 }
 
 async function routesReference() {
