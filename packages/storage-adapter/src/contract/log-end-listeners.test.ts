@@ -17,6 +17,7 @@ it('reports only increasing log ends, and the first and last listener of a shard
   for (const end of [0, 5, 5, 4, 6]) ends.grew(a, end);
   ends.grew(b, 9); // nobody listens
   expect([ends.shards, ends.has(a), ends.has(b)]).toEqual([[a], true, false]);
+  expect([ends.toldOf(a), ends.toldOf(b)]).toEqual([6, 0]);
   stopOne();
   expect(seen).toEqual(['a begins', 'one 5', 'two 5', 'one 6', 'a ends']);
 

@@ -32,6 +32,11 @@ export class EndListeners {
     return this.#listened.has(shard);
   }
 
+  /** Returns the log end that was last reported to the shard's listeners, or 0 if it has none. */
+  toldOf(shard: ShardId): number {
+    return this.#listened.get(shard)?.reported ?? 0;
+  }
+
   /** Adds a listener, and returns an unsubscribe function. */
   listen(shard: ShardId, listener: EndListener): () => void {
     const known = this.#listened.get(shard);
