@@ -137,8 +137,8 @@ export class JournalEngine {
     const segments = () => this.#segmentsHere();
     const repair = (segment: Segment) => this.replication.repair(segment);
     this.segmentRepair = new SegmentRepair({ clock, logger, segments, repair });
-    const mend = () => this.segmentRepair.rounds.runOnce();
-    this.scrubber = new Scrubber(options, { clock, logger, files, segments, mend });
+    const repair = () => this.segmentRepair.rounds.runOnce();
+    this.scrubber = new Scrubber(options, { clock, logger, files, segments, repair });
   }
 
   /** Starts the background work. */

@@ -50,7 +50,7 @@ const WORK: Readonly<Record<string, (deps: object, clock: ManualClock) => () => 
       ...deps,
       files,
       segments,
-      mend: async () => {},
+      repair: async () => {},
     } as never);
     return () => scrubber.runOnce();
   },

@@ -30,7 +30,7 @@ export interface ScrubberDeps {
   /** Returns all segments on this node, including open ones. */
   readonly segments: () => Iterable<Segment>;
   /** Repairs the known corrupt segments. */
-  readonly mend: () => Promise<void>;
+  readonly repair: () => Promise<void>;
 }
 
 /** The bytes read between two pauses, and thus how far a pass can run ahead of its rate. */
@@ -84,7 +84,7 @@ export class Scrubber {
       if (this.#ended.signal.aborted) return;
       await this.#check(segment);
     }
-    if (!this.#ended.signal.aborted) await this.#deps.mend();
+    if (!this.#ended.signal.aborted) await this.#deps.repair();
     this.passes++;
   }
 

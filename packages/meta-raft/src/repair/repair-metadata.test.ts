@@ -20,7 +20,7 @@ let root: string;
 const used: { directory: string; values: ReadonlyMap<string, string> }[] = [];
 
 beforeAll(async () => {
-  root = await fs.mkdtemp(path.join(os.tmpdir(), 'mend-'));
+  root = await fs.mkdtemp(path.join(os.tmpdir(), 'repair-'));
   for (const [large, name] of [
     [0, 'whole'],
     [45, 'cut'],

@@ -25,7 +25,7 @@ export interface ExpirySweepDeps {
 /** Runs as long as any retained message has an expiry time. */
 export class ExpirySweep {
   readonly #deps: ExpirySweepDeps;
-  #state: 'idle' | 'resting' | 'under way' | 'closed' = 'idle';
+  #state: 'idle' | 'resting' | 'running' | 'closed' = 'idle';
   /** Whether a message that will expire was found or added since the scan started. */
   #isNeeded = false;
   #timer: Timer | undefined;
@@ -58,7 +58,7 @@ export class ExpirySweep {
   #begin(): void {
     assert(this.#state === 'resting', 'only one sweep can run at a time');
     this.#timer?.cancel();
-    this.#state = 'under way';
+    this.#state = 'running';
     this.#isNeeded = false;
     this.#continue(this.#deps.trie.all());
   }

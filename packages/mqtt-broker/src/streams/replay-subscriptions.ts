@@ -127,7 +127,7 @@ export class ReplaySubscriptions {
    * from the cursor stored before a restart. Resolves when the cursor is stored. If a resume fails, the cursor lookup
    * is retried when the client is connected. Errors: StorageError, STREAM_NOT_KEPT.
    */
-  async begin(session: Session, request: ReplayRequest, how: 'anew' | 'resume'): Promise<void> {
+  async begin(session: Session, request: ReplayRequest, how: 'restart' | 'resume'): Promise<void> {
     const { record, filter, start } = request;
     const known = this.#bySession.get(session)?.get(record.topicFilter);
     if (known !== undefined && how === 'resume') {
@@ -152,7 +152,7 @@ export class ReplaySubscriptions {
     } finally {
       if (how === 'resume') this.#pump(replay); // the client may have connected by now
     }
-    if (how === 'anew') await this.#storeCursor(replay, known);
+    if (how === 'restart') await this.#storeCursor(replay, known);
   }
 
   /** Continues the replay that belongs to this record. Errors: StorageError. */
@@ -339,7 +339,7 @@ export class ReplaySubscriptions {
     return this.#unreadRanges(session).some((other) => (other.shard - shard || (other.until ?? 0) - until) < 0);
   }
 
-  async #findPosition(replay: Replay, start: ReplayStart, how: 'anew' | 'resume'): Promise<void> {
+  async #findPosition(replay: Replay, start: ReplayStart, how: 'restart' | 'resume'): Promise<void> {
     const position = await this.#startOf(replay, start, how);
     if (replay.state === 'ended') return;
     assert(Number.isSafeInteger(position) && position >= 0, 'a position must be a valid offset', position);
@@ -350,7 +350,7 @@ export class ReplaySubscriptions {
     this.#onRangesChanged(replay.session);
   }
 
-  async #startOf(replay: Replay, start: ReplayStart, how: 'anew' | 'resume'): Promise<number> {
+  async #startOf(replay: Replay, start: ReplayStart, how: 'restart' | 'resume'): Promise<number> {
     const { storage, ids, knownEndOf, cursors } = this.#deps;
     const { shard, consumer } = replay;
     const id = at(ids, shard);

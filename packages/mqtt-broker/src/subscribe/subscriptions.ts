@@ -87,7 +87,7 @@ interface Activated {
   readonly target: SubscriptionTarget;
   readonly record: SubscriptionRecord;
   /** Whether a replay restarts or resumes from its cursor. */
-  readonly replay: 'anew' | 'resume';
+  readonly replay: 'restart' | 'resume';
 }
 
 /** Subscriptions that each session may have regardless of the node-wide limit. */
@@ -359,7 +359,7 @@ export class Subscriptions {
     if (refusal !== undefined) return refusal;
     const hasRetained = this.#getsRetained(target, { retainHandling, isNew: before === undefined });
     const record = this.#recordOf(session, request, { target, known: before?.record, ends, hasRetained });
-    const replay = retainHandling === 0 || before === undefined ? 'anew' : 'resume';
+    const replay = retainHandling === 0 || before === undefined ? 'restart' : 'resume';
     const kept = this.#activate(session, { target, record, replay });
     kept.catch(() => {}); // reported by #keep()
     return { kept, before, record, target, retained: hasRetained ? 'begin' : 'none' };
