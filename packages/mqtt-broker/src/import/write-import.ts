@@ -4,7 +4,7 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import { MiB } from '@robustmq/stdx/byte-size';
+import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { AppendRecord, ShardId, ShardStorage } from '@robustmq/storage-adapter';
@@ -31,7 +31,8 @@ export interface ImportStores {
   readonly onProgress?: ((text: string) => void) | undefined;
 }
 
-const BATCH = { records: 4096, bytes: 4 * MiB, sessions: 512 } as const;
+/** Appends are small, because a session that reads one message makes storage read and verify its whole batch. */
+const BATCH = { bytes: 8 * KiB, inflightBytes: 4 * MiB, sessions: 512 } as const;
 
 /** Errors: INVALID_OPTION if the storage is not empty, StorageError, MetaError, and those of the source. */
 export async function writeImport(plan: ImportPlan, stores: ImportStores): Promise<void> {
@@ -158,6 +159,10 @@ class BatchAppender {
   readonly #onAppended: ((count: number) => void) | undefined;
   #records: AppendRecord[] = [];
   #bytes = 0;
+  /** Batches that are appended together, so that they share one sync. */
+  #batches: AppendRecord[][] = [];
+  #batchedBytes = 0;
+  #start: number | undefined;
 
   constructor(storage: ShardStorage, id: ShardId, onAppended?: (count: number) => void) {
     this.#storage = storage;
@@ -166,18 +171,30 @@ class BatchAppender {
   }
 
   async add(record: AppendRecord): Promise<void> {
-    const bytes = record.payload.length + (record.key?.length ?? 0);
-    if (this.#records.length >= BATCH.records || this.#bytes + bytes > BATCH.bytes) await this.flush();
     this.#records.push(record);
-    this.#bytes += bytes;
+    this.#bytes += record.payload.length + (record.key?.length ?? 0);
+    if (this.#bytes >= BATCH.bytes) this.#closeBatch();
+    if (this.#batchedBytes >= BATCH.inflightBytes) await this.flush();
   }
 
   async flush(): Promise<void> {
-    if (this.#records.length === 0) return;
-    await this.#storage.append(this.#id, this.#records);
-    this.count += this.#records.length;
+    this.#closeBatch();
+    const batches = this.#batches;
+    this.#batches = [];
+    this.#batchedBytes = 0;
+    const results = await Promise.all(batches.map((records) => this.#storage.append(this.#id, records)));
+    for (const [i, { firstOffset }] of results.entries()) {
+      this.#start ??= firstOffset;
+      assert(firstOffset === this.#start + this.count, 'appends are stored in call order');
+      this.count += at(batches, i).length;
+    }
+    this.#onAppended?.(this.count);
+  }
+
+  #closeBatch(): void {
+    if (this.#records.length > 0) this.#batches.push(this.#records);
+    this.#batchedBytes += this.#bytes;
     this.#records = [];
     this.#bytes = 0;
-    this.#onAppended?.(this.count);
   }
 }

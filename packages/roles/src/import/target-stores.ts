@@ -33,7 +33,7 @@ export function fillStores(config: Config, fill: (stores: ImportStores) => Promi
       ...{ nodeId, clusterName, directory: journalDirectory },
       segmentBytes: config.journal.segment_bytes,
       diskReserveBytes: config.journal.disk_reserve_bytes,
-      replicationFactor: config.journal.replication_factor,
+      replicationFactor: 1, // the journal adds replicas when the cluster is expanded
     };
     const journal = await startJournal(options, { disk, clock, meta: meta.client, offsets: clientOf('offset') });
     try {
