@@ -137,8 +137,8 @@ export class JournalEngine {
     const segments = () => this.#segmentsHere();
     const repair = (segment: Segment) => this.replication.repair(segment);
     this.segmentRepair = new SegmentRepair({ clock, logger, segments, repair });
-    const repair = () => this.segmentRepair.rounds.runOnce();
-    this.scrubber = new Scrubber(options, { clock, logger, files, segments, repair });
+    const repairAll = () => this.segmentRepair.rounds.runOnce();
+    this.scrubber = new Scrubber(options, { clock, logger, files, segments, repair: repairAll });
   }
 
   /** Starts the background work. */
