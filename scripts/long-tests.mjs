@@ -87,7 +87,7 @@ const LONG_TESTS = {
     'test/cluster-parted',
     'test/cluster-large-messages',
   ],
-  'packages/roles': ['test/shared-claim', 'test/broker-restart', 'test/apply-recovery'],
+  'packages/roles': ['test/import-differential', 'test/shared-claim', 'test/broker-restart', 'test/apply-recovery'],
   'apps/robust-bench': ['test/load'],
 };
 

@@ -58,6 +58,18 @@ it('A rule that names its state topic denies a bridge', async () => {
   expect(connack.reasonCode).toBe(ReasonCode.notAuthorized);
 });
 
+it('A client with the bridge flag connects without its will if its state topic is denied', async () => {
+  await using broker = await TestBroker.start({ meta: createMemoryMeta(), auth: { acl: { rules: ['deny publish $SYS/#'] } } });
+  const seen: string[] = [];
+  broker.broker.subscribe(STATE, ({ payload }) => void seen.push(payload.toString()));
+  const client = await broker.connect({ version: 4, bridge: true, clientId: 'home', will: stateWill });
+  client.link.cut();
+  await broker.idle();
+  expect(seen).toEqual([]);
+  const other = await broker.open({ version: 4 }).connect({ bridge: true, clientId: 'other', will: stateWill });
+  expect(other.reasonCode).not.toBe(0);
+});
+
 describe('The flag of a bridge', () => {
   it('stands for No Local and Retain As Published', async () => {
     await using broker = await TestBroker.start({ meta: createMemoryMeta() });

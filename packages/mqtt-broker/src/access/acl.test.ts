@@ -4,7 +4,7 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { covers, overlaps, topicMatches } from '../protocol/topic-filter.js';
 import { Acl } from './acl.js';
-import { parseAclRule, parseConfiguredRule } from './acl-rule.js';
+import { parseAclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.js';
 import type { ClientIdentity } from './authorizer.js';
 import { DenialCause } from './denial-cause.js';
 
@@ -17,6 +17,22 @@ const client = (clientId: string, username?: string): ClientIdentity => ({
 
 const acl = (rules: readonly string[], byDefault: 'allow' | 'deny' | 'deny-with-rules' = 'deny-with-rules') =>
   new Acl(rules.map(parseConfiguredRule), { default: byDefault });
+
+describe('user=""', () => {
+  it('selects anonymous clients only', () => {
+    const rules = acl(['allow all user="" public/#', "allow all user='' client=a own"]);
+    const verdicts = [client('a'), client('b'), client('a', 'ann')].map((one) => [
+      rules.mayPublish(one, 'public/1'),
+      rules.maySubscribe(one, 'own'),
+    ]);
+    expect(verdicts).toEqual([['allow', 'allow'], ['allow', 'deny'], ['deny', 'deny']]);
+  });
+
+  it('is rejected for the metadata, where earlier versions would read it as a denial of everything', () => {
+    for (const parse of [parseAclRule, parseStoredRule])
+      expect(() => parse('allow all user="" public/#')).toThrow(/only in mqtt.acl.rules/);
+  });
+});
 
 describe('Acl', () => {
   it('lets the first rule decide that concerns a request', () => {

@@ -9,6 +9,7 @@ import { credentialsOf } from '../access/authenticator.js';
 import { type Ban, bannedBecause } from '../access/ban.js';
 import { isBridge } from '../access/bridge-client-id.js';
 import { USER_REMOVED } from '../access/removed-users.js';
+import { isOwnState } from '../access/reserved-topics.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
 import type { Traces } from '../diagnostics/traces.js';
 import { CLOSED_BEFORE_CONNACK, type LinkToSession } from '../engine-api/engine-contract.js';
@@ -222,7 +223,7 @@ export class ConnectSteps {
   }
 
   /** Resolves and authorizes the will's topic in the same way as for a PUBLISH. */
-  async #finalWill(written: Will): Promise<Will> {
+  async #finalWill(written: Will): Promise<Will | undefined> {
     const { limits, topics } = this.#deps;
     if (written.qos > limits.maximumQoS) throw qosNotSupported(written.qos, limits.maximumQoS, 'MQTT-3.2.2-12');
     const address = topics.addressOf(written.topicName, this.#owner);
@@ -236,6 +237,8 @@ export class ConnectSteps {
     const decision = await maySetWill(this.#deps, this.#owner, { ...will, dup: false, packetId: 0 });
     if (typeof decision !== 'string')
       return { ...will, topicName: decision.topicName, payload: decision.payload, retain: decision.retain };
+    // A Mosquitto bridge sets this will by default, and expects to connect even if it may not report its state.
+    if (decision === 'deny' && this.#connect.bridge && isOwnState(this.#connect.clientId, will.topicName)) return undefined;
     const topic = quoted(will.topicName);
     if (decision === 'deny') throw notAuthorized(`the client may not publish its will to ${topic}`);
     throw notAuthorized(

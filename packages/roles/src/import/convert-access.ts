@@ -107,6 +107,7 @@ function convertRules(permissions: readonly Permission[], { settings, report }: 
   settings.set('mqtt.acl.default', 'deny');
   settings.set('mqtt.acl.rules', rules);
   report.add('imported', counted(rules.length, 'access rule'));
+  report.add('differs', 'a client that may not publish to its will topic is refused; Mosquitto only drops the will');
 }
 
 /** No file states the version of Mosquitto, but some options, hashes and fields exist only since 2.1. */

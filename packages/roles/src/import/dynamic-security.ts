@@ -55,6 +55,8 @@ export function translateDynamicSecurity(file: DynamicSecurity, isVersion21: boo
   const permissions = subjects.flatMap(({ roles: own, ...subject }) =>
     permissionsOf(own, file.defaultaclaccess, report).map((one) => ({ ...one, ...subject })),
   );
+  if (file.defaultaclaccess?.publishclientsend || file.defaultaclaccess?.subscribe)
+    report.add('differs', 'defaultACLAccess does not allow topics that start with $, except $SYS: add rules for them');
   const isWhole =
     file.defaultaclaccess?.publishclientreceive === true &&
     !permissions.some(({ permission, action }) => permission === 'deny' && action === 'subscribe');
@@ -157,7 +159,7 @@ function permissionsOf(
   defaults: DynamicSecurity['defaultaclaccess'],
   report: Report,
 ): Omit<Permission, 'username'>[] {
-  const send = [...roles.flatMap((role) => role.send), ...(defaults?.publishclientsend ? ALLOW_ALL.slice(0, 1) : [])];
+  const send = [...roles.flatMap((role) => role.send), ...(defaults?.publishclientsend ? ALLOW_ALL : [])];
   const subscribe = subscribeEntries(roles, defaults?.subscribe ? ALLOW_ALL : [], report);
   const read = [
     ...roles

@@ -127,6 +127,7 @@ function addressOf({ host, options }: Listener, machine: Host): string | undefin
 }
 
 function transportObstacle({ line, port, host, options }: Omit<Candidate, 'obstacle'>): Obstacle | undefined {
+  if (!/^\d+$/.test(port)) return [line, 'its port is invalid'];
   if (Number(port) === 0) return [line, 'Unix sockets are not supported'];
   if (!['mqtt', 'websockets'].includes(wordOf(options.get('protocol')) ?? 'mqtt'))
     return [options.get('protocol'), 'its protocol is not supported'];

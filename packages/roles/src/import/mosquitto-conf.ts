@@ -142,7 +142,7 @@ class ConfParser {
     if (known === undefined) this.#unknown++;
     if (known?.equivalent?.test(wordOf(line) ?? '')) return;
     const name = /^[a-z]+(?:_[a-z\d.]+)*$/.test(line.option) ? line.option : 'this line';
-    const subject = /^log_/.test(name) && known ? 'log options' : name;
+    const subject = /^log_|^connection_messages/.test(name) && known ? 'log options' : name;
     this.#report.add(
       'skipped',
       `${subject}: ${known?.instead ?? 'not an option of Mosquitto 1.6 to 2.1 at this position'}`,
