@@ -98,6 +98,7 @@ export function connectionDepsOf({ engine, options, deps }: BrokerComponents): C
     engine,
     authenticate: (credentials, last) =>
       (last ? authenticateInOrder([...authenticators, last], options.auth) : authenticate)(credentials),
+    clientIds: new Map(Object.entries(options.auth.clientIds ?? {})),
     extension: { current: undefined },
     enhanced: new Map(
       [...(deps.access?.enhanced ?? []), ...(deps.hooks?.enhancedAuthenticators ?? [])].map((one) => [one.method, one]),

@@ -109,6 +109,10 @@ const AUTH: KindsOf<AuthOptions> = {
     legal: 'an object such as { ann: await hashPassword(…) }',
   },
   passwordFile: TEXT,
+  clientIds: {
+    isLegal: (value) => OBJECT.isLegal(value) && Object.values(value ?? {}).every(TEXT.isLegal),
+    legal: "an object such as { pump: 'pump-7' }",
+  },
   certificate: oneOf('common_name', 'alternative_name'),
   psk: oneOf('identity'),
   jwt: OBJECT,

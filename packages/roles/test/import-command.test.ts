@@ -177,20 +177,39 @@ describe('users and rules', () => {
     for (const number of [2, 3, 4]) expect(result.output).toContain(`acl:${number}: `);
   });
 
+  it('applies a denied subscribePattern of Mosquitto 2.0 to $ topics too', async () => {
+    const acls = [
+      { acltype: 'subscribePattern', topic: '+/secret', allow: false, priority: 1 },
+      { acltype: 'subscribePattern', topic: '$app/#', allow: true },
+    ];
+    const file = {
+      defaultACLAccess: { publishClientReceive: true },
+      clients: [{ username: 'ann', ...HASH_FIELDS, roles: [{ rolename: 'r' }] }],
+      roles: [{ rolename: 'r', acls }],
+    };
+    const conf = 'plugin /lib/mosquitto_dynamic_security.so\nplugin_opt_config_file DIR/dynamic.json';
+    const { acl } = await imported(conf, { 'dynamic.json': JSON.stringify(file) });
+    expect(acl.rules.filter((rule) => rule.includes('$app'))).toEqual(['deny subscribe user=ann $app/secret', 'allow subscribe user=ann $app/#']);
+  });
+
   it('imports dynamic security without disabled clients and names that a password file cannot hold', async () => {
     const roles = [{ rolename: 'r' }];
     const clients = [
       { username: 'ann', encoded_password: HASH, clientid: 'desk', roles },
-      { username: 'bob', ...HASH_FIELDS, Disabled: true, roles },
+      { username: 'a.b "c"', clientid: 'x' },
+{ username: 'constructor', clientid: 'y' },
+{ username: '__proto__', ...HASH_FIELDS, clientid: 'z' },
+{ username: 'bob', ...HASH_FIELDS, Disabled: true, roles },
       { username: `x:${HASH}\nroot`, ...HASH_FIELDS },
     ];
     const acls = [{ acltype: 'publishClientSend', topic: 'own/%u', allow: true }];
-    const { users, acl, output } = await imported(
-      `${USERS}\nplugin /lib/mosquitto_dynamic_security.so\nplugin_opt_config_file DIR/dynamic.json`,
+    const { users, acl, auth, output } = await imported(
+`${USERS}\nplugin /lib/mosquitto_dynamic_security.so\nplugin_opt_config_file DIR/dynamic.json`,
       { 'dynamic.json': JSON.stringify({ clients, roles: [{ rolename: 'r', acls }] }, undefined, 1) },
     );
     expect(users).toEqual(['ann']);
-    expect(acl.rules).toContain('allow publish user=ann client=desk own/${username}');
+    expect(acl.rules).toContain('allow publish user=ann own/${username}');
+    expect(auth.client_ids).toEqual({ ann: 'desk', 'a.b "c"': 'x', constructor: 'y' });
     expect(output).toMatch(/dynamic.json:\d\d: client bob is disabled/);
   });
 });

@@ -114,7 +114,7 @@ function dynamicScenario(prng: Prng, words: Vocabulary): Scenario {
     ...(IS_2_1 && { changeIndex: 1 }),
     defaultACLAccess: { publishClientSend: prng.chance(0.2), publishClientReceive: prng.chance(0.6), subscribe: prng.chance(0.2) },
     clients: [
-      ...words.usernames.map((username) => ({ username, ...HASH_FIELDS, disabled: prng.chance(0.15), roles: ownRoles() })),
+      ...words.usernames.map((username) => ({ username, ...HASH_FIELDS, disabled: prng.chance(0.15), ...(prng.chance(0.3) && { clientid: prng.pick(['id0', 'id1']) }), roles: ownRoles() })),
       { username: 'source', ...HASH_FIELDS, roles: [{ rolename: 'source' }] },
     ],
     groups: ['g2', 'g1'].map((groupname) => ({ groupname, roles: ownRoles(), clients: subset(words.usernames, 'username') })),
@@ -123,10 +123,10 @@ function dynamicScenario(prng: Prng, words: Vocabulary): Scenario {
   };
   const topics = topicsOf(words);
   const filters = roles.flatMap(({ acls }) => acls.map(({ topic }) => topic));
-  const withPasswordFile = !words.isPlain && prng.chance(0.3) ? 'password_file DIR/passwords\n' : '';
+  const withFiles = words.isPlain ? '' : prng.pick(['', 'password_file DIR/passwords\n', 'acl_file DIR/acl\n']);
   return {
-    conf: `allow_anonymous true\n${withPasswordFile}plugin ${PLUGIN}\nplugin_opt_config_file DIR/dynamic.json\n`,
-    files: { 'dynamic.json': JSON.stringify(file, undefined, 2), passwords: passwordFile('stranger', ...words.usernames) },
+    conf: `allow_anonymous true\n${withFiles}plugin ${PLUGIN}\nplugin_opt_config_file DIR/dynamic.json\n`,
+    files: { 'dynamic.json': JSON.stringify(file, undefined, 2), passwords: passwordFile('source', 'stranger', ...words.usernames), acl: 'pattern deny a/#\npattern #\n' },
     subjects: subjectsOf(words),
     topics,
     filters: [...new Set([...filters, ...topics])].filter((filter) => !filter.startsWith('$SYS')),

@@ -1,19 +1,19 @@
 import { quoteTopic } from '../protocol/config-entry-parser.js';
 import { type AclRule, parseConfiguredRule } from './acl-rule.js';
 
-type RuleFields = Pick<AclRule, 'permission' | 'action' | 'username' | 'clientId' | 'topicFilter'>;
+type RuleFields = Pick<AclRule, 'permission' | 'action' | 'username' | 'topicFilter'>;
 
 /**
  * Builds a rule for the configuration. Returns undefined if the syntax cannot express it. The text is parsed back, so a
  * name or topic can never change the meaning of the rule.
  */
 export function buildAclRule(fields: RuleFields): AclRule | undefined {
-  const { permission, action, username, clientId, topicFilter } = fields;
-  const start = `${permission} ${action} ${nameField('user', username)}${nameField('client', clientId)}`;
+  const { permission, action, username, topicFilter } = fields;
+  const start = `${permission} ${action} ${userField(username)}`;
   for (const filter of [quoteTopic(topicFilter, 'plain'), `"${topicFilter}"`, topicFilter]) {
     try {
       const rule = parseConfiguredRule(start + filter);
-      const isSame = rule.username === username && rule.clientId === clientId && rule.topicFilter === topicFilter;
+      const isSame = rule.username === username && rule.clientId === undefined && rule.topicFilter === topicFilter;
       if (isSame && rule.warning === undefined) return rule;
     } catch {
       // The next form may be valid.
@@ -22,9 +22,9 @@ export function buildAclRule(fields: RuleFields): AclRule | undefined {
   return undefined;
 }
 
-function nameField(key: 'user' | 'client', name: string | undefined): string {
+function userField(name: string | undefined): string {
   if (name === undefined) return '';
   const isBare = /^[\w.:@/-]+(?<!:)$/.test(name) || (name.includes('"') && name.includes("'"));
   const quote = name.includes('"') ? "'" : '"';
-  return `${key}=${isBare ? name : quote + name + quote} `;
+  return `user=${isBare ? name : quote + name + quote} `;
 }

@@ -24,6 +24,8 @@ export interface AuthOptions {
   readonly users?: Readonly<Record<string, string>>;
   /** A file of `name:hash` lines, read every 30 seconds. It takes precedence over the metadata. Default: none. */
   readonly passwordFile?: string | undefined;
+  /** Maps user names to the only client id that they may connect with. Default: any id. */
+  readonly clientIds?: Readonly<Record<string, string>>;
   /**
    * The field of a verified client certificate to use as the user name. Default: none, so the certificate only grants
    * access to the listener.

@@ -201,6 +201,9 @@ export class ConnectSteps {
     const ban = owner.banFor(username);
     if (ban !== undefined) throw notAuthorized(bannedBecause(ban), ReasonCode.banned);
     if (owner.isUserRemoved) throw notAuthorized(USER_REMOVED);
+    const required = username === undefined ? undefined : this.#deps.clientIds.get(username);
+    if (required !== undefined && required !== owner.clientId)
+      throw notAuthorized(`this user must connect with the client id ${quoted(required)}`);
     if (expiresAtMs !== undefined) owner.expireAt(expiresAtMs);
   }
 

@@ -97,6 +97,8 @@ export interface ConnectionDeps {
   readonly engine: SessionEngine;
   /** `last` is tried after the broker's own authenticators. */
   readonly authenticate: (credentials: Credentials, last?: Authenticator) => Promise<Authentication>;
+  /** The only client id that a user may connect with, by user name. */
+  readonly clientIds: ReadonlyMap<string, string>;
   readonly extension: ExtensionSlot;
   readonly permission: Permission;
   /** Undefined if permissions are never rechecked. */

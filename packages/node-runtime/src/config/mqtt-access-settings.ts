@@ -58,6 +58,10 @@ export const auth = z
       text,
       'A password file with one name:hash per line, as written by any version of mosquitto_passwd. It is reloaded every 30 seconds.',
     ),
+    client_ids: setting(
+      z.record(z.string().min(1, 'must not be empty'), z.string().min(1, 'must not be empty')).prefault({}),
+      'The only client id that a user may connect with, by username, such as { pump = "pump-7" }. Other users may use any id.',
+    ),
     certificate_username: setting(
       z.enum(['none', 'common_name', 'alternative_name']).prefault('none'),
       'The field of a verified client certificate that is used as the username.',

@@ -13,7 +13,7 @@ export interface Permission {
   readonly action: AclRule['action'];
   /** Undefined for all clients, and empty for anonymous clients. */
   readonly username: string | undefined;
-  readonly clientId?: string | undefined;
+  
   readonly topic: string;
   readonly source: Source | undefined;
 }
@@ -55,15 +55,15 @@ function ruleFor(given: Permission, report: Report): AclRule | undefined {
     return undefined;
   }
   const wide = given.topic.replace(/[^/]+/g, (level) => (/^(?:[\w.-]+|#|\$SYS)$/.test(level) ? level : '+'));
-  const everyone = { ...given, username: undefined, clientId: undefined };
+  const everyone = { ...given, username: undefined };
   const rule = build({ ...given, topic: wide }) ?? build(everyone) ?? build({ ...everyone, topic: wide });
   const widened = rule ?? build({ ...everyone, topic: '#' });
   report.add('differs', `${cause}, so more is denied: ${widened?.line}`, given.source);
   return widened;
 }
 
-function build({ permission, action, username, clientId, topic }: Permission): AclRule | undefined {
+function build({ permission, action, username, topic }: Permission): AclRule | undefined {
   if (topic.includes('${')) return undefined; // it would become a placeholder
   const topicFilter = topic.replaceAll(CLIENT_ID, `\${clientid}`).replaceAll(USERNAME, `\${username}`);
-  return buildAclRule({ permission, action, username, clientId, topicFilter });
+  return buildAclRule({ permission, action, username, topicFilter });
 }

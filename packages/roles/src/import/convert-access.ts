@@ -38,15 +38,16 @@ export function convertAccess(selection: Selection, lines: readonly MosquittoLin
 
   if (dynamic !== undefined) {
     // The plugin is asked first, so its clients override those of the password file, even if they are disabled.
-    const { users, permissions, subscriptions } = translateDynamicSecurity(dynamic, isVersion21, report);
+    const { users, clientIds, permissions, subscriptions } = translateDynamicSecurity(dynamic, isVersion21, report);
     const known = new Set(dynamic.clients.map(({ username }) => username));
     const others = listed.filter(({ username }) => !known.has(username));
     convertUsers([...(logins?.dynamicSecurity ? users : []), ...others], conversion);
     writeRules(permissions);
     settings.set('mqtt.acl.subscriptions', subscriptions);
+    for (const [username, clientId] of clientIds) settings.table('mqtt.auth.client_ids').values.set(username, clientId);
     report.add(
       'differs',
-      'roles and groups become rules per user; they cover shared subscriptions too',
+      'roles and groups become rules per user; a user who may read a filter may also share it with $share',
       dynamicSecurity,
     );
     if (aclFile !== undefined) report.add('skipped', 'acl_file: only the rules of dynamic security apply', aclFile);

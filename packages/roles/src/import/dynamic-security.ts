@@ -23,16 +23,20 @@ interface Checks {
 
 export interface DynamicAccess {
   readonly users: readonly User[];
+  /** The client id that a user is restricted to, by user name. */
+  readonly clientIds: ReadonlyMap<string, string>;
   readonly permissions: readonly Permission[];
   /** `whole` if Mosquitto never delivered only a part of a subscription. */
   readonly subscriptions: 'whole' | 'part';
 }
 
 export function translateDynamicSecurity(file: DynamicSecurity, isVersion21: boolean, report: Report): DynamicAccess {
+  const topics = ['$SYS', ...file.roles.flatMap(({ acls }) => acls.map(({ topic }) => topic))];
+  const dollarLevels = [...new Set(topics.flatMap((topic) => /^\$(?!CONTROL|share\/)[^/+#]*/.exec(topic)?.[0] ?? []))];
   const roles = new Map(
     firstOfEach(file.roles, 'rolename').map((role) => {
       const source = file.sourceOf('rolename', role.rolename);
-      return [role.rolename, checksOf(role, { source, isVersion21, report })];
+      return [role.rolename, checksOf(role, { source, isVersion21, dollarLevels, report })];
     }),
   );
   const rolesOf = (owner: Pick<Client, 'roles'>): Checks[] =>
@@ -47,35 +51,40 @@ export function translateDynamicSecurity(file: DynamicSecurity, isVersion21: boo
   const subjects = [
     ...clients.map((client) => ({
       username: client.username,
-      clientId: client.clientid || undefined,
+      
       roles: [client, ...byPriority(memberships.get(client.username) ?? [], 'groupname')].flatMap(rolesOf),
     })),
     { username: '', roles: groups.filter(({ groupname }) => groupname === file.anonymousgroup).flatMap(rolesOf) },
   ];
-  const permissions = subjects.flatMap(({ roles: own, ...subject }) =>
-    permissionsOf(own, file.defaultaclaccess, report).map((one) => ({ ...one, ...subject })),
+  const permissions = subjects.flatMap(({ roles: own, username }) =>
+    permissionsOf(own, file.defaultaclaccess, report).map((one) => ({ ...one, username })),
   );
-  if (file.defaultaclaccess?.publishclientsend || file.defaultaclaccess?.subscribe)
-    report.add('differs', 'defaultACLAccess does not allow topics that start with $, except $SYS: add rules for them');
+  if (permissions.some(({ permission, topic }) => permission === 'allow' && /^[+#]/.test(topic)))
+    report.add('differs', 'wildcards and defaults of dynamic security do not allow every topic that starts with $');
   const isWhole =
     file.defaultaclaccess?.publishclientreceive === true &&
     !permissions.some(({ permission, action }) => permission === 'deny' && action === 'subscribe');
   return {
     users: clients.flatMap((client) => userOf(client, file.sourceOf('username', client.username), report)),
+    clientIds: new Map(clients.flatMap(({ username, clientid }) => (clientid ? [[username, clientid]] : []))),
     permissions,
     subscriptions: isWhole ? 'whole' : 'part',
   };
 }
 
-function isEnabled({ username, disabled }: Client, file: DynamicSecurity, report: Report): boolean {
-  if (disabled) report.add('skipped', `client ${username} is disabled`, file.sourceOf('username', username));
-  return !disabled;
+function isEnabled({ username, clientid, disabled }: Client, file: DynamicSecurity, report: Report): boolean {
+  // No client can have an empty id, and a table of the settings cannot have this key.
+  const isUsable = clientid === undefined || (clientid !== '' && username !== '__proto__');
+  if (!disabled && isUsable) return true;
+  const reason = disabled ? 'is disabled' : 'cannot be restricted to its client id';
+  report.add('skipped', `client ${username} ${reason}`, file.sourceOf('username', username));
+  return false;
 }
 
 function userOf(client: Client, source: Source, report: Report): User[] {
-  const { username, clientid, encoded_password: encoded, password, salt, iterations } = client;
+  const { username, encoded_password: encoded, password, salt, iterations } = client;
   const hash = encoded ?? (password && `$7$${iterations}$${salt}$${password}`);
-  if (clientid) report.add('differs', 'with another client id, this user can connect but has no permissions', source);
+  
   if (hash?.startsWith('$')) return [{ username, hash, source }];
   report.add('skipped', `client ${username} has no password`, source);
   return [];
@@ -95,6 +104,8 @@ const byPriority = <Key extends string, Item extends Record<Key, string> & { rea
 interface RoleContext {
   readonly source: Source;
   readonly isVersion21: boolean;
+  /** The first levels with $ that any entry or default can allow. */
+  readonly dollarLevels: readonly string[];
   readonly report: Report;
 }
 
@@ -118,10 +129,16 @@ function checksOf(role: Role, context: RoleContext): Checks {
       ...literals.filter(({ permission, topic }) => permission === 'deny' && !hasWildcard(topic)),
       ...allowed,
       ...literals.filter(({ permission, topic }) => permission === 'deny' && hasWildcard(topic)),
-      ...entries('subscribepattern'),
+      ...entries('subscribepattern').flatMap((entry) => [entry, ...dollarDenials(entry, context)]),
     ],
     allowsWildcards: role.allowwildcardsubs !== false,
   };
+}
+
+/** In Mosquitto 2.0, a first-level wildcard in a subscribePattern also matches filters that start with $. */
+function dollarDenials(entry: Entry, { isVersion21, dollarLevels }: RoleContext): Entry[] {
+  if (isVersion21 || entry.permission === 'allow' || !/^[+#]/.test(entry.topic)) return [];
+  return dollarLevels.map((level) => ({ ...entry, topic: level + (entry.topic === '#' ? '/#' : entry.topic.slice(1)) }));
 }
 
 function entryOf({ acltype, allow, topic }: Role['acls'][number], role: string, context: RoleContext): Entry[] {

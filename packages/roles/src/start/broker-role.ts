@@ -297,6 +297,7 @@ function authOf({ anonymous, users, order, ...auth }: Config['mqtt']['auth']): N
     users,
     order,
     passwordFile: auth.password_file,
+    clientIds: auth.client_ids,
     certificate: certificate === 'none' ? undefined : certificate,
     psk: auth.psk_username === 'none' ? undefined : auth.psk_username,
     jwt: hasKeys
