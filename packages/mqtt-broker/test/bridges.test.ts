@@ -59,7 +59,10 @@ it('A rule that names its state topic denies a bridge', async () => {
 });
 
 it('A client with the bridge flag connects without its will if its state topic is denied', async () => {
-  await using broker = await TestBroker.start({ meta: createMemoryMeta(), auth: { acl: { rules: ['deny publish $SYS/#'] } } });
+  await using broker = await TestBroker.start({
+    meta: createMemoryMeta(),
+    auth: { acl: { rules: ['deny publish $SYS/#'] } },
+  });
   const seen: string[] = [];
   broker.broker.subscribe(STATE, ({ payload }) => void seen.push(payload.toString()));
   const client = await broker.connect({ version: 4, bridge: true, clientId: 'home', will: stateWill });

@@ -23,7 +23,8 @@ const USERS = 'password_file DIR/passwords';
 
 beforeAll(() => {
   using fixture = new ImportFixture({});
-  const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=x -keyout key.pem -out cert.pem';
+  const request =
+    'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=x -keyout key.pem -out cert.pem';
   execFileSync('openssl', request.split(' '), { cwd: fixture.directory, stdio: 'ignore' });
   for (const name of ['cert.pem', 'key.pem'] as const) FILES[name] = readFileSync(fixture.path(name), 'utf8');
 });
@@ -40,7 +41,9 @@ async function imported(conf: string, files?: Readonly<Record<string, string | B
 }
 
 const openListeners = ({ mqtt }: Config): string[] =>
-  Object.entries(mqtt.listeners).flatMap(([kind, { bind }]) => (bind === 'off' ? [] : `${kind} ${formatAddress(bind)}`));
+  Object.entries(mqtt.listeners).flatMap(([kind, { bind }]) =>
+    bind === 'off' ? [] : `${kind} ${formatAddress(bind)}`,
+  );
 
 describe('listeners', () => {
   it.each([
@@ -51,7 +54,11 @@ describe('listeners', () => {
     ['port 1884\nbind_address 127.0.0.1\nallow_anonymous true', ['tcp 127.0.0.1:1884'], 'everywhere'],
     ['listener 1883 # all\nsocket_domain ipv4', ['tcp 0.0.0.0:1883'], 'nowhere'],
     ['listener 9001 ::1\nprotocol websockets', ['ws [::1]:9001'], 'nowhere'],
-    [`listener 8883\n${TLS}\nlistener 8884\nprotocol websockets\n${TLS}`, ['tls [::]:8883', 'wss [::]:8884'], 'nowhere'],
+    [
+      `listener 8883\n${TLS}\nlistener 8884\nprotocol websockets\n${TLS}`,
+      ['tls [::]:8883', 'wss [::]:8884'],
+      'nowhere',
+    ],
     ['listener 1884 localhost\nlistener 1883', ['tcp [::]:1883'], 'nowhere'],
     ['allow_anonymous true\nlistener 1883\nlistener_allow_anonymous false', ['tcp [::]:1883'], 'nowhere'],
   ])('opens only what Mosquitto opened: %j', async (conf, open, anonymous) => {
@@ -90,7 +97,11 @@ describe('listeners', () => {
     const { listeners, auth, users } = await imported(
       `${USERS}\nallow_anonymous true\nlistener 8883\n${MUTUAL}\nuse_identity_as_username true\ntls_version tlsv1.3`,
     );
-    expect(listeners.tls).toMatchObject({ client_certificate: 'required', min_version: '1.3', ca: expect.stringMatching(/cert.pem$/) });
+    expect(listeners.tls).toMatchObject({
+      client_certificate: 'required',
+      min_version: '1.3',
+      ca: expect.stringMatching(/cert.pem$/),
+    });
     expect([auth.certificate_username, auth.anonymous, users]).toEqual(['common_name', 'nowhere', []]);
   });
 
@@ -102,7 +113,9 @@ describe('listeners', () => {
   });
 
   it('does not let a certificate handshake bypass pre-shared keys', async () => {
-    const { listeners, auth } = await imported(`psk_file DIR/psk\nlistener 8883\n${TLS}\npsk_hint x\nuse_identity_as_username true`);
+    const { listeners, auth } = await imported(
+      `psk_file DIR/psk\nlistener 8883\n${TLS}\npsk_hint x\nuse_identity_as_username true`,
+    );
     expect(listeners.tls).toMatchObject({ cert: [], psk_file: expect.stringMatching(/psk$/) });
     expect(auth.psk_username).toBe('identity');
   });
@@ -144,8 +157,15 @@ describe('users and rules', () => {
   });
 
   it('reads the file plugins of Mosquitto 2.1', async () => {
-    const load = (name: string, file: string) => `plugin_load ${name} /lib/mosquitto_${name}.so\nplugin_opt_${name} DIR/${file}`;
-    const conf = [load('acl_file', 'acl'), load('password_file', 'others'), 'listener 1883', 'plugin_use acl_file', 'plugin_use password_file'];
+    const load = (name: string, file: string) =>
+      `plugin_load ${name} /lib/mosquitto_${name}.so\nplugin_opt_${name} DIR/${file}`;
+    const conf = [
+      load('acl_file', 'acl'),
+      load('password_file', 'others'),
+      'listener 1883',
+      'plugin_use acl_file',
+      'plugin_use password_file',
+    ];
     const { acl, users } = await imported(conf.join('\n'));
     expect([acl.rules[0], users]).toEqual(['allow subscribe user=ann a/#', ['eve']]);
   });
@@ -189,7 +209,10 @@ describe('users and rules', () => {
     };
     const conf = 'plugin /lib/mosquitto_dynamic_security.so\nplugin_opt_config_file DIR/dynamic.json';
     const { acl } = await imported(conf, { 'dynamic.json': JSON.stringify(file) });
-    expect(acl.rules.filter((rule) => rule.includes('$app'))).toEqual(['deny subscribe user=ann $app/secret', 'allow subscribe user=ann $app/#']);
+    expect(acl.rules.filter((rule) => rule.includes('$app'))).toEqual([
+      'deny subscribe user=ann $app/secret',
+      'allow subscribe user=ann $app/#',
+    ]);
   });
 
   it('imports dynamic security without disabled clients and names that a password file cannot hold', async () => {
@@ -197,14 +220,14 @@ describe('users and rules', () => {
     const clients = [
       { username: 'ann', encoded_password: HASH, clientid: 'desk', roles },
       { username: 'a.b "c"', clientid: 'x' },
-{ username: 'constructor', clientid: 'y' },
-{ username: '__proto__', ...HASH_FIELDS, clientid: 'z' },
-{ username: 'bob', ...HASH_FIELDS, Disabled: true, roles },
+      { username: 'constructor', clientid: 'y' },
+      { username: '__proto__', ...HASH_FIELDS, clientid: 'z' },
+      { username: 'bob', ...HASH_FIELDS, Disabled: true, roles },
       { username: `x:${HASH}\nroot`, ...HASH_FIELDS },
     ];
     const acls = [{ acltype: 'publishClientSend', topic: 'own/%u', allow: true }];
     const { users, acl, auth, output } = await imported(
-`${USERS}\nplugin /lib/mosquitto_dynamic_security.so\nplugin_opt_config_file DIR/dynamic.json`,
+      `${USERS}\nplugin /lib/mosquitto_dynamic_security.so\nplugin_opt_config_file DIR/dynamic.json`,
       { 'dynamic.json': JSON.stringify({ clients, roles: [{ rolename: 'r', acls }] }, undefined, 1) },
     );
     expect(users).toEqual(['ann']);
@@ -238,8 +261,13 @@ describe('input files', () => {
   });
 
   it('finds container paths next to mosquitto.conf and through --map', async () => {
-    const conf = 'password_file /mosquitto/config/passwd\nacl_file /run/secrets/acl\npersistence true\npersistence_location /mosquitto/data/';
-    using fixture = new ImportFixture({ 'config/mosquitto.conf': conf, 'config/passwd': FILES.passwords, acl: FILES.acl });
+    const conf =
+      'password_file /mosquitto/config/passwd\nacl_file /run/secrets/acl\npersistence true\npersistence_location /mosquitto/data/';
+    using fixture = new ImportFixture({
+      'config/mosquitto.conf': conf,
+      'config/passwd': FILES.passwords,
+      acl: FILES.acl,
+    });
     await fixture.run({ file: fixture.path('config/mosquitto.conf'), map: [`/run/secrets=${fixture.directory}`] });
     expect(fixture.output).toContain('/mosquitto/config/passwd is read from config/passwd');
     expect(fixture.output).toContain('2 access rules');
@@ -247,7 +275,8 @@ describe('input files', () => {
   });
 
   it('imports limits, and names the options that have no equivalent', async () => {
-    const conf = 'max_inflight_messages 20\npersistent_client_expiration 2m\nmax_packet_size 4096\nmax_qos 1\nretain_available true\nfrob 1';
+    const conf =
+      'max_inflight_messages 20\npersistent_client_expiration 2m\nmax_packet_size 4096\nmax_qos 1\nretain_available true\nfrob 1';
     const { limits, output } = await imported(conf);
     expect(limits).toMatchObject({ max_inflight: 20, session_expiry_max_seconds: 60 * 86_400, max_packet_bytes: 4096 });
     expect(output.match(/mosquitto.conf:\d: \w+:/g)).toEqual(['mosquitto.conf:4: max_qos:', 'mosquitto.conf:6: frob:']);

@@ -43,7 +43,20 @@ interface Vocabulary {
 }
 
 const PLAIN: Vocabulary = { isPlain: true, usernames: ['ann', 'bob', 'living room'], levels: ['a', 'ann', 'id1'] };
-const ODD_NAMES = ['a/ann', 'a+', '#a', '$app', 'say "hi"', `it's "a b"`, `a"'`, 'a\\', 'a,b', '*', 'user=ann', `\${x}`];
+const ODD_NAMES = [
+  'a/ann',
+  'a+',
+  '#a',
+  '$app',
+  'say "hi"',
+  `it's "a b"`,
+  `a"'`,
+  'a\\',
+  'a,b',
+  '*',
+  'user=ann',
+  `\${x}`,
+];
 const ODD_LEVELS = ['', 'a b', '"', `"' '`, `\${username}`, '%u', '*', 'client=a', 'a\\', 'ü', 'x-ann', ']'];
 /** Publishes on every topic. */
 const SOURCE: Subject = { username: 'source', clientId: 'source' };
@@ -64,7 +77,8 @@ function randomFilter(prng: Prng, levels: readonly string[]): string {
 }
 
 function topicsOf({ levels }: Vocabulary): string[] {
-  const below = (parents: readonly string[]) => parents.flatMap((parent) => levels.map((level) => `${parent}/${level}`));
+  const below = (parents: readonly string[]) =>
+    parents.flatMap((parent) => levels.map((level) => `${parent}/${level}`));
   const first = [...levels, '$app'];
   return [...first, ...below(first), ...below(below(['a'])), '$SYS/broker/connection/id1/state'].filter(Boolean);
 }
@@ -112,12 +126,26 @@ function dynamicScenario(prng: Prng, words: Vocabulary): Scenario {
   const everything = ['#', '$app/#'].map((topic) => ({ acltype: 'publishClientSend', topic, allow: true }));
   const file = {
     ...(IS_2_1 && { changeIndex: 1 }),
-    defaultACLAccess: { publishClientSend: prng.chance(0.2), publishClientReceive: prng.chance(0.6), subscribe: prng.chance(0.2) },
+    defaultACLAccess: {
+      publishClientSend: prng.chance(0.2),
+      publishClientReceive: prng.chance(0.6),
+      subscribe: prng.chance(0.2),
+    },
     clients: [
-      ...words.usernames.map((username) => ({ username, ...HASH_FIELDS, disabled: prng.chance(0.15), ...(prng.chance(0.3) && { clientid: prng.pick(['id0', 'id1']) }), roles: ownRoles() })),
+      ...words.usernames.map((username) => ({
+        username,
+        ...HASH_FIELDS,
+        disabled: prng.chance(0.15),
+        ...(prng.chance(0.3) && { clientid: prng.pick(['id0', 'id1']) }),
+        roles: ownRoles(),
+      })),
       { username: 'source', ...HASH_FIELDS, roles: [{ rolename: 'source' }] },
     ],
-    groups: ['g2', 'g1'].map((groupname) => ({ groupname, roles: ownRoles(), clients: subset(words.usernames, 'username') })),
+    groups: ['g2', 'g1'].map((groupname) => ({
+      groupname,
+      roles: ownRoles(),
+      clients: subset(words.usernames, 'username'),
+    })),
     roles: [...roles, { rolename: 'source', acls: everything }],
     anonymousGroup: prng.pick(['g1', 'none']),
   };
@@ -126,7 +154,11 @@ function dynamicScenario(prng: Prng, words: Vocabulary): Scenario {
   const withFiles = words.isPlain ? '' : prng.pick(['', 'password_file DIR/passwords\n', 'acl_file DIR/acl\n']);
   return {
     conf: `allow_anonymous true\n${withFiles}plugin ${PLUGIN}\nplugin_opt_config_file DIR/dynamic.json\n`,
-    files: { 'dynamic.json': JSON.stringify(file, undefined, 2), passwords: passwordFile('source', 'stranger', ...words.usernames), acl: 'pattern deny a/#\npattern #\n' },
+    files: {
+      'dynamic.json': JSON.stringify(file, undefined, 2),
+      passwords: passwordFile('source', 'stranger', ...words.usernames),
+      acl: 'pattern deny a/#\npattern #\n',
+    },
     subjects: subjectsOf(words),
     topics,
     filters: [...new Set([...filters, ...topics])].filter((filter) => !filter.startsWith('$SYS')),
@@ -165,7 +197,8 @@ async function observe(server: Server, { subjects, topics, filters }: Scenario):
     await client.subscribe(filters);
     await publish(source, topics);
     await server.settle(client);
-    for (const packet of client.take()) if (packet.type === 'publish') facts.add(`${name} receives ${packet.topicName}`);
+    for (const packet of client.take())
+      if (packet.type === 'publish') facts.add(`${name} receives ${packet.topicName}`);
     client.link.cut();
   }
   return [...facts];

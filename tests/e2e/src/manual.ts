@@ -100,7 +100,8 @@ export class Reader {
    * afterwards.
    */
   begin(page: string, beginning: string, { own = {}, input = '' }: Own = {}): Typed {
-    const command = commandsIn(this.#options.root, page).find((line) => line.startsWith(beginning));
+    const commands = commandsIn(this.#options.root, page);
+    const command = commands.find((line) => line === beginning) ?? commands.find((line) => line.startsWith(beginning));
     if (command === undefined) throw new Error(`${page} has no command that begins with ${beginning}`);
     this.typed.add(`${page}: ${command}`);
     return this.run(

@@ -3,7 +3,7 @@
 
 import { execFile } from 'node:child_process';
 import { cp, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
@@ -301,6 +301,44 @@ it('Bridges: those of a Mosquitto go on here', async () => {
   expect(await reader.type(page, 'robust-server bridges retry', { own })).toContain('cloud retries now');
   expect(await reader.type(page, 'robust-server bridges resend', { own })).toContain('no dead letters');
 }, 60_000);
+
+it('Mosquitto: users, rules and queued messages survive the import', async () => {
+  const page = 'docs/mosquitto.md';
+  const directory = await arrive('mosquitto', { PATH: `${env['PATH']}:/usr/sbin` });
+  for (const name of ['config', 'volume']) await mkdir(join(directory, name));
+  const confWith = (location: string) => `user ${userInfo().username}
+listener ${ports.mqtt} 127.0.0.1
+password_file config/passwd
+acl_file config/acl
+persistence true
+persistence_location ${location}
+`;
+  await writeFile(join(directory, 'mosquitto.conf'), confWith(`${directory}/volume/`));
+  await writeFile(join(directory, 'config/mosquitto.conf'), confWith('/mosquitto/data/'));
+  await writeFile(join(directory, 'config/acl'), 'user ann\ntopic plant/#\n');
+  await run('mosquitto_passwd -c -b config/passwd ann secret').ended;
+  const mosquitto = run('exec mosquitto -c mosquitto.conf');
+  await mosquitto.until(/ running/);
+  const [publish, subscribe] = [
+    'mosquitto_pub -u ann -P secret -q 1',
+    'mosquitto_sub -u ann -P secret -q 1 -c -i desk',
+  ];
+  expect(await run(`${subscribe} -t 'plant/#' -E && ${publish} -t plant/1 -m queued`).ended).toEqual({ code: 0 });
+
+  const settings = join(directory, 'etc.toml');
+  await writeFile(settings, `node_id = 1\ndata_path = "${directory}/state"\n`);
+  const own = { '/etc/mosquitto/': '', '/etc/robustmq/robust-server.toml': settings };
+  const [dryRun = '', real = ''] = commandsIn(root, page).filter((line) => line.includes('/etc/mosquitto/'));
+  expect(await reader.type(page, dryRun, { own })).toMatch(/1 user.*nothing was changed/s);
+  await mosquitto.end();
+  expect(await reader.type(page, real, { own })).toContain('1 queued message');
+  expect(await reader.type(page, 'robust-server import config/')).toContain('1 queued message');
+
+  await begin(page, 'robust-server start').until(READY);
+  await run(`${subscribe} -t plant/other -C 1`).until(/queued/);
+  await run(`${publish} -V 5 -t office/1 -m denied`).until(/Not authorized/);
+  await run('mosquitto_pub -t plant/1 -m anonymous').until(/not authori[sz]ed/);
+}, 90_000);
 
 it('no command is left out', () => {
   const typed = new Set(readers.flatMap((one) => [...one.typed]));

@@ -25,7 +25,11 @@ describe('user=""', () => {
       rules.mayPublish(one, 'public/1'),
       rules.maySubscribe(one, 'own'),
     ]);
-    expect(verdicts).toEqual([['allow', 'allow'], ['allow', 'deny'], ['deny', 'deny']]);
+    expect(verdicts).toEqual([
+      ['allow', 'allow'],
+      ['allow', 'deny'],
+      ['deny', 'deny'],
+    ]);
   });
 
   it('is rejected for the metadata, where earlier versions would read it as a denial of everything', () => {

@@ -13,7 +13,7 @@ export interface Permission {
   readonly action: AclRule['action'];
   /** Undefined for all clients, and empty for anonymous clients. */
   readonly username: string | undefined;
-  
+
   readonly topic: string;
   readonly source: Source | undefined;
 }

@@ -51,7 +51,7 @@ export function translateDynamicSecurity(file: DynamicSecurity, isVersion21: boo
   const subjects = [
     ...clients.map((client) => ({
       username: client.username,
-      
+
       roles: [client, ...byPriority(memberships.get(client.username) ?? [], 'groupname')].flatMap(rolesOf),
     })),
     { username: '', roles: groups.filter(({ groupname }) => groupname === file.anonymousgroup).flatMap(rolesOf) },
@@ -84,7 +84,7 @@ function isEnabled({ username, clientid, disabled }: Client, file: DynamicSecuri
 function userOf(client: Client, source: Source, report: Report): User[] {
   const { username, encoded_password: encoded, password, salt, iterations } = client;
   const hash = encoded ?? (password && `$7$${iterations}$${salt}$${password}`);
-  
+
   if (hash?.startsWith('$')) return [{ username, hash, source }];
   report.add('skipped', `client ${username} has no password`, source);
   return [];
@@ -138,7 +138,10 @@ function checksOf(role: Role, context: RoleContext): Checks {
 /** In Mosquitto 2.0, a first-level wildcard in a subscribePattern also matches filters that start with $. */
 function dollarDenials(entry: Entry, { isVersion21, dollarLevels }: RoleContext): Entry[] {
   if (isVersion21 || entry.permission === 'allow' || !/^[+#]/.test(entry.topic)) return [];
-  return dollarLevels.map((level) => ({ ...entry, topic: level + (entry.topic === '#' ? '/#' : entry.topic.slice(1)) }));
+  return dollarLevels.map((level) => ({
+    ...entry,
+    topic: level + (entry.topic === '#' ? '/#' : entry.topic.slice(1)),
+  }));
 }
 
 function entryOf({ acltype, allow, topic }: Role['acls'][number], role: string, context: RoleContext): Entry[] {

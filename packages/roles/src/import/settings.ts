@@ -49,7 +49,10 @@ export class Settings {
       const { values, disabledBecause } = this.table(name);
       const lines = [
         ...(name === '' ? [] : [`[${name}]`]),
-        ...Array.from(values, ([key, value]) => `${/^[\w-]+$/.test(key) ? key : format(key, directory)} = ${format(value, directory)}`),
+        ...Array.from(
+          values,
+          ([key, value]) => `${/^[\w-]+$/.test(key) ? key : format(key, directory)} = ${format(value, directory)}`,
+        ),
       ].join('\n');
       return disabledBecause === undefined
         ? `${lines}\n`
