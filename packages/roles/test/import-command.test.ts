@@ -105,6 +105,11 @@ describe('listeners', () => {
     expect([auth.certificate_username, auth.anonymous, users]).toEqual(['common_name', 'nowhere', []]);
   });
 
+  it('keeps cafile without client certificates, because it can hold the chain of the server', async () => {
+    const { listeners } = await imported(`listener 8883\n${TLS}\ncafile DIR/cert.pem`);
+    expect(listeners.tls).toMatchObject({ client_certificate: 'none', ca: expect.stringMatching(/cert.pem$/) });
+  });
+
   it('trusts only the hashed files of capath', async () => {
     const files = { 'cas/0123abcd.0': FILES['cert.pem'], 'cas/unused.pem': FILES['cert.pem'] };
     using fixture = fixtureOf(`listener 8883\n${TLS}\ncapath DIR/cas\nrequire_certificate true`, files);

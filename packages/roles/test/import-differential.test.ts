@@ -264,7 +264,7 @@ async function afterImport(fixture: ImportFixture, scenario: Scenario): Promise<
       const [after, before] = [await afterImport(fixture, scenario), await inMosquitto(fixture, scenario)];
       expect(before).toContain('anonymous connects');
       expect(after.filter((fact) => !before.includes(fact))).toEqual([]);
-      // A client can publish only its own bridge state, and no rule can name all $ topics, as a default of the plugin does.
+      // A client can publish only its own bridge state, and no rule covers all $ topics as the plugin's defaults do.
       const exception = generate === aclScenario ? '$SYS' : '$';
       const isExpected = (fact: string): boolean => words.isPlain && !fact.includes(exception);
       expect(before.filter((fact) => isExpected(fact) && !after.includes(fact))).toEqual([]);

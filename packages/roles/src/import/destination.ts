@@ -6,9 +6,7 @@ import {
   constants,
   existsSync,
   lchownSync,
-  linkSync,
-  mkdirSync,
-  readdirSync,
+  mkdirSync, readdirSync, readFileSync,
   realpathSync,
   renameSync,
   rmSync,
@@ -19,6 +17,8 @@ import {
 import { dirname, join, resolve } from 'node:path';
 import { loadConfig, RuntimeError, readEnvironment } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { nodeDisk } from '@robustmq/wal';
+import { writeRequest } from '../recovery/recovery-request.js';
 import type { Settings } from './settings.js';
 
 /** A file with only these settings, such as that of the Debian package, is replaced. Its values are preserved. */
@@ -60,7 +60,9 @@ export class Destination {
     this.backup = existsSync(this.file) ? unusedPath(`${this.file}.before-import`) : undefined;
     this.#dataPath = dataPath;
     const owner = process.getuid?.() === 0 ? statSync(dataPath, { throwIfNoEntry: false }) : undefined;
-    this.#service = owner?.uid === 0 ? undefined : owner;
+    // systemd creates a missing data directory at startup. Until then, the group of the settings file names the service.
+    const { gid = 0 } = (process.getuid?.() === 0 && statSync(this.file, { throwIfNoEntry: false })) || {};
+    this.#service = owner !== undefined && owner.uid !== 0 ? owner : gid === 0 ? undefined : { uid: -1, gid };
   }
 
   /** Returns whether the server can read a file that this process can read. */
@@ -81,22 +83,29 @@ export class Destination {
   }
 
   /** Writes the files and calls `fill` for the data directory. The settings file appears last, or not at all. */
-  async write(settings: Settings, toml: string, fill: () => Promise<void>): Promise<void> {
+  async write(settings: Settings, toml: string, fill: (() => Promise<void>) | undefined): Promise<void> {
     const temporary = unusedPath(`${this.file}.tmp`);
     try {
       try {
         if (settings.files.size > 0) this.#writeFiles(settings.files);
         this.#writeFile(temporary, toml);
+        if (this.backup !== undefined) this.#writeFile(this.backup, readFileSync(this.file));
       } catch (error) {
         const message = `the settings cannot be written next to ${this.file}: ${errorMessage(error)}`;
         throw new RuntimeError('USAGE', message, { cause: error });
       }
-      await fill();
-      if (this.#service !== undefined) chownAll(this.#dataPath, this.#service);
-      if (this.backup !== undefined) linkSync(this.file, this.backup);
-      renameSync(temporary, this.file);
+      await fill?.();
+      try {
+        if (fill !== undefined && this.#service !== undefined) chownAll(this.#dataPath, this.#service);
+        renameSync(temporary, this.file);
+      } catch (error) {
+        // Without the imported rules, a node would serve the imported messages to any local client.
+        if (fill !== undefined) await writeRequest(nodeDisk(), this.#dataPath, 'restoring');
+        const message = `${this.file} cannot be replaced: ${errorMessage(error)}. Empty ${this.#dataPath} and import again`;
+        throw new RuntimeError('USAGE', message, { cause: error });
+      }
     } catch (error) {
-      for (const path of [temporary, this.directory]) rmSync(path, { recursive: true, force: true });
+      for (const path of [temporary, this.directory, this.backup ?? temporary]) rmSync(path, { recursive: true, force: true });
       throw error;
     }
   }

@@ -158,7 +158,7 @@ function accessObstacle(candidate: Omit<Candidate, 'obstacle'>, conf: MosquittoC
   if (isTrue(options.get('use_username_as_clientid')))
     return at(
       'use_username_as_clientid',
-      "without use_username_as_clientid, a client could take over another user's session",
+      "without use_username_as_clientid, a client could take over another user's session and %c topics",
     );
   if (isTrue(options.get('use_subject_as_username')) && !usesIdentity)
     return at('use_subject_as_username', 'a certificate supplies its common name, not its subject (docs/logins.md)');
