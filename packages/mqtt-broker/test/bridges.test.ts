@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { AccessStore } from '../src/access/index.js';
 import { ReasonCode } from '../src/index.js';
 import { TestBroker } from '../src/testing/index.js';
 
@@ -59,13 +60,15 @@ it('A rule that names its state topic denies a bridge', async () => {
 });
 
 it('A client with the bridge flag connects without its will if its state topic is denied', async () => {
-  await using broker = await TestBroker.start({
-    meta: createMemoryMeta(),
-    auth: { acl: { rules: ['deny publish $SYS/#'] } },
-  });
+  const meta = createMemoryMeta();
+  const store = new AccessStore(meta);
+  await store.setRules('state', ['deny publish $SYS/#']);
+  await using broker = await TestBroker.start({ meta });
   const seen: string[] = [];
   broker.broker.subscribe(STATE, ({ payload }) => void seen.push(payload.toString()));
   const client = await broker.connect({ version: 4, bridge: true, clientId: 'home', will: stateWill });
+  await store.setRules('state', ['allow all #']);
+  await broker.idle();
   client.link.cut();
   await broker.idle();
   expect(seen).toEqual([]);

@@ -316,6 +316,20 @@ describe('output files', () => {
     expect(readdirSync(fixture.directory)).toEqual(before);
   });
 
+  it('refuses a data directory that a node has used', async () => {
+    using fixture = fixtureOf(USERS, { 'new/meta/state': '' });
+    await expect(fixture.run()).rejects.toThrow(/new is not empty/);
+  });
+
+  it('writes nothing if mosquitto.db is damaged', async () => {
+    using fixture = fixtureOf(`${USERS}\npersistence true\npersistence_location DIR`, {
+      'mosquitto.db': 'not a database',
+    });
+    const before = readdirSync(fixture.directory);
+    await expect(fixture.run()).rejects.toThrow(/mosquitto.db/);
+    expect(readdirSync(fixture.directory)).toEqual(before);
+  });
+
   it('writes nothing in a dry run', async () => {
     using fixture = fixtureOf(USERS);
     const before = readdirSync(fixture.directory);

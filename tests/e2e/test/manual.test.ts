@@ -310,6 +310,7 @@ it('Mosquitto: users, rules and queued messages survive the import', async () =>
 listener ${ports.mqtt} 127.0.0.1
 password_file config/passwd
 acl_file config/acl
+pid_file mosquitto.pid
 persistence true
 persistence_location ${location}
 `;
@@ -330,6 +331,8 @@ persistence_location ${location}
   const own = { '/etc/mosquitto/': '', '/etc/robustmq/robust-server.toml': settings };
   const [dryRun = '', real = ''] = commandsIn(root, page).filter((line) => line.includes('/etc/mosquitto/'));
   expect(await reader.type(page, dryRun, { own })).toMatch(/1 user.*nothing was changed/s);
+  if (process.platform === 'linux')
+    await expect(reader.type(page, real, { own })).rejects.toThrow(/Mosquitto is running/);
   await mosquitto.end();
   expect(await reader.type(page, real, { own })).toContain('1 queued message');
   expect(await reader.type(page, 'robust-server import config/')).toContain('1 queued message');

@@ -241,8 +241,10 @@ export class ConnectSteps {
     if (typeof decision !== 'string')
       return { ...will, topicName: decision.topicName, payload: decision.payload, retain: decision.retain };
     // A Mosquitto bridge sets this will by default, and expects to connect even if it may not report its state.
-    if (decision === 'deny' && this.#connect.bridge && isOwnState(this.#connect.clientId, will.topicName))
+    if (decision === 'deny' && this.#connect.bridge && isOwnState(this.#connect.clientId, will.topicName)) {
+      this.#connect = { ...this.#connect, will: undefined };
       return undefined;
+    }
     const topic = quoted(will.topicName);
     if (decision === 'deny') throw notAuthorized(`the client may not publish its will to ${topic}`);
     throw notAuthorized(

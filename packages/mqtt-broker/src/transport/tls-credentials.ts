@@ -150,8 +150,8 @@ export class TlsCredentials {
   /** Warns about expiring files and about CA or revocation list problems that would cause clients to be refused. */
   #report(): void {
     this.#logExpiry();
-    const { ca, crl } = this.#options;
-    if (ca === undefined) return;
+    const { ca, crl, clientCertificate = 'none' } = this.#options;
+    if (ca === undefined || clientCertificate === 'none') return;
     const pem = this.#loaded.bytes[this.#loaded.files.indexOf(ca)] ?? Buffer.alloc(0);
     const mistake = mistakeInCertificates({ file: ca, pem });
     if (mistake !== undefined)

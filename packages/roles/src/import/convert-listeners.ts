@@ -76,14 +76,15 @@ function tlsSettings(listener: Candidate, conversion: Conversion): Record<string
   }
   const [cert, key] = ['certfile', 'keyfile'].map((option) => tlsFile(options.get(option), conversion));
   // OpenSSL also completes the server's own chain from the CA file.
-  const ca = cert && authorities(options.get('cafile'), proof === 'certificate' ? options.get('capath') : undefined, conversion);
+  const ca =
+    cert && authorities(options.get('cafile'), proof === 'certificate' ? options.get('capath') : undefined, conversion);
   const server = { cert: cert && [cert], key: key && [key], ca, ...common };
   if (proof !== 'certificate') return server;
   if (options.has('crlfile'))
     report.add('differs', "crlfile must have a list from every CA in a client's chain", options.get('crlfile'));
   return {
     ...server,
-    
+
     crl: tlsFile(options.get('crlfile'), conversion),
     client_certificate: 'required',
   };

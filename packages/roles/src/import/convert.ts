@@ -25,6 +25,7 @@ export interface Converted {
   readonly bridges: readonly ConvertedBridge[];
   /** The path of mosquitto.db, if there is one. */
   readonly database: string | undefined;
+  /** Set if Mosquitto persists its state, which it must be stopped for. */
   readonly pidFile: string | undefined;
 }
 
@@ -47,7 +48,7 @@ export async function convert(conversion: Conversion): Promise<Converted> {
   return {
     bridges: bridges.map((bridge) => convertBridge(bridge, conversion)),
     database: findDatabase(conf, conversion),
-    pidFile: conf.options.get('pid_file')?.value,
+    pidFile: isTrue(conf.options.get('persistence')) ? conf.options.get('pid_file')?.value : undefined,
   };
 }
 

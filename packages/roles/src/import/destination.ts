@@ -6,7 +6,9 @@ import {
   constants,
   existsSync,
   lchownSync,
-  mkdirSync, readdirSync, readFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
   realpathSync,
   renameSync,
   rmSync,
@@ -60,7 +62,7 @@ export class Destination {
     this.backup = existsSync(this.file) ? unusedPath(`${this.file}.before-import`) : undefined;
     this.#dataPath = dataPath;
     const owner = process.getuid?.() === 0 ? statSync(dataPath, { throwIfNoEntry: false }) : undefined;
-    // systemd creates a missing data directory at startup. Until then, the group of the settings file names the service.
+    // systemd creates a missing data directory at startup. The group of the settings file names the service too.
     const { gid = 0 } = (process.getuid?.() === 0 && statSync(this.file, { throwIfNoEntry: false })) || {};
     this.#service = owner !== undefined && owner.uid !== 0 ? owner : gid === 0 ? undefined : { uid: -1, gid };
   }
@@ -105,7 +107,8 @@ export class Destination {
         throw new RuntimeError('USAGE', message, { cause: error });
       }
     } catch (error) {
-      for (const path of [temporary, this.directory, this.backup ?? temporary]) rmSync(path, { recursive: true, force: true });
+      for (const path of [temporary, this.directory, this.backup ?? temporary])
+        rmSync(path, { recursive: true, force: true });
       throw error;
     }
   }

@@ -1,6 +1,6 @@
 // `import`: converts a Mosquitto installation to a settings file and a data directory. It only reads Mosquitto's files.
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname, networkInterfaces, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
@@ -49,11 +49,7 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
   };
   const conversion = { files: new SourceFiles(file, map, report), host, settings, report };
   const converted = await convert(conversion);
-  if (converted.database !== undefined && isRunning(converted.pidFile))
-    report.add(
-      dryRun ? 'differs' : 'errors',
-      'Mosquitto is running, so mosquitto.db is out of date: stop it before the import',
-    );
+  for (const obstacle of obstaclesTo(converted, dataPath)) report.add(dryRun ? 'differs' : 'errors', obstacle);
 
   const staging = mkdtempSync(join(tmpdir(), 'robustmq-import-'));
   try {
@@ -66,7 +62,7 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
       throw new RuntimeError('CONFIG_INVALID', ['nothing was imported:', ...report.of('errors')].join('\n  '));
     }
     using database = openDatabase(converted, loaded, conversion);
-    const fill = async () => await database?.write(progressPrinter(deps.print));
+    const fill = database && (() => database.write(progressPrinter(deps.print)));
     const toml = `# Imported from ${printable(resolve(file))}\n\n${settings.toToml(destination.directory)}`;
     if (!dryRun) await destination.write(settings, toml, fill);
   } finally {
@@ -79,7 +75,11 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
     ...(converted.database === undefined ? [] : [dataPath]),
   ];
   for (const line of [...report.lines(), ...labelled(dryRun ? 'would write' : 'written', written)]) deps.print(line);
-  deps.print(dryRun ? 'dry run: nothing was changed' : `done: start the server with ${destination.file}`);
+  deps.print(
+    dryRun
+      ? 'dry run: nothing was changed'
+      : `done: start the service, or the server with --config ${destination.file}`,
+  );
   return EXIT_CODES.ok;
 }
 
@@ -144,6 +144,15 @@ function progressPrinter(print: ImportDeps['print']): (text: string) => void {
     lastMs = systemClock.now();
     print(labelled('writing', [text]).join(''));
   };
+}
+
+/** Returns what the operator must do before the import. A dry run works regardless. */
+function* obstaclesTo({ pidFile }: Converted, dataPath: string): Generator<string> {
+  if (isRunning(pidFile)) yield 'Mosquitto is running, and saves mosquitto.db when it stops: stop it before the import';
+  // Even without mosquitto.db, stored users and rules would extend the imported ones.
+  const meta = join(dataPath, 'meta');
+  if (existsSync(meta) && readdirSync(meta).some((name) => !name.startsWith('LOCK')))
+    yield `${dataPath} is not empty: stop its server and empty it before the import, or use another --data-path`;
 }
 
 function isRunning(pidFile: string | undefined): boolean {
