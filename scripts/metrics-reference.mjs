@@ -3,6 +3,7 @@
 /** A metric belongs to the section with the longest matching prefix. */
 const SECTIONS = [
   { prefix: 'health_', head: 'Health', about: 'The health of this node. `robust-server status` shows the details.' },
+  { prefix: 'backup_', head: 'Backups', about: 'The whole cluster. Every node reports the same value.' },
   { prefix: 'mqtt_', head: 'MQTT broker', about: 'The broker on this node.' },
   {
     prefix: 'mqtt_cluster_',
@@ -134,7 +135,7 @@ const EXPLAINED = {
 
 /** Matches a metric name and its help text. Write-ahead log metrics have a variable prefix. */
 const REGISTERED =
-  /['`]((?:health|mqtt|meta|journal|bridge|\$\{prefix\})_[a-z_]+)['`],\s*(?:help:\s*)?'((?:\\.|[^'])*)'/g;
+  /['`]((?:health|backup|mqtt|meta|journal|bridge|\$\{prefix\})_[a-z_]+)['`],\s*(?:help:\s*)?'((?:\\.|[^'])*)'/g;
 const HISTOGRAM_OF_A_LOG = /\bhistogram\('([a-z_]+)', '([^']+)'/g;
 
 /** `sources` is the text of the files that register metrics. */

@@ -22,6 +22,8 @@ export interface PrometheusMetrics extends MetricsRegistry {
 
 /** The registry that createMetrics() returns. */
 export interface NodeMetrics extends PrometheusMetrics {
+  /** The scrape waits for a promise that `read` returns, which must therefore settle soon and never reject. */
+  gauge(description: MetricDescription, read: () => number | readonly MetricSample[] | Promise<number>): void;
   /** Returns a scoped registry for a component that may stop before the process. end() unregisters its metrics. */
   part(): NodeMetrics & { end(): void };
 }

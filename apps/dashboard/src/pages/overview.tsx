@@ -19,7 +19,7 @@ import { clientOptions } from '../data/mqtt-cli-options.js';
 import { overview } from '../data/overview.js';
 import { link, type Page } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
-import { clockTime, formatCompact, formatInteger, plural } from '../format.js';
+import { ago, clockTime, formatCompact, formatInteger, plural } from '../format.js';
 
 export function Overview(): JSX.Element {
   const state = overview.value;
@@ -42,6 +42,7 @@ function Welcome({ state }: { state: State }): JSX.Element {
       <div class="first">
         <h1>{state.nodes.some(({ isReady }) => isReady) && 'The broker is running. '}No client is connected.</h1>
         <FirstSteps state={state} />
+        {state.backup?.last && <LastBackup backup={state.backup} />}
         <h2>What you will see here</h2>
         <FlowDiagram flow={EXAMPLE} label="Example of publishers and subscribers" />
       </div>
@@ -314,7 +315,21 @@ function NodeSummary({ state }: { state: State }): JSX.Element {
           ))}
         </tbody>
       </table>
+      {state.backup && <LastBackup backup={state.backup} />}
     </section>
+  );
+}
+
+function LastBackup({ backup: { last } }: { backup: NonNullable<State['backup']> }): JSX.Element {
+  if (!last) return <p class="backup dim after">Last backup: none</p>;
+  return (
+    <p class="backup after">
+      <span class="dim">Last backup:</span> {ago(last.createdMs, nowMs.value)}
+      <span class="dim">
+        , in <code>{last.location}</code>
+        {last.restoredMs !== undefined && `. This cluster was restored from it ${ago(last.restoredMs, nowMs.value)}.`}
+      </span>
+    </p>
   );
 }
 

@@ -185,6 +185,13 @@ const backup = z
       z.number().min(0.01).max(1).prefault(0.25),
       'The fraction of time that `backup create` spends reading messages from the servers. It pauses for the rest, to limit its load. With 1 it never pauses.',
     ),
+    max_age_ms: setting(
+      z
+        .int()
+        .min(0)
+        .prefault(2 * DAY_MS),
+      '`status` and the dashboard report a problem if the last successful backup is older than this, in milliseconds, or if the last attempt failed. 0 disables both reports.',
+    ),
   })
   .prefault({});
 

@@ -37,7 +37,7 @@ export { ApiError, MissingNode, Payload, qos, Role, ToDo } from './fields.js';
 export { HistoryPoint, HistoryQuery, TopicHistory } from './history.js';
 export { Login, LoginRequest } from './login.js';
 export { BrokerOrder, Reloaded, Setting, Settings } from './nodes.js';
-export { Figures, NodeRow, Overview, OverviewNow, OverviewQuery, Problem } from './overview.js';
+export { BackupReport, Figures, NodeRow, Overview, OverviewNow, OverviewQuery, Problem } from './overview.js';
 export { Outcome, Published, PublishRequest } from './publish.js';
 export { RemoveRetainedQuery, RetainedList, RetainedQuery, RetainedRow } from './retained.js';
 export { Flow, FlowQuery, Seen, Topic, TopicMessage, TopicQuery, TopicRow, Topics, TopicsQuery } from './topics.js';

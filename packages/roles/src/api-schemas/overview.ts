@@ -43,6 +43,28 @@ export const NodeRow = z.object({
 });
 export type NodeRow = z.infer<typeof NodeRow>;
 
+export const BackupReport = z.object({
+  last: z
+    .object({
+      name: z.string().describe('The name of the backup.'),
+      location: z.string().describe('The directory or `s3://` URL that contains it.'),
+      createdMs: atMs.describe('The time at which it started.'),
+      bytes: z.number().describe('Its size, including the files that it shares with other backups.'),
+      restoredMs: atMs.optional().describe('The time at which this cluster was restored from it, if it was.'),
+    })
+    .optional()
+    .describe('The last successful backup. Absent if there is none.'),
+  failure: z
+    .object({ atMs: atMs.describe('The time of the failure.'), error: z.string().describe('The error message.') })
+    .optional()
+    .describe('The last attempt, if it failed.'),
+  problem: z
+    .enum(['failed', 'overdue'])
+    .optional()
+    .describe('The last attempt failed, or the last successful backup is older than `backup.max_age_ms`.'),
+});
+export type BackupReport = z.infer<typeof BackupReport>;
+
 /** The current values. The live stream sends them once a second. */
 export const OverviewNow = z.object({
   atMs: atMs.describe('The time of the measurement.'),
@@ -51,6 +73,7 @@ export const OverviewNow = z.object({
   away: z.number().describe('The number of offline sessions.'),
   nodes: z.array(NodeRow).describe('All nodes, including unreachable ones, sorted by id.'),
   missing,
+  backup: BackupReport.optional().describe('The state of backups. Absent until the node has read the metadata.'),
 });
 export type OverviewNow = z.infer<typeof OverviewNow>;
 

@@ -4,7 +4,7 @@ import { type KeyValue, LeaseRenewer, type MetaClient, unchanged } from '@robust
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { BACKUP_KEYS, type BackupSuccess, readBackupStatus, writeBackupStatus } from './backup-status.js';
+import { BACKUP_KEYS, type BackupSuccess, readBackupStatus, writeBackupStatus } from '../node/backup-status.js';
 
 export interface BackupLockDeps {
   readonly meta: MetaClient;

@@ -21,9 +21,8 @@ import {
   omissionsOf,
   progressReporter,
 } from './backup-output.js';
-import { successOf } from './backup-status.js';
 import { createBackup } from './create-backup.js';
-import { bytesOf } from './manifest.js';
+import { bytesOf, successOf } from './manifest.js';
 import { assertBuiltInStores } from './restore-backup.js';
 
 export interface CreateFlags {

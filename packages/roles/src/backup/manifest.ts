@@ -15,6 +15,7 @@
 import { createHash } from 'node:crypto';
 import { RuntimeError } from '@robustmq/node-runtime';
 import * as z from 'zod';
+import type { BackupSuccess } from '../node/backup-status.js';
 import { type BackupFile, type BackupStore, damaged } from './backup-store.js';
 
 const TYPE = 'robustmq-backup';
@@ -113,4 +114,8 @@ function isContiguous({ logStart, end, files }: BackupShard): boolean {
     next = to;
   }
   return next === end && logStart <= end;
+}
+
+export function successOf(manifest: Manifest, { location }: BackupStore, finishedMs: number): BackupSuccess {
+  return { name: manifest.name, location, createdMs: manifest.createdMs, finishedMs, bytes: bytesOf(manifest) };
 }

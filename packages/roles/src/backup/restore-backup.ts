@@ -12,10 +12,10 @@ import { pauseSessions } from '@robustmq/mqtt-broker/cluster';
 import { type Config, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { StoredRecord } from '@robustmq/storage-adapter';
+import { writeBackupStatus } from '../node/backup-status.js';
 import { fillDataDirectory } from '../recovery/fill-data-directory.js';
-import { successOf, writeBackupStatus } from './backup-status.js';
 import { type BackupStore, readFile } from './backup-store.js';
-import type { BackupShard, Manifest } from './manifest.js';
+import { type BackupShard, type Manifest, successOf } from './manifest.js';
 import { readShard } from './record-file.js';
 import { type RestoredNode, restoreNode } from './restore-node.js';
 import { MessageCounter, type MessageCounts } from './shard-kinds.js';
@@ -58,7 +58,7 @@ export async function restoreBackup(
     const sessions = config.meta.groups.includes('mqtt') ? meta.group('mqtt').client : meta.client;
     await pauseSessions({ meta: meta.client, sessions }, nowMs - manifest.createdMs);
     // The snapshot predates the outcome of its own backup.
-    const success = successOf(manifest, store, manifest.createdMs);
+    const success = { ...successOf(manifest, store, manifest.createdMs), restoredMs: nowMs };
     await writeBackupStatus(meta.client, { attempt: { atMs: manifest.createdMs }, success });
   };
   return await fillDataDirectory(config, async (directories) => {

@@ -6,12 +6,12 @@ import type { LoadedConfig } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { forgetAllHolders } from '../claim/claim-record.js';
+import { BACKUP_KEYS } from '../node/backup-status.js';
 import { replicationFactorForNewShards } from '../node/replica-count.js';
 import type { EmptyDirectories } from '../recovery/fill-data-directory.js';
 import { metaDirectoryError } from '../recovery/meta-directory-error.js';
 import { openStandalone } from '../recovery/standalone-metadata.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
-import { BACKUP_KEYS } from './backup-status.js';
 
 export interface RestoreSource {
   readonly snapshot: Pick<RestoreOptions, 'file' | 'groups'>;

@@ -1,6 +1,6 @@
 // Builds the problem list at the top of the overview. Each problem has a cause, a consequence and a remedy.
 
-import type { NodeRow, Problem } from '../api-schemas/index.js';
+import type { BackupReport, NodeRow, Problem } from '../api-schemas/index.js';
 import { DROP_ADVICE, DROPS, sentence } from './display-text.js';
 import type { QueryResult } from './query-schemas.js';
 
@@ -23,6 +23,32 @@ export function problemsOf(nodes: readonly NodeRow[], reports: readonly NodeRepo
       remarks.filter((text) => !problems.includes(text)).map((text) => healthWarnings(node, text)),
     ),
     ...dropping.slice(0, DROPPING_CLIENTS_MAX).map(clientDropProblem),
+  ];
+}
+
+export function backupProblems({ last, failure, problem }: BackupReport = {}): Problem[] {
+  if (problem === undefined) return [];
+  const todo = [
+    { say: 'Check the schedule and the log of the backup job, then run it again. See docs/backup.md.' },
+    { say: 'If this is intended, raise backup.max_age_ms, or set it to 0.' },
+  ];
+  if (problem === 'failed' && failure) {
+    const more = failure.error.endsWith('.') ? failure.error : `${failure.error}.`;
+    const say = 'The last backup failed';
+    return [
+      { id: 'backup-failed', grave: false, say, more: `Cause: ${more}`, atMs: failure.atMs, todo: todo.slice(0, 1) },
+    ];
+  }
+  const more = 'Newer messages and changes cannot be restored.';
+  return [
+    {
+      id: 'backup-overdue',
+      grave: false,
+      say: 'No backup has succeeded',
+      more,
+      ...(last && { sinceMs: last.createdMs }),
+      todo,
+    },
   ];
 }
 

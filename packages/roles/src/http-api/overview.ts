@@ -1,7 +1,7 @@
 // GET /overview: the state of the whole cluster, available from any node.
 
 import type { Config } from '@robustmq/node-runtime';
-import type { Figures, NodeRow, Overview, OverviewNow, Problem } from '../api-schemas/index.js';
+import type { BackupReport, Figures, NodeRow, Overview, OverviewNow, Problem } from '../api-schemas/index.js';
 import type { UnreachableNode } from '../claim/unreachable-node-tracker.js';
 import type { MissingNode } from '../node/cluster-fan-out.js';
 import { listenersOf } from '../node/listeners.js';
@@ -10,7 +10,7 @@ import { localAddress } from '../rpc-clients/local-address.js';
 import type { ClusterQueries } from './cluster-queries.js';
 import { withProgramName } from './display-text.js';
 import type { MassDisconnects } from './mass-disconnect.js';
-import { problemsOf } from './overview-problems.js';
+import { backupProblems, problemsOf } from './overview-problems.js';
 import type { Input, QueryResult } from './query-schemas.js';
 import { SPANS, wholeSteps } from './time-series.js';
 
@@ -24,6 +24,8 @@ export interface OverviewDeps {
   readonly wallTime: () => number;
   /** Returns the brokers that became unreachable without a graceful shutdown. */
   readonly silentNodes: () => Promise<readonly UnreachableNode[]>;
+  /** Returns undefined while the state of backups is unknown. */
+  readonly backups: () => Promise<BackupReport | undefined>;
 }
 
 type NodeResponse = QueryResult<'node'> & { readonly node: number };
@@ -32,6 +34,7 @@ interface ClusterSnapshot {
   readonly answers: readonly NodeResponse[];
   readonly missing: readonly MissingNode[];
   readonly silent: readonly UnreachableNode[];
+  readonly backup: BackupReport | undefined;
 }
 
 export async function currentOverview(deps: OverviewDeps): Promise<OverviewNow> {
@@ -63,10 +66,14 @@ export async function overview(deps: OverviewDeps, span: Input<'history'>['span'
   };
 }
 
-async function queryNodes({ cluster, silentNodes }: OverviewDeps): Promise<ClusterSnapshot> {
-  const [{ answers, missing }, silent] = await Promise.all([cluster.query('node', {}, 'everybody'), silentNodes()]);
+async function queryNodes({ cluster, silentNodes, backups }: OverviewDeps): Promise<ClusterSnapshot> {
+  const [{ answers, missing }, silent, backup] = await Promise.all([
+    cluster.query('node', {}, 'everybody'),
+    silentNodes(),
+    backups(),
+  ]);
   const answered = new Set(answers.map(({ node }) => node)); // such a node has only lost the metadata
-  return { answers, missing, silent: silent.filter(({ node }) => !answered.has(node)) };
+  return { answers, missing, silent: silent.filter(({ node }) => !answered.has(node)), backup };
 }
 
 /** Compares only nodes that report both their current and their past client counts. */
@@ -86,13 +93,18 @@ async function massDisconnects(
   return await disconnects.problems([...before.filter((count) => count.atMs < atMs), { atMs, clients }]);
 }
 
-async function toOverviewNow({ answers, missing, silent }: ClusterSnapshot, deps: OverviewDeps): Promise<OverviewNow> {
+async function toOverviewNow(snapshot: ClusterSnapshot, deps: OverviewDeps): Promise<OverviewNow> {
+  const { answers, missing, backup } = snapshot;
   const { program, wallTime } = deps;
-  const nodes = nodeRows({ answers, missing, silent });
+  const nodes = nodeRows(snapshot);
   const clients = answers.reduce((sum, one) => sum + one.clients, 0);
   const add = (name: 'in' | 'out') => answers.reduce((sum, { now }) => sum + now[name], 0);
   const ackMs = answers.flatMap(({ now }) => now.ackMs ?? []);
-  const problems = [...problemsOf(nodes, answers), ...(await massDisconnects(answers, deps))];
+  const problems = [
+    ...problemsOf(nodes, answers),
+    ...(await massDisconnects(answers, deps)),
+    ...backupProblems(backup),
+  ];
   problems.sort((one, other) => Number(other.grave) - Number(one.grave));
   return {
     atMs: wallTime(),
@@ -104,6 +116,7 @@ async function toOverviewNow({ answers, missing, silent }: ClusterSnapshot, deps
     away: answers.reduce((sum, { away }) => sum + away, 0),
     nodes,
     missing: [...missing],
+    ...(backup && { backup }),
   };
 }
 

@@ -1,4 +1,5 @@
 import type { Health, NodeMetrics } from '@robustmq/node-runtime';
+import type { BackupMonitor } from './backup-monitor.js';
 import { healthProblems } from './health-problems.js';
 
 /** A scrape does not wait for the checks: it starts them, and gets the result of the previous run. */
@@ -12,5 +13,15 @@ export function registerHealthMetric({ health, metrics }: { readonly health: Hea
       });
       return count;
     },
+  );
+}
+
+export function registerBackupMetric(metrics: NodeMetrics, facts: { readonly backups?: BackupMonitor }): void {
+  metrics.gauge(
+    {
+      name: 'backup_last_success_timestamp_seconds',
+      help: 'The Unix time at which the last successful backup of the cluster started. 0 if there is none.',
+    },
+    async () => ((await facts.backups?.report())?.last?.createdMs ?? 0) / 1000,
   );
 }

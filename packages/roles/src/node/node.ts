@@ -34,9 +34,10 @@ import { applyRecovery } from '../recovery/apply-recovery.js';
 import { repairWithoutLoss } from '../recovery/lossless-repair.js';
 import { RecoveryRequestWatch } from '../recovery/recovery-request.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
+import type { BackupMonitor } from './backup-monitor.js';
 import type { BridgeReport } from './bridge-report.js';
 import type { ClusterFanOut } from './cluster-fan-out.js';
-import { registerHealthMetric } from './metrics.js';
+import { registerBackupMetric, registerHealthMetric } from './metrics.js';
 import type { OrphanReport } from './orphaned-queues.js';
 import { preloadPlugins } from './plugin-modules.js';
 import { type Reload, type Reloadable, reloadOnSighup } from './reload.js';
@@ -133,6 +134,8 @@ export interface NodeFacts {
   fanOut?: ClusterFanOut;
   /** Brokers that became unreachable without a graceful shutdown. */
   silentNodes?: UnreachableNodes;
+  /** The state of the cluster's backups, once the metadata is connected. */
+  backups?: BackupMonitor;
   /** Nodes that were removed from the metadata membership. Undefined without the meta role. */
   removedMembers?: () => readonly number[];
   /** The replica count of messages; undefined for a single-node journal or another storage type. */
@@ -223,6 +226,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
     facts: {},
   };
   registerHealthMetric(node);
+  registerBackupMetric(node.metrics, node.facts);
   node.facts.reload = reloadOnSighup(node, load);
   try {
     return await serveUntilStopped(app, node, quiet);

@@ -4,6 +4,7 @@ import { plannedCopies } from '@robustmq/journal-engine/client';
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import type { Config } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
+import type { BackupReport } from '../api-schemas/index.js';
 import type { UnreachableNode } from '../claim/unreachable-node-tracker.js';
 import type { ReplicaCount, ReplicaStatus } from './replica-count.js';
 
@@ -86,6 +87,24 @@ export function describeProcesses(listeners: readonly ProcessNumbers[], nowMs: n
 export function describeUnreachable({ node, since }: Pick<UnreachableNode, 'node' | 'since'>, nowMs: number): string {
   const at = new Date(since);
   return `node ${node} unreachable since ${formatTime(at, nowMs)} (${formatAge(nowMs - at.getTime())})`;
+}
+
+export function describeBackup({ last, failure }: BackupReport, nowMs: number): string {
+  const ago = (atMs: number) => `${formatAge(nowMs - atMs)} ago`;
+  return [
+    last ? `${ago(last.createdMs)}, in ${last.location}` : 'none',
+    last?.restoredMs !== undefined && `this cluster was restored from it ${ago(last.restoredMs)}`,
+    failure && `the last attempt failed ${ago(failure.atMs)}: ${failure.error}`,
+  ]
+    .filter(Boolean)
+    .join('; ');
+}
+
+export function describeBackupProblem({ last, problem }: BackupReport, nowMs: number): string[] {
+  if (problem === 'failed') return ['the last backup failed'];
+  if (problem === undefined || last === undefined) return [];
+  const age = formatAge(nowMs - last.createdMs);
+  return [`no backup has succeeded for ${age}. Check the backup job, or raise backup.max_age_ms`];
 }
 
 /** Formats the local time, with the date unless it is today. */

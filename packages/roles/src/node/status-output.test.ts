@@ -23,6 +23,23 @@ it('says how a ready server is in seven lines', () => {
   ]);
 });
 
+it('shows the last backup, and reports a failed or overdue one as a problem', () => {
+  const HOUR_MS = 3_600_000;
+  const last = { name: 'n', location: 's3://b/p', createdMs: NOW_MS - 72 * HOUR_MS, bytes: 1 };
+  const shown = (backup: NonNullable<ServerStatus['backup']>) =>
+    formatStatus({ ...READY, backup }, NOW_MS).filter((line, at) => at === 0 || line.startsWith('  Backup'));
+  expect(shown({})).toEqual(['ready', '  Backup     none']);
+  expect(shown({ last: { ...last, restoredMs: NOW_MS } })).toEqual([
+    'ready',
+    '  Backup     3 days ago, in s3://b/p; this cluster was restored from it 0 min ago',
+  ]);
+  expect(shown({ last, problem: 'overdue' })[0]).toMatch(/^ready, with 1 problem: no backup has succeeded for 3 days/);
+  expect(shown({ failure: { atMs: NOW_MS - 3 * HOUR_MS, error: 'disk full' }, problem: 'failed' })).toEqual([
+    'ready, with 1 problem: the last backup failed',
+    '  Backup     none; the last attempt failed 3 h ago: disk full',
+  ]);
+});
+
 it('begins with what a server does that is not', () => {
   const waits = { status: 'standing by', waitsFor: 'node 3 is the broker', checks: {} } as const;
   const unready = { status: 'not ready', checks: { metadata: { ok: false, reason: 'no leader' } } } as const;

@@ -2,11 +2,19 @@
 
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import { type HealthReport, isWildcard, parseAddress } from '@robustmq/node-runtime';
+import type { BackupReport } from '../api-schemas/index.js';
 import type { UnreachableNode } from '../claim/unreachable-node-tracker.js';
 import { localAddress } from '../rpc-clients/local-address.js';
 import { healthProblems, NOT_STARTED } from './health-problems.js';
 import { AWAITING_READINESS } from './startup-steps.js';
-import { describeBrokers, describeProcesses, describeUnreachable, type ServingBrokers } from './status-descriptions.js';
+import {
+  describeBackup,
+  describeBackupProblem,
+  describeBrokers,
+  describeProcesses,
+  describeUnreachable,
+  type ServingBrokers,
+} from './status-descriptions.js';
 import { type Row, rows } from './text-table.js';
 
 /** The merged responses of /status and /health/ready. Earlier versions omit the optional fields. */
@@ -35,6 +43,8 @@ export interface ServerStatus {
   /** Descriptions of how messages are stored and who may connect. */
   readonly messages?: string;
   readonly clients?: string;
+  /** Absent until the node has read the metadata. */
+  readonly backup?: BackupReport;
   /** Whether the HTTP server has a dashboard. */
   readonly dashboard?: boolean;
   readonly health: HealthReport;
@@ -59,6 +69,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs)],
     ['Messages', messages ?? ''],
     ['Clients', [count, clients].filter((one) => one !== undefined).join('; ')],
+    ['Backup', status.backup === undefined ? '' : describeBackup(status.backup, nowMs)],
     ['Dashboard', web === undefined || !dashboard ? '' : `${web}; \`${app} dashboard\` prints a login URL`],
     ['Metrics', web === undefined ? '' : `${web}/metrics`],
   ];
@@ -81,9 +92,11 @@ function headline(status: ServerStatus, nowMs: number): string {
   const unreachable = silentNodes.length === 0 ? undefined : unreachableRows(silentNodes, nowMs);
   const also = unreachable === undefined ? '' : `${worst?.endsWith('?') ? '' : '.'} Also: ${unreachable.who}`;
   if (worst !== undefined && health.status === 'not ready') return `not ready; ${worst}${also}`;
-  const text = worst === undefined ? unreachable && `${unreachable.who}. ${unreachable.todo}` : `${worst}${also}`;
+  const ofBackups = isStarted ? describeBackupProblem(status.backup ?? {}, nowMs) : [];
+  const ofNodes = worst === undefined ? unreachable && `${unreachable.who}. ${unreachable.todo}` : `${worst}${also}`;
+  const text = ofNodes ?? ofBackups[0];
   if (text === undefined) return stateOf(status);
-  const count = problems.length + silentNodes.length;
+  const count = problems.length + silentNodes.length + ofBackups.length;
   return `${stateOf(status)}, with ${count === 1 ? '1 problem' : `${count} problems`}: ${text}`;
 }
 

@@ -28,6 +28,7 @@ import { protectedRoutes } from '../http-api/routes/protected-routes.js';
 import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
 import { releaseIdleMemory } from '../memory/idle-memory-release.js';
 import { AddressConflicts } from '../node/address-conflicts.js';
+import { BackupMonitor } from '../node/backup-monitor.js';
 import { ClusterFanOut } from '../node/cluster-fan-out.js';
 import { type Node, runsRole } from '../node/node.js';
 import { describeClients, describeStorage } from '../node/status-descriptions.js';
@@ -147,6 +148,7 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
 async function statusOf(node: Node): Promise<object> {
   const { app, config, roles, addresses, steps, directory, health, facts } = node;
   const isBroker = facts.connections !== undefined;
+  const [silentNodes, backup] = await Promise.all([facts.silentNodes?.refresh(), facts.backups?.report()]);
   return {
     app: app.name,
     version: app.version,
@@ -163,7 +165,8 @@ async function statusOf(node: Node): Promise<object> {
     connections: facts.connections?.(),
     brokers: facts.brokers?.(),
     processes: facts.processes?.(),
-    silentNodes: await facts.silentNodes?.refresh(),
+    silentNodes,
+    backup,
     dashboard: hasDashboard(node),
     ...(isBroker
       ? {
@@ -222,6 +225,7 @@ export async function startRegistration(
   );
   health.bind('registration', () => registration.check());
   node.facts.meta = meta;
+  node.facts.backups = new BackupMonitor(config.backup.max_age_ms, { meta, clock });
   node.facts.fanOut = new ClusterFanOut(node, localHandlers(node), meta);
   node.facts.silentNodes = new UnreachableNodes({ meta, clock, log, removed });
   const untilStopped = AbortSignal.any([context.stopSignal, node.recoveryRequested]);

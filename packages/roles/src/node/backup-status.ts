@@ -3,10 +3,8 @@
 //   backup/running   {"host":"a","pid":17,"sinceMs":1766…}   the lock of the running backup, attached to its lease
 //   backup/last      BackupStatus
 
-import type { CallOptions, MetaClient } from '@robustmq/meta-raft/client';
+import type { MetaClient, RangeOptions } from '@robustmq/meta-raft/client';
 import * as z from 'zod';
-import type { BackupStore } from './backup-store.js';
-import { bytesOf, type Manifest } from './manifest.js';
 
 export const BACKUP_KEYS = { running: 'backup/running', last: 'backup/last' } as const;
 
@@ -21,6 +19,8 @@ const statusSchema = z.object({
       createdMs: z.number(),
       finishedMs: z.number(),
       bytes: z.number(),
+      /** When this cluster was restored from the backup, if it was. */
+      restoredMs: z.number().optional(),
     })
     .optional(),
 });
@@ -29,13 +29,9 @@ export type BackupStatus = z.output<typeof statusSchema>;
 
 export type BackupSuccess = NonNullable<BackupStatus['success']>;
 
-export function successOf(manifest: Manifest, { location }: BackupStore, finishedMs: number): BackupSuccess {
-  return { name: manifest.name, location, createdMs: manifest.createdMs, finishedMs, bytes: bytesOf(manifest) };
-}
-
 /** Returns undefined if no backup has run, or the value is unreadable. Errors: MetaError. */
-export async function readBackupStatus(meta: MetaClient, options?: CallOptions): Promise<BackupStatus | undefined> {
-  const found = await meta.get(BACKUP_KEYS.last, options);
+export async function readBackupStatus(meta: MetaClient, options?: RangeOptions): Promise<BackupStatus | undefined> {
+  const [found] = (await meta.range({ key: BACKUP_KEYS.last }, options)).kvs;
   try {
     return found && statusSchema.parse(JSON.parse(found.value.toString()));
   } catch {

@@ -1,0 +1,71 @@
+// Reports the state of backups to `status`, the dashboard and the metrics. It reads the metadata only on request, so an
+// idle server does no work.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { limitedSignal } from '@robustmq/node-runtime';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { BackupReport } from '../api-schemas/index.js';
+import { type BackupStatus, readBackupStatus } from './backup-status.js';
+
+const READ_MS_MAX = 1_000;
+const ERROR_LENGTH_MAX = 1_000;
+
+interface BackupMonitorDeps {
+  readonly meta: MetaClient;
+  readonly clock: Clock;
+}
+
+export class BackupMonitor {
+  readonly #maxAgeMs: number;
+  readonly #deps: BackupMonitorDeps;
+  /** The result of the last successful read. */
+  #known: { readonly status: BackupStatus | undefined } | undefined;
+  #reading: Promise<void> | undefined;
+
+  /** With a `maxAgeMs` of 0, nothing counts as a problem. */
+  constructor(maxAgeMs: number, deps: BackupMonitorDeps) {
+    this.#maxAgeMs = maxAgeMs;
+    this.#deps = deps;
+  }
+
+  /** While the metadata is unavailable, reports the last known state, or undefined if there is none. */
+  async report(): Promise<BackupReport | undefined> {
+    this.#reading ??= this.#read().finally(() => {
+      this.#reading = undefined;
+    });
+    await this.#reading;
+    if (!this.#known) return undefined;
+    const { status } = this.#known;
+    return status ? reportOf(status, this.#maxAgeMs, this.#deps.clock.wallTime()) : {};
+  }
+
+  async #read(): Promise<void> {
+    const { meta, clock } = this.#deps;
+    const { signal, end } = limitedSignal({ afterMs: READ_MS_MAX, clock });
+    try {
+      // A serializable read works without a quorum, which is when operators look for the last backup.
+      this.#known = { status: await readBackupStatus(meta, { signal, consistency: 'serializable' }) };
+    } catch {
+      // The health check reports that the metadata is unavailable.
+    } finally {
+      end();
+    }
+  }
+}
+
+function reportOf({ attempt, success }: BackupStatus, maxAgeMs: number, nowMs: number): BackupReport {
+  const report: BackupReport = {};
+  const isOld = (atMs: number) => nowMs - atMs > maxAgeMs;
+  if (success) {
+    const { name, location, createdMs, bytes, restoredMs } = success;
+    report.last = { name, location, createdMs, bytes, ...(restoredMs !== undefined && { restoredMs }) };
+    // A restored cluster has no data that is missing from its backup until the time of the restore.
+    if (maxAgeMs > 0 && isOld(restoredMs ?? createdMs)) report.problem = 'overdue';
+  }
+  if (attempt.error !== undefined) {
+    report.failure = { atMs: attempt.atMs, error: attempt.error.replace(/\p{Cc}+/gu, ' ').slice(0, ERROR_LENGTH_MAX) };
+    // An abandoned first attempt does not remain a problem forever.
+    if (maxAgeMs > 0 && (success || !isOld(attempt.atMs))) report.problem = 'failed';
+  }
+  return report;
+}
