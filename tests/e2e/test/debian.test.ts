@@ -71,6 +71,7 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
     await root.run(`printf '[log]\\nlevel = "debug"\\n' >> ${CONFIG}`);
     for (const start of ['robust-server status', 'systemctl reload', 'systemctl enable --now robustmq-backup'])
       await root.run(fromManual(start));
+    await root.run('systemctl start robustmq-backup && robust-server backup check --from /var/backups/robustmq');
 
     // The next version ships another default configuration, which must not cause a question.
     const before = await root.run(SERVER_PID);
@@ -85,7 +86,7 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
     await root.run(`dpkg --remove robustmq && test -e ${CONFIG} && ! systemctl is-active robustmq`);
     expect(await root.run('apt-get purge --yes robustmq')).toContain('/var/lib/robustmq contains data and was kept');
     expect(await root.run("find /etc /usr/lib /usr/bin -maxdepth 4 -name 'robust[m-]*'")).toBe('');
-    await root.run(`dpkg --install ${deb}`);
+    await root.run(`ls /var/backups/robustmq/*.json && dpkg --install ${deb}`);
     await root.run(READY);
     expect(await root.run(`${SUBSCRIBER} -C 2 -W 60`)).toBe('installed\nupgraded\n');
   }, 300_000);

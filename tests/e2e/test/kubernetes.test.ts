@@ -154,8 +154,17 @@ it('the objects match each other, and the ports and directories of the server', 
     });
     expect(got).toEqual(['at another address', 'after all were gone']);
 
+    expect(await pods.backUp()).toEqual({
+      code: 0,
+      stdout: expect.stringContaining('.json'),
+      stderr: expect.any(String),
+    });
+
     await pods.lose(1);
-    const removal = pods.exec(0, commandWith('brokers remove').split('robust-server ')[1]?.split(' ') ?? []);
+    const remove = () => pods.exec(0, commandWith('brokers remove').split('robust-server ')[1]?.split(' ') ?? []);
+    // As the manual says, the command may be retried. It exits with 69 if the cluster is briefly unavailable.
+    const retry = (result: Awaited<ReturnType<typeof remove>>) => (result.code === 69 ? remove() : result);
+    const removal = remove().then(retry).then(retry);
     const replaced = renderChart(`nodeIds: [${/nodeIds=\{(.*)\}/.exec(commandWith('helm upgrade'))?.[1]}]`);
     expect(replaced.set).toEqual(manifest.set); // the other pods are not restarted
     // The kubelet restarts the pod, which exits until node 2 is removed from the membership.
