@@ -186,7 +186,7 @@ export class SegmentCopier {
   #replace(known: LocalReplica | undefined, copy: LocalReplica, record: SegmentRecord): void {
     if (known) this.#deps.indexes.forget(known.segment);
     if (known?.isClosed) {
-      known.segment.markRepaired(); // existing readers keep using the repaired segment
+      known.segment.mend(); // existing readers keep using the repaired segment
       return;
     }
     known?.segment.discard();

@@ -348,7 +348,7 @@ export class Segment {
   }
 
   /** Clears the corrupt ranges after the file has been replaced with an intact copy. */
-  markRepaired(): void {
+  mend(): void {
     this.#corrupt = [];
     this.#index = undefined;
     this.#producersAtEnd = undefined; // no sidecar is written without an index
