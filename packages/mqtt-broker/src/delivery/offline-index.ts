@@ -79,8 +79,11 @@ export class OfflineIndex {
   addUnscanned(ranges: Iterable<UnreadRange>): void {
     this.additions++;
     this.#unscannedNext ??= this.#unscanned.map(() => new OffsetRanges());
-    for (const { shard, offset, to } of ranges)
-      if (offset < to) this.#unscannedNext[shard]?.merge([{ from: offset, to }]);
+    for (const { shard, offset, to } of ranges) {
+      const known = this.#unscannedNext[shard]?.first;
+      const isKnown = known !== undefined && known.from <= offset && to <= known.to; // true for most sessions
+      if (offset < to && !isKnown) this.#unscannedNext[shard]?.merge([{ from: offset, to }]);
+    }
   }
 
   /** Whether too many records are unexplored for a session to read them itself. */

@@ -130,7 +130,8 @@ export class CheckpointStore {
       const [last] = (await this.#storage.read(id, { from, maxRecords: 1, maxBytes: 1 })).records;
       return last?.offset === from ? `${last.timestampMs}/${crc32(last.payload)}` : undefined;
     } catch (error) {
-      if (error instanceof StorageError && error.code === 'OFFSET_OUT_OF_RANGE') return undefined;
+      if (!(error instanceof StorageError)) throw error;
+      if (error.code === 'OFFSET_OUT_OF_RANGE' || error.goOnAt !== undefined) return undefined; // trimmed or lost
       throw error;
     }
   }

@@ -32,7 +32,7 @@ export interface BacklogScanDeps {
 /** Large pages, because the journal reads and verifies a whole batch, which may be megabytes, for any part of it. */
 const PAGE = { maxRecords: 4096, maxBytes: 4 * 1024 * 1024 } as const;
 /** Pause between pages, about as long as a page takes. Clients have priority unless they are waiting for the scan. */
-const PAUSE_MS = 2;
+const PAUSE = { msMin: 2, bytesPerMs: 256 * 1024 } as const;
 const RETRY_MS = 1000;
 
 type Found = Map<FilterOffsets, OffsetRanges>;
@@ -93,22 +93,24 @@ export class BacklogScan {
 
   async #scanShard(shard: number, { from, to }: OffsetRange, isAwaited: AbortSignal): Promise<void> {
     assert(from < to, 'a scanned range must not be empty');
+    const { reader } = this.#deps;
     const found: Found = new Map();
     for (let at = from; at < to; ) {
-      const page = await this.#deps.reader.read(shard, { from: at, ...PAGE, consumer: 'search' });
+      const before = reader.bytesRead;
+      const page = await reader.read(shard, { from: at, ...PAGE, consumer: 'search' });
       for (const { offset, message } of page.messages)
         if (offset < to && message.qos > 0) this.#record(message.topicName, offset, found);
       at = page.next;
-      await this.#pause(isAwaited);
+      await this.#pause(reader.bytesRead - before, isAwaited);
       if (this.#ended.signal.aborted) return;
     }
     this.#deps.offlineIndex.scanned(shard, to, found);
   }
 
-  async #pause(isAwaited: AbortSignal): Promise<void> {
+  async #pause(bytesRead: number, isAwaited: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
     if (isAwaited.aborted) await new Promise<void>((resolve) => clock.setImmediate(resolve));
-    else await pause(clock, PAUSE_MS, isAwaited);
+    else await pause(clock, Math.max(PAUSE.msMin, Math.floor(bytesRead / PAUSE.bytesPerMs)), isAwaited);
   }
 
   #record(topicName: string, offset: number, found: Found): void {

@@ -54,7 +54,7 @@ export interface ResumePoint {
 
 /** The log must grow by this multiple of a checkpoint's size before the next one, which bounds the extra writes. */
 const LOG_BYTES_PER_BYTE = 16;
-/** Bounds the average write rate to 250 kB/s, and thereby the CPU time to about 1% of a core. */
+/** Bounds the average write rate to 250 kB/s, and thereby the CPU time to about 2% of a core. */
 const PAUSE_MS_PER_BYTE = 1 / 250;
 /** A larger checkpoint is discarded. This is enough for a million sessions and a full offline index. */
 const BYTES_MAX = 64 * 1024 * 1024;
@@ -73,7 +73,7 @@ export class IndexCheckpoints {
   #forGroups: readonly LoadedCheckpoint[] = [];
   /** The log's size at the last checkpoint, or at startup. */
   #baseline: { readonly records: number; readonly bytes: number };
-  /** Number of older records that a restart would scan, because readers have arrived since the last checkpoint. */
+  /** Number of records below the baseline that a restart would scan, for example for a session that has arrived. */
   #staleRecords = 0;
   #lastBytes = 0;
   #notBeforeMs = 0;
@@ -245,7 +245,7 @@ export class IndexCheckpoints {
     const { additions } = offlineIndex;
     const ends = dispatched.ends().map((end, shard) => Math.min(end, offlineIndex.firstUnscanned(shard) ?? end));
     const writer = new CheckpointWriter();
-    this.#staleRecords = 0;
+    this.#staleRecords = ends.reduce((unscanned, end) => unscanned - end, size.records);
     try {
       await inPortions(clock, this.#collect(writer, ends), () => {});
       this.#notBeforeMs = clock.now() + writer.bytes * PAUSE_MS_PER_BYTE;
