@@ -7,7 +7,8 @@ const CONNACK = 0x20;
 const PUBLISH = 0x30;
 const PUBACK = 0x40;
 const DISCONNECT = Buffer.from([0xe0, 0]);
-const KEEP_ALIVE_SECONDS = 60;
+/** These clients send no PINGREQ, and a returning session may wait minutes for a slow broker. */
+const KEEP_ALIVE_SECONDS = 240;
 const PUBLISH_BATCH = 1000;
 const IN_FLIGHT_MAX = 10_000;
 const PACKET_IDS = 60_000;

@@ -11,7 +11,8 @@ const PAYLOAD_BYTES = 4000;
 const BACKLOG_MESSAGES = 5e9 / PAYLOAD_BYTES;
 /** Published before each kill -9, so that every round interrupts a server that has written recently. */
 const RECENT_MESSAGES = 5000;
-const FILL_TIMEOUT_MS = 180_000;
+/** The limit for writing or scanning the backlog. */
+const SLOW_TIMEOUT_MS = 180_000;
 
 const ROWS = {
   empty: { title: 'Empty data directory: first CONNACK, ms' },
@@ -25,7 +26,7 @@ export async function run(context: BenchContext): Promise<Report> {
   const samples = new Samples(ROWS, rounds);
   const enqueue = ({ port, process }: Broker, count: number) => {
     const flags = `--persistent --no-drain --prefix backlog --pubs 10 --size ${PAYLOAD_BYTES} --count ${count}`;
-    return generator.run(flags, { port, pids: [process.pid] }, FILL_TIMEOUT_MS);
+    return generator.run(flags, { port, pids: [process.pid] }, SLOW_TIMEOUT_MS);
   };
   pinToClientCore();
 
@@ -53,14 +54,14 @@ export async function run(context: BenchContext): Promise<Report> {
   };
   const filled: Awaited<ReturnType<typeof fill>>[] = [];
   for (const kind of builds()) {
-    const server = await attempt(`${kind.name}, backlog`, () => fill(kind), FILL_TIMEOUT_MS);
+    const server = await attempt(`${kind.name}, backlog`, () => fill(kind), SLOW_TIMEOUT_MS);
     if (server !== undefined) filled.push(server);
   }
 
   const failed = new Set<Broker>();
   for (const [{ name, broker }, round] of interleave(filled, rounds)) {
     if (failed.has(broker)) continue;
-    const succeeded = await attempt(`${name}, restart`, async () => {
+    const restart = async () => {
       const record = samples.recorder(name, round);
       const acceptedMs = await elapsedMs(() => broker.restart());
       record('accepted', acceptedMs);
@@ -69,7 +70,8 @@ export async function run(context: BenchContext): Promise<Report> {
         record('delivered', acceptedMs + (await receiveQueued(broker.port, `device${round}`, 2)));
       await crash(broker, round + 1);
       return true;
-    });
+    };
+    const succeeded = await attempt(`${name}, restart`, restart, SLOW_TIMEOUT_MS);
     if (!succeeded) failed.add(broker); // the next round's message was not published
   }
   return { markdown: samples.byRow(), comparison: samples.comparison() };
