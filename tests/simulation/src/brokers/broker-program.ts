@@ -44,7 +44,8 @@ export const MQTT_PORT = 1883;
  */
 export type Serving = 'one at a time' | 'together' | 'alone' | 'embedded';
 
-export const aborted = (signal: AbortSignal): Promise<void> => new Promise((resolve) => onAbort(signal, resolve));
+export const aborted = (signal: AbortSignal): Promise<void> =>
+  new Promise((resolve) => onAbort(signal, () => resolve()));
 
 /** Resolves when the process has ended by itself; it is started again then. */
 export type BrokerProgram = (life: BrokerLife) => Promise<void>;
