@@ -69,8 +69,10 @@ export class Typed {
 
   /** Ends it with everything that it started in the background. */
   async end(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
+    const { pid } = this.#child;
+    if (pid === undefined) return; // it never started, and pid 0 would signal the test's own process group
     try {
-      process.kill(-(this.#child.pid ?? 0), signal);
+      process.kill(-pid, signal);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error; // of a system call
     }

@@ -1,5 +1,4 @@
-// docs/recovery.md and the snapshot of docs/operate.md, followed to the letter on the built server: what is typed here
-// stands there.
+// Runs the commands of docs/recovery.md on the built server.
 
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -59,7 +58,7 @@ async function lose(node: number): Promise<void> {
   await rm(pathOf(node), { recursive: true, force: true });
 }
 
-const GUIDE = ['recovery', 'operate', 'cluster']
+const GUIDE = ['recovery', 'cluster']
   .map((page) => readFileSync(join(repositoryRoot, `docs/${page}.md`), 'utf8'))
   .join('\n');
 

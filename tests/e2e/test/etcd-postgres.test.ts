@@ -13,6 +13,7 @@ import { blocksIn, commandsIn, Reader, type Typed } from '../src/manual.js';
 import { freePort, repositoryRoot } from '../src/server-process.js';
 
 const PAGE = 'docs/etcd-postgres.md';
+const BACKUP_PAGE = 'docs/backup.md';
 const READY = /"msg":"ready"/;
 const isInstalled = hasPostgres && spawnSync('etcd', ['--version']).error === undefined;
 if (!isInstalled) skipAloud('three brokers on etcd and PostgreSQL', 'one of the two is not installed');
@@ -63,9 +64,10 @@ afterEach(cleanUp);
     }
     const at = (node: number) => ({ own: { '--config ': `--config ${node}/` }, input: 'PASSWORD\n' });
     const type = (beginning: string) => reader.type(PAGE, beginning, { own });
+    const typeBackup = (beginning: string) => reader.type(BACKUP_PAGE, beginning, { own });
     const start = () =>
       Promise.all(nodes.map((node) => background(reader.begin(PAGE, 'broker-only start', at(node))).until(READY)));
-    const stop = () => Promise.all(nodes.map((node) => reader.type(PAGE, 'broker-only stop', at(node))));
+    const stop = () => Promise.all(nodes.map((node) => reader.type(BACKUP_PAGE, 'broker-only stop', at(node))));
     const losses = async () => {
       const typed = reader.run('broker-only losses list --config 1/robust-server.toml');
       await typed.ended;
@@ -76,6 +78,7 @@ afterEach(cleanUp);
       const received = background(reader.begin(PAGE, 'mosquitto_sub -h node3', { own: { ...own, '-C 1': '' } }));
       await received.until(new RegExp(payload));
       await received.end();
+      return received.output;
     };
 
     await type('psql -h db.example.net -U postgres');
@@ -86,26 +89,29 @@ afterEach(cleanUp);
     await type('mosquitto_pub');
     expect(await type('mosquitto_sub -h node3')).toBe('it works\n');
 
-    await type('etcdctl');
-    await type('pg_dump');
+    await reader.type(PAGE, 'mosquitto_pub', { own: { ...own, 'it works': 'queued before the backup' } });
+    await typeBackup('etcdctl');
+    await typeBackup('pg_dump');
     await expectDelivery('lost by the restore');
     await stop();
-    await type('pg_restore');
+    await typeBackup('pg_restore');
     await start();
-    expect(await losses()).toMatch(/^1 messages of mqtt\/default\/messages\/0, offsets 1 to 1, .* postgres lost them/m);
+    expect(await losses()).toMatch(/^1 messages of mqtt\/default\/messages\/0, offsets 2 to 2, .* postgres lost them/m);
     await expectDelivery('after a restore of PostgreSQL');
 
     await stop();
     await etcd.end();
     await reader.run(`rm -r etcd && etcdctl snapshot restore etcd.snapshot ${member}`).ended;
     background(reader.run(`exec etcd ${member} ${listen}`));
-    await type('pg_restore');
-    await type('psql -h db.example.net -U robustmq');
+    await typeBackup('pg_restore');
+    await typeBackup('psql -h db.example.net -U robustmq');
     await start();
-    await expectDelivery('after a restore of both');
+    expect(await expectDelivery('after a restore of both')).toContain('queued before the backup');
 
     const left = commandsIn(repositoryRoot, PAGE).filter((command) => !reader.typed.has(`${PAGE}: ${command}`));
     expect(left).toEqual(['npm install -g pg@^8']); // installWith() stands for it
+    const others = commandsIn(repositoryRoot, BACKUP_PAGE).filter((command) => !/^(robust-server|cp) /.test(command));
+    expect(others.filter((command) => !reader.typed.has(`${BACKUP_PAGE}: ${command}`))).toEqual([]);
   },
   300_000,
 );

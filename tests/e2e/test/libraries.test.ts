@@ -7,7 +7,8 @@ import os from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { repositoryRoot } from '../src/server-process.js';
+import { Reader } from '../src/manual.js';
+import { freePort, repositoryRoot } from '../src/server-process.js';
 
 let directory: string;
 beforeAll(async () => {
@@ -18,6 +19,9 @@ beforeAll(async () => {
   await run(`
     import { writeLibraries } from ${JSON.stringify(scripts)};
     await writeLibraries(${JSON.stringify(repositoryRoot)}, 'lib');`);
+  await fs.cp(path.join(repositoryRoot, 'apps/robust-server/dist/native'), path.join(directory, 'lib/native'), {
+    recursive: true,
+  });
 }, 120_000);
 afterAll(() => fs.rm(directory, { recursive: true, force: true }));
 
@@ -27,9 +31,6 @@ async function run(program: string): Promise<string> {
 }
 
 it('A broker in a directory needs nothing beside the package', async () => {
-  await fs.cp(path.join(repositoryRoot, 'apps/robust-server/dist/native'), path.join(directory, 'lib/native'), {
-    recursive: true,
-  });
   const program = `
     import { createBroker } from './lib/packages/mqtt-broker.js';
     const broker = await createBroker({ directory: 'data' });
@@ -37,6 +38,32 @@ it('A broker in a directory needs nothing beside the package', async () => {
     await broker.publish({ topicName: 'state', payload: 'up', qos: 1, retain: true });
     await broker.close();`;
   expect([await run(program), await run(program)]).toEqual(['0\n', '1\n']);
+}, 120_000);
+
+it('A copy of the directory of a closed broker has its sessions, queued and retained messages', async () => {
+  const port = await freePort();
+  const withBroker = (data: string, steps: string) => `
+    import { createRequire } from 'node:module';
+    import { createBroker } from './lib/packages/mqtt-broker.js';
+    const mqtt = createRequire(${JSON.stringify(path.join(repositoryRoot, 'tests/e2e/'))})('mqtt');
+    const broker = await createBroker({ directory: '${data}', port: ${port} });
+    const client = mqtt.connect('mqtt://127.0.0.1:${port}', { clientId: 'archive', clean: false });
+    ${steps}
+    await broker.close();`;
+  const queue = `
+    await client.subscribeAsync('state', { qos: 2 });
+    await client.endAsync();
+    await broker.publish({ topicName: 'state', payload: 'up', qos: 2, retain: true });`;
+  const receive = `
+    const payload = await new Promise((resolve) => client.once('message', (_topic, bytes) => resolve(bytes)));
+    console.log(String(payload), broker.stats.retainedMessages);
+    await client.endAsync();`;
+  await run(withBroker('mqtt-data', queue));
+  await fs.mkdir(path.join(directory, 'backup'));
+  const reader = new Reader({ root: repositoryRoot, directory, env: { PATH: process.env['PATH'] ?? '' } });
+  await reader.type('docs/backup.md', 'cp -a', { own: { '/backup': 'backup' } });
+  await fs.rm(path.join(directory, 'mqtt-data'), { recursive: true });
+  expect(await run(withBroker('backup/mqtt-data', receive))).toBe('up 1\n');
 }, 120_000);
 
 it('Its types are whole: a strict program that checks them compiles, and gets no `any`', async () => {
