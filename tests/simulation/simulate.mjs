@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// pnpm simulate [--journal | --one-broker | --brokers | --many-brokers | --bridges] --seeds N [--from SEED]
-// [--seconds S] [--jobs J] [--plant FAULT] [--until violation] [--json FILE] [--programs FOLDER] [--story]
+// pnpm simulate [--journal | --one-broker | --brokers | --many-brokers | --bridges | --backups] --seeds N
+// [--from SEED] [--seconds S] [--jobs J] [--plant FAULT] [--until violation] [--json FILE] [--programs FOLDER] [--story]
 //
 // Runs the simulation of the metadata service, of the journal, of brokers or of a bridge, for a row of seeds, in J
 // processes.
@@ -24,6 +24,7 @@ const { values } = parseArgs({
     brokers: { type: 'boolean', default: false },
     'many-brokers': { type: 'boolean', default: false },
     bridges: { type: 'boolean', default: false },
+    backups: { type: 'boolean', default: false },
     story: { type: 'boolean', default: false },
     seconds: { type: 'string' },
     jobs: { type: 'string', default: '1' },
@@ -35,9 +36,9 @@ const { values } = parseArgs({
 });
 
 const simulation =
-  ['journal', 'one-broker', 'brokers', 'many-brokers', 'bridges'].find((name) => values[name]) ?? 'meta';
+  ['journal', 'one-broker', 'brokers', 'many-brokers', 'bridges', 'backups'].find((name) => values[name]) ?? 'meta';
 /** Of chaos per seed: the journal's faults are small, and more seeds find more than longer ones. */
-values.seconds ??= { meta: '60', journal: '5', bridges: '1' }[simulation] ?? '30';
+values.seconds ??= { meta: '60', journal: '5', bridges: '1', backups: '8' }[simulation] ?? '30';
 
 const [seeds, from, seconds, jobs] = ['seeds', 'from', 'seconds', 'jobs'].map((name) => {
   const value = Number(values[name]);

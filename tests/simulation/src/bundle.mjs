@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { BACKUP_PLANTED_FAULTS } from './backup-planted-faults.mjs';
 import { BRIDGE_PLANTED_FAULTS } from './bridge-planted-faults.mjs';
 import { BROKER_PLANTED_FAULTS } from './broker-planted-faults.mjs';
 import { JOURNAL_PLANTED_FAULTS } from './journal-planted-faults.mjs';
@@ -23,6 +24,7 @@ const SIMULATIONS = {
   journal: { program: 'run-journal-seeds.ts', faults: JOURNAL_PLANTED_FAULTS },
   brokers: { program: 'run-broker-seeds.ts', faults: BROKER_PLANTED_FAULTS },
   'one-broker': { program: 'run-one-broker-seeds.ts', faults: ONE_BROKER_PLANTED_FAULTS },
+  backups: { program: 'run-backup-seeds.ts', faults: BACKUP_PLANTED_FAULTS },
   bridges: { program: 'run-bridge-seeds.ts', faults: BRIDGE_PLANTED_FAULTS },
   'many-brokers': { program: 'run-side-by-side-seeds.ts', faults: SIDE_BY_SIDE_PLANTED_FAULTS },
 };

@@ -7,4 +7,5 @@ export { checkBackup } from '../backup/check-backup.js';
 export { createBackup } from '../backup/create-backup.js';
 export { readShard } from '../backup/record-file.js';
 export { BrokerClaim } from '../claim/broker-claim.js';
+export { forgetAllHolders } from '../claim/claim-record.js';
 export { closeWhenLost, startClaimedBroker } from '../start/fenced-broker-start.js';

@@ -40,7 +40,7 @@ const WILL_AGAIN_MS = 6_000;
 export class SharedStorage {
   readonly #deps: FarServiceDeps;
   readonly #clock: Clock;
-  readonly #shards = new MemoryShards();
+  readonly shards = new MemoryShards();
   readonly losses: Losses = { chance: 0 };
   /** When brokers took over from others: what a client did with the one before since then nobody knows. */
   readonly claimsMs: number[] = [];
@@ -55,12 +55,12 @@ export class SharedStorage {
   }
 
   connect(host: SimHost): ShardStorage {
-    const records = new MemoryShardStorage({ clock: this.#clock, shards: this.#shards });
+    const records = new MemoryShardStorage({ clock: this.#clock, shards: this.shards });
     return new FarStorage(this, { host, records }, this.#deps);
   }
 
   listShards(): Promise<readonly ShardId[]> {
-    return new MemoryShardStorage({ clock: this.#clock, shards: this.#shards }).listShards('');
+    return new MemoryShardStorage({ clock: this.#clock, shards: this.shards }).listShards('');
   }
 
   /** A claim goes from shard to shard, which takes a while. */

@@ -44,6 +44,8 @@ export interface Message {
   /** A broker has answered that it does not take it. Whoever hears that does not send it again. */
   wasRefused: boolean;
   ackedMs: number | undefined;
+  /** When its publisher received PUBCOMP. */
+  completedMs?: number;
   /** The life of the broker that has acknowledged it. */
   ackedBy: string;
 }
@@ -330,7 +332,7 @@ export class History {
   }
 }
 
-const describe = (messages: readonly Message[]): string =>
+export const describe = (messages: readonly Message[]): string =>
   messages
     .slice(0, 5)
     .map(
@@ -340,6 +342,6 @@ const describe = (messages: readonly Message[]): string =>
     .join('; ');
 
 /** Filters here end in # or have no wildcard. */
-function matches(filter: string, topic: string): boolean {
+export function matches(filter: string, topic: string): boolean {
   return filter.endsWith('#') ? topic.startsWith(filter.slice(0, -1)) : filter === topic;
 }

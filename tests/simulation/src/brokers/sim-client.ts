@@ -119,6 +119,7 @@ export class SimClient {
   #number = 0;
   #connections = 0;
   #mode: 'moves' | 'stays' = 'moves';
+  #isSuspended = false;
   connects = 0;
   readonly #connackMsMax: number;
   /** Whether it sets DUP when it sends a packet again: MQTT.js does not. */
@@ -167,6 +168,22 @@ export class SimClient {
     this.#connectLater(0);
   }
 
+  /** Drops its connection, even during a handshake, and stays offline until resume(). */
+  suspend(): void {
+    this.#isSuspended = true;
+    if (this.#connection) this.#leave(this.#connection);
+  }
+
+  resume(): void {
+    this.#isSuspended = false;
+    this.#connectLater(this.#prng.next() * 200);
+  }
+
+  /** Forgets the ids of received QoS 2 packets that the broker has not released. */
+  forgetUnreleased(): void {
+    this.#held.clear();
+  }
+
   #later(delayMs: number, fire: () => void): void {
     this.#deps.world.schedule(delayMs, { source: 'script', fire });
   }
@@ -181,10 +198,10 @@ export class SimClient {
 
   async #connect(): Promise<void> {
     const { network, nodes, world, processOn } = this.#deps;
-    if (this.#connection) return;
+    if (this.#connection || this.#isSuspended) return;
     const to = this.#prng.pick(nodes);
     const socket = await network.dial({ to, port: MQTT_PORT }).catch(() => 'silent' as const);
-    if (typeof socket === 'string' || this.#connection) {
+    if (typeof socket === 'string' || this.#connection || this.#isSuspended) {
       if (typeof socket !== 'string') socket.destroy();
       if (!this.#connection) this.#connectLater(this.#spread(100));
       return;
@@ -268,7 +285,11 @@ export class SimClient {
         this.#held.delete(packetId);
         this.#answer(PacketType.pubcomp, packetId);
       },
-      onPubcomp: (packetId: number) => void this.#unacknowledged.delete(packetId),
+      onPubcomp: (packetId: number) => {
+        const found = this.#unacknowledged.get(packetId);
+        if (found) found.message.completedMs = this.#deps.world.nowMs;
+        this.#unacknowledged.delete(packetId);
+      },
       onSuback: (packet: SubscriptionAckPacket) => this.#onSuback(packet),
       onUnsuback: nothing,
       onPingresp: nothing,

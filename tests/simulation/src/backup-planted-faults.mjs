@@ -1,0 +1,75 @@
+// Wrong orders of the steps of a backup, each put into our sources by replacing expressions. The test fails when the
+// simulation misses one, and when an expression is no longer found.
+
+const file = 'packages/roles/src/backup/create-backup.ts';
+
+const BEFORE_METADATA = 'const createdMs = Math.floor(clock.wallTime());';
+const AFTER_METADATA = 'const copier = new ShardCopier(options, deps);';
+const BEFORE_SHARDS = 'const copied: (BackupShard | undefined)[] = [];';
+const copy = (kind) => `for (const shard of ofKind('${kind}')) copied.push(await copier.copyCaughtUp(shard));`;
+
+export const BACKUP_PLANTED_FAULTS = [
+  {
+    name: 'ends-before-metadata',
+    from: 5,
+    what: 'the log ends are read before the metadata',
+    file,
+    changes: [
+      [
+        BEFORE_METADATA,
+        `const live = deps.storage;
+        const ends = new Map();
+        for (const id of await live.listShards())
+          if (kindOf(id) === 'messages') ends.set(id, { end: (await live.describeShard(id)).end });
+        const describeShard = async (id) => ({ ...(await live.describeShard(id)), ...ends.get(id) });
+        deps = { ...deps, storage: { ...live, describeShard } };
+        ${BEFORE_METADATA}`,
+      ],
+    ],
+  },
+  {
+    name: 'compacted-first',
+    from: 22,
+    what: 'the retained messages are read first, up to the end that their shard has at the start',
+    file,
+    changes: [
+      [copy('retained'), ''],
+      [
+        BEFORE_SHARDS,
+        `${BEFORE_SHARDS}
+        for (const id of ofKind('retained')) copied.push(await copier.copyToEnd(await copier.describe(id), []));`,
+      ],
+    ],
+  },
+  {
+    name: 'manifest-first',
+    what: 'a manifest is written before the shards are copied',
+    file,
+    changes: [
+      [
+        AFTER_METADATA,
+        `const none = { keys: 0, sessions: 0, users: 0, rules: 0, messages: 0, retained: 0 };
+        const early = { name, version, cluster, createdMs, counts: none, metadata, settings, shards: [] };
+        await store.put(name + '.json', [encodeManifest(early)]);
+        ${AFTER_METADATA}`,
+      ],
+    ],
+  },
+  {
+    name: 'delayed-last',
+    from: 6,
+    what: 'the delayed messages are read after the log, so one that becomes due in between is in neither',
+    file,
+    changes: [
+      [copy('delayed'), ''],
+      [copy('retained'), copy('retained') + copy('delayed')],
+    ],
+  },
+  {
+    name: 'session-logs-only-first',
+    from: 28,
+    what: 'the session logs are not read again, so released packet ids stay reserved',
+    file,
+    changes: [[`${copy('session-log')}\n  const latest`, 'const latest']],
+  },
+];
