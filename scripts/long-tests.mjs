@@ -55,6 +55,7 @@ const LONG_TESTS = {
     'test/index-checkpoints',
     'src/session/record-cleanup',
     'test/session-crowds',
+    'test/import',
     'test/quic',
     'test/slow-links',
     'test/many-subscriptions',

@@ -183,6 +183,8 @@ async function openHandshakes(publisher: MqttClient) {
     const anonymous = await connect('anonymous');
     expect([anonymous.sessionPresent, await anonymous.untilEnd()]).toEqual([true, ['second', 'unreleased']]);
     await first.end();
+    const again = ['import', path('mosquitto.conf'), '--dry-run', '--data-path', path('data')];
+    expect((await runCommand([...again, '--config', path('other.toml')])).stderr).toMatch(/is not empty/);
 
     await startServer();
     const named = await connect('named', ANN);

@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path';
 import { EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { checkDataDirectoryEmpty } from '../recovery/fill-data-directory.js';
 import { checkBridges } from '../start/bridge-role.js';
 import type { Conversion } from './conversion.js';
 import { type Converted, convert } from './convert.js';
@@ -61,6 +62,7 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
       if (dryRun) for (const line of report.lines()) deps.print(line);
       throw new RuntimeError('CONFIG_INVALID', ['nothing was imported:', ...report.of('errors')].join('\n  '));
     }
+    if (converted.database !== undefined) await checkDataDirectoryEmpty(loaded.config);
     using database = openDatabase(converted, loaded, conversion);
     const fill = database && (() => database.write(progressPrinter(deps.print)));
     const toml = `# Imported from ${printable(resolve(file))}\n\n${settings.toToml(destination.directory)}`;

@@ -41,6 +41,13 @@ export async function fillDataDirectory<Result>(
   return result;
 }
 
+/** Applies the same check as fillDataDirectory() without creating anything, for a dry run. */
+export async function checkDataDirectoryEmpty({ data_path: path, journal }: Config): Promise<void> {
+  const disk = nodeDisk();
+  for (const directory of [journal.data_dirs[0] ?? join(path, 'journal'), join(path, 'meta')])
+    if (await disk.exists(directory)) await assertEmpty(disk, directory);
+}
+
 /** Ignores locks, and the directory that a file system creates at its mount point. */
 async function contentOf(disk: Disk, directory: string): Promise<string[]> {
   return (await disk.list(directory)).filter((name) => !name.startsWith('LOCK') && name !== 'lost+found');
