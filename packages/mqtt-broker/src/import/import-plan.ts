@@ -19,6 +19,8 @@ import { SourceMessages } from './source-messages.js';
 
 /** Bounds a session record. A more scattered queue is stored separately, as a single range. */
 export const RANGES_MAX = 1024;
+/** Each range costs a read. A queue of several ranges that are this small on average is stored separately too. */
+const SCATTERED = { ranges: 8, rangeBytes: 256 } as const;
 
 export interface ImportReport {
   readonly sessions: number;
@@ -71,10 +73,13 @@ export function createPlan(source: ImportSource, { packetBytesMax, ...options }:
     counts.inflight += session.released.length + session.inbound.size;
     for (const message of session.inbound.values()) if (message !== undefined) inbound.push(message);
     noteChanges(session, deps, changed);
-    if (rangesOf(entries, layout.offsetsOf(entries)).length <= RANGES_MAX) continue;
+    const { length: ranges } = rangesOf(entries, layout.offsetsOf(entries));
+    const queueBytes = entries.reduce((total, { message }) => total + messages.bytes(message), 0);
+    const isScattered = ranges >= SCATTERED.ranges && queueBytes <= ranges * SCATTERED.rangeBytes;
+    if (ranges <= RANGES_MAX && !isScattered) continue;
     separate.set(clientId, separateRecords);
     separateRecords += entries.length;
-    for (const { message } of entries) bytes += messages.bytes(message);
+    bytes += queueBytes;
   }
   // Removing queues from the layout only closes gaps in the others.
   if (separate.size > 0) layout = new QueueLayout(source.messageCount, sharedQueues());
