@@ -53,7 +53,8 @@ export class NodeConnection {
     this.address = address;
     this.#options = options;
     this.#clock = clock;
-    this.#client = new JournalServiceClient(address, channelCredentials(options.credentials), CHANNEL_OPTIONS);
+    const channel = { ...CHANNEL_OPTIONS, 'grpc-node.flow_control_window': options.receiveWindowBytes };
+    this.#client = new JournalServiceClient(address, channelCredentials(options.credentials), channel);
     const { attemptTimeoutMs: connectTimeoutMs, frameBytes, lingerMs } = options;
     const where = () => this.where;
     const shared = { client: this.#client, identity: options, node, where, clock, connectTimeoutMs };

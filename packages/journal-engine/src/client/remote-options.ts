@@ -24,6 +24,8 @@ export interface RemoteStorageOptions {
   readonly lingerMs?: number;
   /** Minimum interval between transactions that commit group offsets to the metadata, in milliseconds. */
   readonly offsetCommitIntervalMs?: number;
+  /** The HTTP/2 flow control window for responses, in bytes. A window that holds a page speeds up bulk reads. */
+  readonly receiveWindowBytes?: number;
 }
 
 export type ResolvedRemoteStorageOptions = Required<Omit<RemoteStorageOptions, 'secret' | 'credentials'>> & {
@@ -48,6 +50,8 @@ const RANGES = {
   lingerMs: { standard: 1, low: 0, high: 1000 },
   /** Same as in the journal. */
   offsetCommitIntervalMs: { standard: 100, low: 0, high: 60_000 },
+  /** The default of HTTP/2. */
+  receiveWindowBytes: { standard: 65_535, low: 65_535, high: 64 * MiB },
 } as const;
 
 /** Applies the defaults. Throws INVALID_ARGUMENT for a value that is out of range. */

@@ -32,9 +32,12 @@ export function openSource(from: string): BackupSource {
   return { store: openStore(name === undefined ? from : dirname(from)), name };
 }
 
-/** Distinguishes a backup from a metadata snapshot file, which `restore --from` also accepts. */
+/**
+ * Distinguishes a backup from a metadata snapshot file, which `restore --from` also accepts. A path that does
+ * not exist is reported as a missing backup, before the data directory is touched.
+ */
 export function isBackupSource(from: string): boolean {
-  return isUrl(from) || namedBackup(from) !== undefined || isDirectory(from);
+  return !existsSync(from) || namedBackup(from) !== undefined || isDirectory(from);
 }
 
 function openStore(location: string): BackupStore {

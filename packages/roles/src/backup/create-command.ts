@@ -8,6 +8,7 @@ import { snapshotChanges } from '@robustmq/meta-raft';
 import { fetchSnapshot, type MetaClient } from '@robustmq/meta-raft/client';
 import { type Config, type LoadedConfig, listNodes, printConfig, RuntimeError } from '@robustmq/node-runtime';
 import { loadRpcTls } from '@robustmq/node-runtime/tls';
+import { MiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { metaEndpoints } from '../rpc-clients/meta-client.js';
 import { JournalNodeList } from '../start/journal-node-list.js';
@@ -37,8 +38,14 @@ export interface BackupCluster {
   readonly connect: (work: (meta: MetaClient, config: Config) => Promise<string>) => Promise<unknown>;
 }
 
-/** Outlasts the failover of a shard to another node. */
-const READ_TIMEOUT_MS = 60_000;
+const READ_OPTIONS = {
+  /** Outlasts the failover of a shard to another node. */
+  requestTimeoutMs: 90_000,
+  /** Enough for the largest record on a slow link. Keepalives detect a dead node sooner. */
+  attemptTimeoutMs: 30_000,
+  /** A page arrives in one round trip. */
+  receiveWindowBytes: 4 * MiB,
+};
 
 export async function createCommand(
   { loaded, version, connect }: BackupCluster,
@@ -88,7 +95,7 @@ async function openJournal(meta: MetaClient, { cluster_name: clusterName, grpc }
   const nodes = new JournalNodeList(meta, clock, 'alive');
   const credentials = (await loadRpcTls(grpc.tls))?.client;
   return await RemoteShardStorage.open(
-    { clusterName, secret: grpc.secret, credentials, requestTimeoutMs: READ_TIMEOUT_MS },
+    { clusterName, secret: grpc.secret, credentials, ...READ_OPTIONS },
     { clock, meta, findNodes: () => nodes.find() },
   );
 }

@@ -18,7 +18,10 @@ export async function restoreCluster(
 ): Promise<ExitCode> {
   if (isBackupSource(from)) {
     if (journal.length === 0) return await restoreCommand(loaded, from, terminal);
-    throw new RuntimeError('USAGE', '--journal requires a snapshot file in --from. A backup contains its own messages');
+    throw new RuntimeError(
+      'USAGE',
+      `${from} is not a snapshot file, which --journal requires. A backup needs no --journal`,
+    );
   }
   for (const directory of journal) await assertLeftOver(nodeDisk(), directory);
   const restored = await fillDataDirectory(loaded.config, async (directories) => {

@@ -1,0 +1,72 @@
+// A journal that is restored from the records of a backup.
+
+import { expect, it } from '@jest/globals';
+import type { Offset, ShardConfig, StoredRecord } from '@robustmq/storage-adapter';
+import { restoreJournal } from '../src/lost-nodes/restore-journal.js';
+import { retentionCutoff, withPause } from '../src/model/retention-pauses.js';
+import { readAll, SimulatedJournal, texts } from './simulated-journal.js';
+
+const DAY_MS = 86_400_000;
+
+/** Restores records with the given offsets into a new directory, eight days after the backup. */
+async function restored(config: ShardConfig, offsets: readonly number[]) {
+  const world = new SimulatedJournal();
+  const { disk, clock, meta } = world;
+  const old = await world.start();
+  const shard = await old.storage.createShard('s', config);
+  await old.close();
+  const fromMs = clock.wallTime();
+  const records = offsets.map((offset, at): StoredRecord => {
+    const timestampMs = fromMs - 1000 + Math.floor(at / 3);
+    return { offset: offset as Offset, timestampMs, key: `k${at % 4}`, tags: [], payload: Buffer.from(`r${at}`) };
+  });
+  async function* pages() {
+    for (let at = 0; at < records.length; at += 4) yield records.slice(at, at + 4);
+  }
+  clock.setWallTime(fromMs + 8 * DAY_MS);
+  const end = (offsets.at(-1) ?? 0) + 1;
+  const backup = {
+    pause: { fromMs, toMs: clock.wallTime() },
+    segmentBytes: 400,
+    shard: () => ({ end, pages: pages() }),
+  };
+  const options = { directory: '/restored', clusterName: 'robustmq', nodeId: 1, replicationFactor: 1 };
+  await restoreJournal(meta.connect(), { ...options, from: [], backup }, { disk, clock });
+  const journal = await world.start({ directory: '/restored' });
+  return { clock, journal, shard, end, expected: records.map(({ offset, payload }) => `${offset}:${payload}`) };
+}
+
+const run = (from: number, count: number, step = 1) => Array.from({ length: count }, (_, i) => from + i * step);
+
+it.each([
+  ['no records', []],
+  ['consecutive offsets', run(5, 40)],
+  ['the gaps of compaction', run(0, 40, 7)],
+  ['the holes of earlier restores', [...run(0, 10), ...run(2 ** 32 + 10, 10), 2 ** 34]],
+])('restores %s, and never reuses an offset', async (_, offsets) => {
+  const { journal, shard, end, expected } = await restored({ cleanup: 'delete' }, offsets);
+  expect(await readAll(journal, shard)).toEqual(expected);
+  expect((await journal.storage.append(shard, texts('new'))).firstOffset).toBe(end + 2 ** 32);
+});
+
+it('compacts a restored shard', async () => {
+  const { journal, shard, expected } = await restored({ cleanup: 'compact' }, run(0, 40, 7));
+  await journal.houseKeep();
+  expect(await readAll(journal, shard)).toEqual(expected.slice(-4));
+});
+
+it('does not count the time in the backup toward retention', async () => {
+  const { clock, journal, shard, expected } = await restored({ cleanup: 'delete', retentionMs: 7 * DAY_MS }, run(0, 9));
+  clock.setWallTime(clock.wallTime() + 6 * DAY_MS);
+  await journal.houseKeep();
+  expect(await readAll(journal, shard)).toEqual(expected);
+  clock.setWallTime(clock.wallTime() + DAY_MS);
+  await journal.houseKeep();
+  expect(await readAll(journal, shard)).toEqual([]);
+});
+
+it('skips each pause within the retention time', () => {
+  const pauses = withPause(withPause([], { fromMs: 100, toMs: 200 }), { fromMs: 210, toMs: 300 });
+  expect([5, 15, 25].map((retentionMs) => retentionCutoff(310, retentionMs, pauses))).toEqual([305, 205, 95]);
+  expect(withPause(pauses, { fromMs: 400, toMs: 350 })).toEqual(pauses);
+});

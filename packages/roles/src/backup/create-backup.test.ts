@@ -1,0 +1,326 @@
+import { describe, expect, it } from '@jest/globals';
+import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { MemoryShardStorage, parseOffset, type ShardId } from '@robustmq/storage-adapter';
+import { MemoryBackupStore } from '../testing/memory-backup-store.js';
+import { listBackups, openBackup } from './catalog.js';
+import { checkBackup } from './check-backup.js';
+import { type BackupDeps, type BackupOptions, createBackup } from './create-backup.js';
+import { encodeManifest, filesOf, type Manifest } from './manifest.js';
+import { readShard } from './record-file.js';
+
+const MESSAGES = 'mqtt/default/messages/0' as ShardId;
+const RETAINED = 'mqtt/default/retained' as ShardId;
+const DELAYED = 'mqtt/default/delayed' as ShardId;
+const SESSION_LOG = 'mqtt/default/session-log/4' as ShardId;
+
+/** The snapshots of these tests are JSON objects. */
+async function* keys(snapshot: AsyncIterable<Buffer>) {
+  let text = '';
+  for await (const chunk of snapshot) text += chunk.toString();
+  yield Object.entries(JSON.parse(text)).map(([key, value]) => ({ key, value: Buffer.from(JSON.stringify(value)) }));
+}
+
+class Cluster {
+  readonly clock = new ManualClock();
+  readonly storage = new MemoryShardStorage({ clock: this.clock });
+  readonly store = new MemoryBackupStore();
+  readonly metadata: Record<string, unknown> = {
+    [JOURNAL_KEYS.shard(MESSAGES)]: { name: MESSAGES, uid: 1, epoch: 9, logStart: 0, config: { cleanup: 'delete' } },
+  };
+  /** Runs before each read of the backup, which gets two records at most. */
+  beforeRead: (shard: ShardId, from: number) => unknown = () => {};
+
+  static async with(...messages: string[]): Promise<Cluster> {
+    const cluster = new Cluster();
+    for (const shard of [MESSAGES, SESSION_LOG]) await cluster.storage.createShard(shard, { cleanup: 'delete' });
+    for (const shard of [RETAINED, DELAYED]) await cluster.storage.createShard(shard, { cleanup: 'compact' });
+    for (const message of messages) await cluster.append(MESSAGES, message);
+    return cluster;
+  }
+
+  append(shard: ShardId, text: string, key?: string) {
+    return this.storage.append(shard, [{ payload: Buffer.from(text), ...(key === undefined ? {} : { key }) }]);
+  }
+
+  closeSegment(epoch: number, base: number, end: number, digest = 7): void {
+    const segment = { epoch, state: 'closed', base, end, generation: 0, bytes: 100, digest, replicas: [] };
+    this.metadata[JOURNAL_KEYS.segment(1, epoch)] = segment;
+  }
+
+  backup(options: Partial<BackupOptions> = {}, deps: Partial<BackupDeps> = {}) {
+    const { clock, store, storage, metadata } = this;
+    async function* snapshot() {
+      yield Buffer.from(JSON.stringify(metadata));
+    }
+    const paged: BackupDeps['storage'] = {
+      listShards: () => storage.listShards(),
+      describeShard: (shard) => storage.describeShard(shard),
+      read: async (shard, read) => {
+        await this.beforeRead(shard, read.from);
+        return await storage.read(shard, { ...read, maxRecords: 2 });
+      },
+    };
+    return createBackup(
+      { clusterName: 'robustmq', version: '0.2.0', settings: 'node_id = 1', pace: 1, ...options },
+      { clock, store, storage: paged, metadata: { snapshot, keys }, ...deps },
+    );
+  }
+
+  async check(name?: string) {
+    return await checkBackup(await openBackup(this.store, name), { store: this.store, keys, clock: this.clock });
+  }
+
+  /** Returns the records of a shard in the newest backup. */
+  async records(name: ShardId) {
+    const shard = (await openBackup(this.store)).shards.find((one) => one.name === name);
+    const found = [];
+    if (shard) for await (const records of readShard(this.store, shard)) found.push(...records);
+    return found;
+  }
+
+  async payloads(name: ShardId): Promise<string[]> {
+    return (await this.records(name)).map(({ payload }) => payload.toString());
+  }
+
+  /** Runs `act` before the backup first reads a shard at an offset. */
+  once(name: ShardId, offset: number, act: () => unknown): void {
+    this.beforeRead = (shard, from) => {
+      if (shard !== name || from !== offset) return undefined;
+      this.beforeRead = () => {};
+      return act();
+    };
+  }
+}
+
+const messageFiles = ({ shards }: Manifest) => shards.find(({ name }) => name === MESSAGES)?.files ?? [];
+
+describe('a backup of a serving cluster', () => {
+  it('preserves offsets, times, keys, tags and payloads', async () => {
+    const cluster = await Cluster.with('a');
+    cluster.clock.advance('5s');
+    await cluster.storage.append(MESSAGES, [
+      { key: '', tags: ['ü', 'b'], payload: Buffer.alloc(0) },
+      { key: 'größe', payload: Buffer.alloc(3000, 1) },
+    ]);
+    await cluster.backup();
+    const { records } = await cluster.storage.read(MESSAGES, { from: parseOffset(0), maxRecords: 9, maxBytes: 1e6 });
+    expect(await cluster.records(MESSAGES)).toEqual(records);
+  });
+
+  it('counts its content, leaves out caches, and writes the manifest last', async () => {
+    const cluster = await Cluster.with('a', 'b');
+    await cluster.append(await cluster.storage.createShard('mqtt/default/cache/index', { cleanup: 'keep' }), 'cached');
+    await cluster.append(RETAINED, 'on', 'lamp');
+    await cluster.append(RETAINED, '', 'deleted');
+    cluster.metadata['mqtt/default/sessions/a/users/b'] = {};
+    cluster.metadata['mqtt/default/acl/all'] = { rules: ['one', 'two'] };
+    const { manifest } = await cluster.backup();
+    expect(manifest.counts).toEqual({ keys: 3, sessions: 1, users: 0, rules: 2, messages: 2, retained: 1 });
+    expect(manifest.shards.map(({ name }) => name).sort()).toEqual([DELAYED, MESSAGES, RETAINED, SESSION_LOG]);
+    expect([...cluster.store.files.keys()].at(-1)).toBe('2026-01-01T00-00-00Z.json');
+  });
+
+  it('contains a retained topic whose record is compacted away during the copy', async () => {
+    const cluster = await Cluster.with();
+    for (const topic of ['a', 'b', 'c']) await cluster.append(RETAINED, `old ${topic}`, topic);
+    cluster.once(RETAINED, 2, () => cluster.append(RETAINED, 'new c', 'c'));
+    await cluster.backup();
+    expect(await cluster.payloads(RETAINED)).toEqual(['old a', 'old b', 'new c']);
+  });
+
+  it.each([DELAYED, MESSAGES])('contains a delayed message that becomes due while %s is read', async (shard) => {
+    const cluster = await Cluster.with('a');
+    await cluster.append(DELAYED, 'due', 'key');
+    cluster.once(shard, 0, () => cluster.append(MESSAGES, 'due').then(() => cluster.append(DELAYED, '', 'key')));
+    await cluster.backup();
+    expect([...(await cluster.payloads(MESSAGES)), ...(await cluster.payloads(DELAYED))]).toContain('due');
+  });
+
+  it('has the latest session log, or the earlier one if its broker stops during the copy', async () => {
+    const cluster = await Cluster.with('a');
+    cluster.once(MESSAGES, 0, () => cluster.append(SESSION_LOG, 'released'));
+    await cluster.backup();
+    expect(await cluster.payloads(SESSION_LOG)).toEqual(['released']);
+    cluster.once(MESSAGES, 0, () => cluster.storage.deleteShard(SESSION_LOG));
+    await cluster.backup();
+    expect(await cluster.payloads(SESSION_LOG)).toEqual(['released']);
+  });
+
+  it.each([
+    [3, ['d', 'e']],
+    [6, []],
+  ])('restarts at offset %d when a trim overtakes the copy', async (before, expected) => {
+    const cluster = await Cluster.with('a', 'b', 'c', 'd', 'e');
+    cluster.once(MESSAGES, 2, async () => {
+      await cluster.append(MESSAGES, 'after the start');
+      await cluster.storage.trim(MESSAGES, parseOffset(before));
+    });
+    await cluster.backup();
+    expect(await cluster.payloads(MESSAGES)).toEqual(expected);
+  });
+
+  it('pauses three times as long as each read at a pace of 0.25', async () => {
+    const cluster = await Cluster.with('a', 'b', 'c', 'd', 'e');
+    const readsAtMs: number[] = [];
+    cluster.beforeRead = (shard) => {
+      if (shard !== MESSAGES) return;
+      readsAtMs.push(cluster.clock.now());
+      cluster.clock.advance('10ms');
+    };
+    const backup = cluster.backup({ pace: 0.25 });
+    while (readsAtMs.length < 3) await cluster.clock.advanceAndSettle('1ms');
+    await backup;
+    expect(readsAtMs.map((ms) => ms - (readsAtMs[0] ?? 0))).toEqual([0, 40, 80]);
+  });
+
+  it('fails if a compacted shard grows faster than it is read', async () => {
+    const cluster = await Cluster.with();
+    let topics = 0;
+    cluster.beforeRead = async (shard) => {
+      if (shard !== RETAINED) return;
+      cluster.clock.advance('1m');
+      for (let i = 0; i < 3; i++) await cluster.append(RETAINED, 'on', `topic ${topics++}`);
+    };
+    await expect(cluster.backup()).rejects.toThrow('grows faster than it can be copied');
+  });
+
+  it('leaves nothing when it is aborted', async () => {
+    const cluster = await Cluster.with('a', 'b', 'c');
+    const abort = new AbortController();
+    cluster.once(MESSAGES, 2, () => abort.abort(new Error('interrupted')));
+    await expect(cluster.backup({}, { signal: abort.signal })).rejects.toThrow('interrupted');
+    expect(await cluster.store.list()).toEqual([]);
+  });
+
+  it('writes no manifest without its lock, and the next run deletes its files', async () => {
+    const cluster = await Cluster.with('a');
+    await expect(cluster.backup({}, { confirm: () => Promise.reject(new Error('lost')) })).rejects.toThrow('lost');
+    await expect(cluster.check()).rejects.toThrow('it has files but no manifest');
+    cluster.store.files.set('files/2026-01-01T00-00-00Z-000009.records.tmp', Buffer.alloc(1));
+    cluster.store.files.set('files/notes.txt', Buffer.alloc(1));
+    cluster.clock.advance('1h');
+    const { manifest } = await cluster.backup();
+    const expected = [...filesOf(manifest).map(({ name }) => name), `${manifest.name}.json`, 'files/notes.txt'];
+    expect([...cluster.store.files.keys()].sort()).toEqual(expected.sort());
+  });
+});
+
+describe('several backups in one store', () => {
+  async function withClosedSegment() {
+    const cluster = await Cluster.with('a', 'b', 'c', 'd');
+    cluster.closeSegment(1, 0, 3);
+    const [shared] = messageFiles((await cluster.backup()).manifest);
+    return { cluster, shared: shared?.name ?? '' };
+  }
+
+  it('share a closed segment, even after it is partly trimmed and its first backup is deleted', async () => {
+    const { cluster, shared } = await withClosedSegment();
+    await cluster.storage.trim(MESSAGES, parseOffset(1));
+    const { manifest, deleted } = await cluster.backup({ keep: 1 });
+    expect(deleted).toEqual(['2026-01-01T00-00-00Z']);
+    expect(messageFiles(manifest)[0]?.name).toBe(shared);
+    expect(manifest.counts.messages).toBe(3);
+    expect(await cluster.payloads(MESSAGES)).toEqual(['b', 'c', 'd']);
+    expect(cluster.store.files.size).toBe(filesOf(manifest).length + 1);
+  });
+
+  it('do not share a damaged file', async () => {
+    const { cluster, shared } = await withClosedSegment();
+    cluster.store.files.get(shared)?.fill(1, 10, 11);
+    await cluster.backup();
+    expect(await cluster.check()).toMatchObject({ messages: 4 });
+  });
+
+  it('do not share a segment with the same offsets but other content', async () => {
+    const { cluster, shared } = await withClosedSegment();
+    cluster.closeSegment(1, 0, 3, 8);
+    expect(messageFiles((await cluster.backup()).manifest)[0]?.name).not.toBe(shared);
+  });
+
+  it('stay in order when the clock moves back', async () => {
+    const cluster = await Cluster.with('a');
+    await cluster.backup();
+    cluster.clock.setWallTime(Date.UTC(2025, 0, 1));
+    const { manifest } = await cluster.backup();
+    expect(await openBackup(cluster.store)).toEqual(manifest);
+  });
+
+  it('are not displaced by a damaged backup, whose files are retained', async () => {
+    const cluster = await Cluster.with('a');
+    await cluster.backup();
+    const { manifest } = await cluster.backup();
+    cluster.store.files.set(`${manifest.name}.json`, Buffer.from('{'));
+    await expect(cluster.check()).rejects.toThrow(`${manifest.name}.json in memory is damaged`);
+    await cluster.backup({ keep: 2 });
+    const problems = [];
+    for await (const { problem } of listBackups(cluster.store)) problems.push(problem?.code);
+    expect(problems).toEqual([undefined, 'BACKUP_DAMAGED', undefined]);
+    expect(cluster.store.files.has(manifest.metadata.name)).toBe(true);
+  });
+
+  it('must be of the same cluster', async () => {
+    const cluster = await Cluster.with('a');
+    await cluster.backup();
+    await expect(cluster.backup({ clusterName: 'other' })).rejects.toThrow('backups of the cluster robustmq');
+  });
+
+  it('must not have a newer format', async () => {
+    const cluster = await Cluster.with('a');
+    cluster.store.files.set('2027-01-01T00-00-00Z.json', Buffer.from('{"type":"robustmq-backup","format":2}'));
+    await expect(cluster.backup()).rejects.toThrow('has backup format 2');
+    await expect(cluster.check()).rejects.toThrow('has backup format 2');
+  });
+});
+
+describe('the check of a backup', () => {
+  it('names the file for every changed byte and every truncation', async () => {
+    const cluster = await Cluster.with('a', 'b', 'c');
+    await cluster.backup();
+    const { files } = cluster.store;
+    for (const [name, file] of [...files]) {
+      const stride = name.endsWith('.json') ? 13 : 1;
+      for (let at = 0; at < file.length - 1; at += stride)
+        for (const changed of [file.map((byte, i) => (i === at ? byte ^ 0x40 : byte)), file.subarray(0, at)]) {
+          files.set(name, Buffer.from(changed));
+          expect(await cluster.check().catch(({ message }: Error) => message)).toContain(name);
+        }
+      files.set(name, file);
+    }
+    expect(await cluster.check()).toMatchObject({ messages: 3 });
+  });
+
+  it('names a missing file', async () => {
+    const cluster = await Cluster.with('a');
+    const { manifest } = await cluster.backup();
+    cluster.store.files.delete(manifest.metadata.name);
+    await expect(cluster.check()).rejects.toThrow(`${manifest.metadata.name} is missing`);
+  });
+
+  it.each(['../secret', '/etc/passwd', 'files/../../2026-01-01T00-00-00Z-1.records'])(
+    'rejects the file name %s in a manifest with a valid checksum',
+    async (name) => {
+      const cluster = await Cluster.with('a');
+      const { manifest } = await cluster.backup();
+      const forged = encodeManifest({ ...manifest, settings: { ...manifest.settings, name } });
+      cluster.store.files.set(`${manifest.name}.json`, forged);
+      await expect(cluster.check()).rejects.toThrow('the field settings.name is invalid');
+    },
+  );
+
+  it('rejects a gap between the files of a shard', async () => {
+    const cluster = await Cluster.with('a', 'b', 'c');
+    cluster.closeSegment(1, 0, 2);
+    const { manifest } = await cluster.backup();
+    messageFiles(manifest).shift();
+    cluster.store.files.set(`${manifest.name}.json`, encodeManifest(manifest));
+    await expect(cluster.check()).rejects.toThrow('do not cover its offsets');
+  });
+
+  it('rejects a cursor beyond the copied messages', async () => {
+    const cluster = await Cluster.with('a');
+    cluster.metadata[JOURNAL_KEYS.offset('meter', MESSAGES)] = 2;
+    await cluster.backup();
+    await expect(cluster.check()).rejects.toThrow('the consumer group meter is at offset 2');
+  });
+});

@@ -1,0 +1,139 @@
+// Restores backups from real directories. `backup-format-1` was written by version 0.2.0 and must never change: every
+// later version has to restore it.
+
+import { cp, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { startJournal } from '@robustmq/journal-engine';
+import { snapshotChanges } from '@robustmq/meta-raft';
+import { StoredMessage } from '@robustmq/mqtt-broker/cluster';
+import { loadConfig } from '@robustmq/node-runtime';
+import { ManualClock, systemClock } from '@robustmq/stdx/clock';
+import { nodeDisk } from '@robustmq/wal';
+import { isBackupSource, openSource, openTarget } from '../src/backup/backup-location.js';
+import { openBackup } from '../src/backup/catalog.js';
+import { checkBackup } from '../src/backup/check-backup.js';
+import { DirectoryStore } from '../src/backup/directory-store.js';
+import { restoreBackup } from '../src/backup/restore-backup.js';
+import { BACKUP_KEYS } from '../src/node/backup-status.js';
+import { readRequest } from '../src/recovery/recovery-request.js';
+import { openStandalone } from '../src/recovery/standalone-metadata.js';
+
+const FORMAT_1 = fileURLToPath(new URL('backup-format-1', import.meta.url));
+const EIGHT_DAYS_MS = 8 * 86_400_000;
+const disk = nodeDisk();
+
+let directory: string;
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'backup-'));
+});
+afterEach(() => rm(directory, { recursive: true, force: true }));
+
+const configWith = (...set: string[]) => loadConfig({ dataPath: join(directory, 'data'), set: ['node_id=5', ...set] });
+
+async function restore(from: string, ...set: string[]) {
+  const store = new DirectoryStore(from);
+  const manifest = await openBackup(store);
+  const clock = new ManualClock({ wallTimeMs: manifest.createdMs + EIGHT_DAYS_MS });
+  return { manifest, ...(await restoreBackup(configWith(...set), manifest, { store, clock })) };
+}
+
+describe('a backup in format 1', () => {
+  it('passes the check', async () => {
+    const store = new DirectoryStore(FORMAT_1);
+    const counts = await checkBackup(await openBackup(store), { store, keys: snapshotChanges, clock: systemClock });
+    expect(counts).toMatchObject({ messages: 5, retained: 1, delayed: 1 });
+  });
+
+  it('is restored eight days later with its messages, users and sessions that have not aged', async () => {
+    const { manifest, counts } = await restore(FORMAT_1);
+    expect(counts).toEqual({ messages: 5, retained: 1, delayed: 1, expired: 1 });
+    const { config } = configWith();
+    expect(await readRequest(disk, config.data_path)).toBeUndefined();
+    await using standalone = await openStandalone(config, { directory: join(config.data_path, 'meta'), disk });
+    const meta = standalone.meta.client;
+    expect(await meta.get('mqtt/default/users/ann')).toBeDefined();
+    expect(await meta.get(BACKUP_KEYS.running)).toBeUndefined();
+    const { offlineSince } = JSON.parse(String((await meta.get('mqtt/default/sessions/meter'))?.value));
+    expect(Math.abs(manifest.createdMs + EIGHT_DAYS_MS - offlineSince)).toBeLessThan(60_000);
+
+    const options = { directory: join(config.data_path, 'journal'), nodeId: 5 };
+    const journal = await startJournal(options, { disk, clock: systemClock, meta });
+    const payloads: string[] = [];
+    for (const shard of await journal.storage.listShards()) {
+      const { logStart: from } = await journal.storage.describeShard(shard);
+      const { records } = await journal.storage.read(shard, { from, maxRecords: 100, maxBytes: 1e6 });
+      for (const { payload } of shard.includes('session-log') ? [] : records)
+        if (payload.length > 0) payloads.push(new StoredMessage(payload).payload.toString());
+    }
+    await journal.close();
+    expect(payloads).toEqual(['later', 'one', 'two', 'three', 'urgent', 'on', 'off', 'open']);
+  });
+});
+
+describe('a restore', () => {
+  it('of a damaged backup leaves a directory that cannot start, and can be repeated', async () => {
+    const copy = join(directory, 'backup');
+    await cp(FORMAT_1, copy, { recursive: true });
+    const { shards } = await openBackup(new DirectoryStore(copy));
+    const name = shards.find((shard) => shard.name.endsWith('retained'))?.files[0]?.name ?? '';
+    await writeFile(join(copy, name), (await readFile(join(copy, name))).fill(0xff, 20, 21));
+    await expect(restore(copy)).rejects.toMatchObject({
+      code: 'BACKUP_DAMAGED',
+      message: expect.stringContaining(name),
+    });
+    await expect(readRequest(disk, join(directory, 'data'))).rejects.toThrow('is incomplete');
+    await restore(FORMAT_1);
+    await expect(restore(FORMAT_1)).rejects.toThrow('is not empty');
+    expect(await readRequest(disk, join(directory, 'data'))).toBeUndefined();
+  });
+
+  it.each([
+    ['storage.type=memory', 'storage.type is memory'],
+    ['meta.groups=metadata,offset', 'Set meta.groups'],
+  ])('is refused with %s', async (setting, message) => {
+    await expect(restore(FORMAT_1, setting)).rejects.toThrow(message);
+  });
+});
+
+describe('a backup directory', () => {
+  it('has files that only the owner can read, and none after a failed write', async () => {
+    const store = new DirectoryStore(join(directory, 'new/backup'));
+    await store.put('files/a', [Buffer.from('one'), Buffer.from('two')]);
+    function* failing() {
+      yield Buffer.from('part');
+      throw new Error('source failed');
+    }
+    await expect(store.put('files/b', failing())).rejects.toThrow(/^source failed$/);
+    expect(await store.list()).toEqual([{ name: 'files/a', bytes: 6 }]);
+    expect((await stat(join(store.location, 'files/a'))).mode & 0o777).toBe(0o600);
+  });
+
+  it.each(['files', 'file'])('does not follow a symbolic link in place of its %s', async (what) => {
+    await cp(FORMAT_1, directory, { recursive: true });
+    const name = what === 'files' ? 'files' : `files/${(await readdir(join(directory, 'files')))[0]}`;
+    await rm(join(directory, name), { recursive: true });
+    await symlink(join(FORMAT_1, name), join(directory, name));
+    await expect(openBackup(new DirectoryStore(directory))).rejects.toThrow('is missing');
+  });
+
+  it('must be outside any data directory', async () => {
+    const { config } = configWith();
+    await mkdir(config.data_path);
+    await symlink(config.data_path, join(directory, 'link'));
+    await mkdir(join(directory, 'other/meta'), { recursive: true });
+    await writeFile(join(directory, 'other/identity.json'), '{}');
+    for (const inside of ['data', 'data/..backup', 'link/a/b', 'other/backup'])
+      expect(() => openTarget(join(directory, inside), config)).toThrow('is inside the data directory');
+    expect(openTarget(join(directory, 'data-backup'), config).location).toBe(join(directory, 'data-backup'));
+  });
+
+  it('is distinguished from a snapshot file, and selects a backup by its manifest', () => {
+    for (const name of ['2026-01-01T00-00-00Z', '2026-01-01T00-00-00Z.json'])
+      expect(openSource(join(directory, name))).toEqual({ store: { location: directory }, name: name.slice(0, 20) });
+    const anyFile = fileURLToPath(import.meta.url);
+    expect([directory, join(directory, 'missing'), anyFile].map(isBackupSource)).toEqual([true, true, false]);
+  });
+});
