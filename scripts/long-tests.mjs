@@ -88,7 +88,13 @@ const LONG_TESTS = {
     'test/cluster-parted',
     'test/cluster-large-messages',
   ],
-  'packages/roles': ['test/import-differential', 'test/shared-claim', 'test/broker-restart', 'test/apply-recovery'],
+  'packages/roles': [
+    'test/import-differential',
+    'test/backup-s3-store',
+    'test/shared-claim',
+    'test/broker-restart',
+    'test/apply-recovery',
+  ],
   'apps/robust-bench': ['test/load'],
 };
 

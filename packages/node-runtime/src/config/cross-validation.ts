@@ -20,6 +20,7 @@ interface DependentSettings {
     readonly election_ms: number;
   };
   readonly journal: { readonly tier: BucketSettings };
+  readonly backup: { readonly s3: Omit<BucketSettings, 'bucket'> };
   readonly storage: Parameters<typeof otherStorages>[0]['storage'] & {
     readonly redis: { readonly url?: string | undefined };
     readonly postgres: { readonly url?: string | undefined };
@@ -115,6 +116,7 @@ export function* settingConflicts(config: DependentSettings): Iterable<Conflict>
   const buckets = [
     { path: ['storage', 's3'], given: config.storage.s3 },
     { path: ['journal', 'tier'], given: config.journal.tier },
+    { path: ['backup', 's3'], given: config.backup.s3 },
   ];
   for (const { path, given } of buckets) {
     if ((given.access_key_id === undefined) === (given.secret_access_key === undefined)) continue;

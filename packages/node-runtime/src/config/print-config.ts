@@ -11,6 +11,7 @@ const COMPUTED_DEFAULTS = new Set([
   'mqtt.limits.max_connections',
   'storage.s3.region',
   'journal.tier.region',
+  'backup.s3.region',
 ]);
 
 /**

@@ -12,7 +12,7 @@ import { BROKER_OPTIONS } from './broker-options.js';
 import { settingConflicts } from './cross-validation.js';
 import { meta } from './meta-settings.js';
 import { mqtt } from './mqtt-settings.js';
-import { address, DAY_MS, HOUR_MS, listenerAddress, setting, settingsOf } from './setting.js';
+import { address, DAY_MS, HOUR_MS, listenerAddress, objectStore, setting, settingsOf } from './setting.js';
 import { storage } from './storage-settings.js';
 import { tier } from './tier-settings.js';
 
@@ -192,6 +192,7 @@ const backup = z
         .prefault(2 * DAY_MS),
       '`status` and the dashboard report a problem if the last successful backup is older than this, in milliseconds, or if the last attempt failed. 0 disables both reports.',
     ),
+    s3: z.strictObject(objectStore).prefault({}),
   })
   .prefault({});
 

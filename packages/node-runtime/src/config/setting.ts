@@ -68,6 +68,13 @@ export const bucketName = z
 
 /** Settings common to all object stores. */
 export const objectStore = {
+  endpoint: setting(
+    z
+      .string()
+      .regex(/^https?:\/\/.+/, 'must start with http:// or https://')
+      .optional(),
+    'The endpoint of an S3-compatible object store, such as http://10.0.0.5:7480. Leave it unset for Amazon S3.',
+  ),
   region: setting(
     z.string().min(1).prefault('us-east-1'),
     'The region of the bucket. If unset, it comes from AWS_REGION or ~/.aws, or is us-east-1 until Amazon S3 reports the actual region. Object stores without regions accept any value.',

@@ -10,13 +10,7 @@ export const tier = z
       bucketName.optional(),
       'The existing bucket to which closed segments are offloaded. If unset, tiered storage is disabled (docs/backends.md).',
     ),
-    endpoint: setting(
-      z
-        .string()
-        .regex(/^https?:\/\/.+/, 'must start with http:// or https://')
-        .optional(),
-      'The endpoint of an S3-compatible object store, such as http://10.0.0.5:7480. Leave it unset for Amazon S3.',
-    ),
+    endpoint: objectStore.endpoint,
     region: objectStore.region,
     prefix: setting(
       z.string().prefault('robustmq/'),

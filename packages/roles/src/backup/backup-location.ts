@@ -2,10 +2,12 @@
 
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
-import { type Config, RuntimeError } from '@robustmq/node-runtime';
+import { type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
 import type { BackupStore } from './backup-store.js';
 import { DirectoryStore } from './directory-store.js';
 import { MANIFEST_NAME } from './manifest.js';
+import { S3Store } from './s3-store.js';
 
 export interface BackupSource {
   readonly store: BackupStore;
@@ -14,8 +16,10 @@ export interface BackupSource {
 }
 
 /** Refuses a directory that would be lost together with the data that it backs up. */
-export function openTarget(to: string, config: Config): BackupStore {
-  const store = openStore(to);
+export function openTarget(to: string, loaded: LoadedConfig, stop: AbortSignal): BackupStore {
+  const store = openStore(to, loaded, stop);
+  if (store.isRemote) return store;
+  const { config } = loaded;
   const target = realPath(to);
   const configured = [config.data_path, ...config.journal.data_dirs].find((path) => isInside(target, realPath(path)));
   const dataDirectory = configured ?? ancestorsOf(target).find(isDataDirectory);
@@ -27,9 +31,9 @@ export function openTarget(to: string, config: Config): BackupStore {
 }
 
 /** `from` is a location, or the manifest of a backup in it, with or without `.json`. */
-export function openSource(from: string): BackupSource {
+export function openSource(from: string, loaded: LoadedConfig, stop: AbortSignal): BackupSource {
   const name = namedBackup(from);
-  return { store: openStore(name === undefined ? from : dirname(from)), name };
+  return { store: openStore(name === undefined ? from : dirname(from), loaded, stop), name };
 }
 
 /**
@@ -40,13 +44,29 @@ export function isBackupSource(from: string): boolean {
   return !existsSync(from) || namedBackup(from) !== undefined || isDirectory(from);
 }
 
-function openStore(location: string): BackupStore {
-  if (location === '' || isUrl(location))
-    throw new RuntimeError('USAGE', 'a backup location is a directory, such as /backup');
-  return new DirectoryStore(location);
+function openStore(location: string, { config, given }: LoadedConfig, stop: AbortSignal): BackupStore {
+  if (location !== '' && !isUrl(location)) return new DirectoryStore(location);
+  const [, bucket, path = ''] = S3_URL.exec(location) ?? [];
+  // The message omits the location, which may contain a password.
+  if (bucket === undefined || path.split('/').some((segment) => segment === '.' || segment === '..'))
+    throw new RuntimeError(
+      'USAGE',
+      'a backup location is a directory, such as /backup, or s3://BUCKET/PREFIX. The endpoint, region and keys belong in [backup.s3]',
+    );
+  const { endpoint, region, access_key_id: accessKeyId, secret_access_key: secretAccessKey } = config.backup.s3;
+  const options = {
+    ...{ bucket, prefix: `${path}/`.slice(1) },
+    ...(endpoint !== undefined && { endpoint }),
+    ...(given.has('backup.s3.region') && { region }), // otherwise the SDK resolves it
+    ...(accessKeyId && secretAccessKey && { credentials: { accessKeyId, secretAccessKey } }),
+  };
+  return new S3Store(options, { clock: systemClock, stop });
 }
 
-const isUrl = (location: string): boolean => /^[a-z][a-z0-9+.-]+:\/\//i.test(location);
+const S3_URL = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])((?:\/[^/?#\p{Cc}]+)*)\/*$/u;
+
+/** Includes `s3:/bucket`, which would otherwise create a directory named `s3:`. */
+const isUrl = (location: string): boolean => /^(s3:|[a-z][a-z0-9+.-]+:\/\/)/i.test(location);
 const isDirectory = (path: string): boolean => existsSync(path) && statSync(path).isDirectory();
 
 function namedBackup(from: string): string | undefined {

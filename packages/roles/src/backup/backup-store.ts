@@ -15,6 +15,8 @@ export type Chunks = AsyncIterable<Buffer> | Iterable<Buffer>;
 export interface BackupStore {
   /** For messages. Contains no credentials. */
   readonly location: string;
+  /** Reads are slow or billed, and the store guards against corruption, so shared files are checked by size. */
+  readonly isRemote?: boolean;
   /**
    * Stores a file durably and atomically. If `chunks` throws, rejects with that error. After a crash, list() may show
    * the incomplete file with the suffix `.tmp`.
@@ -26,6 +28,9 @@ export interface BackupStore {
   /** Deletes a file durably, if it exists. */
   delete(name: string): Promise<void>;
 }
+
+/** The names that a store accepts and lists. */
+export const SAFE_NAME = /^(files\/)?\w[\w.-]*$/;
 
 export interface BackupFile extends StoreEntry {
   readonly sha256: string;

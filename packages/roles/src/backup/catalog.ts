@@ -42,7 +42,7 @@ export async function openBackup(store: BackupStore, name?: string): Promise<Man
 export function noBackup({ location }: BackupStore, entries: readonly StoreEntry[]): RuntimeError {
   const why = entries.some(({ name }) => FILE_NAME.test(name.replace(/\.tmp$/, '')))
     ? 'it has files but no manifest, so `backup create` did not finish'
-    : 'specify the directory that was passed to `backup create --to`';
+    : 'specify the location that was passed to `backup create --to`';
   return new RuntimeError('BACKUP_REFUSED', `${location} contains no backup: ${why}`);
 }
 

@@ -55,7 +55,7 @@ export async function createCommand(
   if (keep !== undefined && !(Number.isSafeInteger(keep) && keep >= 1))
     throw new RuntimeError('USAGE', '--keep is the number of backups to retain: a whole number of at least 1');
   assertBuiltInStores(loaded.config);
-  const store = openTarget(to, loaded.config);
+  const store = openTarget(to, loaded, stop);
   const startMs = clock.now();
   const report = progressReporter(clock, remark);
   const onProgress = (shard: string, bytes: number) => report(() => `copying ${shard}: ${formatBytes(bytes)} so far`);

@@ -7,10 +7,9 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { BackupStore, Chunks, StoreEntry } from './backup-store.js';
+import { type BackupStore, type Chunks, SAFE_NAME, type StoreEntry } from './backup-store.js';
 
 const FILES = 'files';
-const SAFE_NAME = /^(files\/)?\w[\w.-]*$/;
 /** Bounds the dirty pages, so that a sync does not stall a server that shares the disk. */
 const SYNC_BYTES = 32 * MiB;
 

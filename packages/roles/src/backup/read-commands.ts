@@ -21,10 +21,11 @@ import { restoreBackup } from './restore-backup.js';
 import { nextSteps } from './restore-node.js';
 
 export async function listCommand(
+  loaded: LoadedConfig,
   { from, json }: { readonly from: string; readonly json?: boolean | undefined },
-  { print }: BackupTerminal,
+  { print, stop }: BackupTerminal,
 ): Promise<undefined> {
-  const { store, name } = openSource(from);
+  const { store, name } = openSource(from, loaded, stop);
   const rows: BackupRow[] = [];
   for await (const backup of listBackups(store)) if ((name ?? backup.name) === backup.name) rows.push(rowOf(backup));
   if (json) print(JSON.stringify(rows, undefined, 2));
@@ -48,7 +49,7 @@ export async function checkCommand(
   { from, restore }: { readonly from: string; readonly restore?: boolean | undefined },
   terminal: BackupTerminal,
 ): Promise<undefined> {
-  const { store, name } = openSource(from);
+  const { store, name } = openSource(from, loaded, terminal.stop);
   const manifest = await openBackup(store, name);
   const checking = withProgress('checking', { store, manifest }, terminal);
   const counts = await checkBackup(manifest, { store: checking, keys: snapshotChanges, clock });
@@ -63,7 +64,7 @@ export async function checkCommand(
 }
 
 export async function restoreCommand(loaded: LoadedConfig, from: string, terminal: BackupTerminal): Promise<ExitCode> {
-  const { store, name } = openSource(from);
+  const { store, name } = openSource(from, loaded, terminal.stop);
   const manifest = await openBackup(store, name);
   const restoring = withProgress('restoring', { store, manifest }, terminal);
   const restored = await restoreBackup(loaded, manifest, { store: restoring, clock });

@@ -3,6 +3,7 @@
 // Invariants:
 //   - The files of a shard are contiguous. If a trim overtakes the copy, the copy restarts at the new log start.
 //   - A file of an earlier backup is shared only if it covers the same closed segment and its checksum still matches.
+//     In a remote store, its size is compared instead.
 //   - Memory is bounded by one page.
 
 import { RuntimeError } from '@robustmq/node-runtime';
@@ -55,6 +56,7 @@ export class ShardCopier {
   readonly #options: ShardCopierOptions;
   readonly #deps: ShardCopierDeps;
   readonly #counter = new MessageCounter(0);
+  #sizes: ReadonlyMap<string, number> | undefined;
   #files = 0;
   #bytes = 0;
   #nextReadMs = Number.NEGATIVE_INFINITY;
@@ -129,6 +131,12 @@ export class ShardCopier {
   }
 
   async #isIntact(shard: ShardId, file: RecordFile): Promise<boolean> {
+    if (this.#deps.store.isRemote) {
+      this.#sizes ??= new Map((await this.#deps.store.list()).map(({ name, bytes }) => [name, bytes]));
+      const isComplete = this.#sizes.get(file.name) === file.bytes;
+      if (isComplete) this.#advance(shard, file.bytes);
+      return isComplete;
+    }
     try {
       for await (const chunk of readFile(this.#deps.store, file)) this.#advance(shard, chunk.length);
       return true;

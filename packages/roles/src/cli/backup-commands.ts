@@ -17,7 +17,11 @@ export interface BackupCommandDeps {
 }
 
 const FROM_FLAG = {
-  from: { type: 'string', demandOption: true, describe: 'a backup directory, or the manifest of one backup in it' },
+  from: {
+    type: 'string',
+    demandOption: true,
+    describe: 'a backup directory or s3://BUCKET/PREFIX, or the manifest of one backup in it',
+  },
 } as const;
 
 export function backupCommands({ version, load, running, terminal }: BackupCommandDeps): Command<Promise<undefined>>[] {
@@ -36,23 +40,28 @@ export function backupCommands({ version, load, running, terminal }: BackupComma
       args: {},
       flags: {
         ...CONFIG_FLAGS,
-        to: { type: 'string', demandOption: true, describe: 'the backup directory; its backups share unchanged files' },
+        to: {
+          type: 'string',
+          demandOption: true,
+          describe: 'a directory or s3://BUCKET/PREFIX; its backups share unchanged files',
+        },
         keep: { type: 'number', describe: 'afterwards, delete all but this many backups' },
       },
       examples: [
         { typed: 'backup create --to /backup', does: 'add a backup to the directory' },
         { typed: 'backup create --to /backup --keep 7', does: 'and retain the newest seven' },
+        { typed: 'backup create --to s3://my-bucket/robustmq', does: 'use a bucket, with the settings in [backup.s3]' },
       ],
       run: async (flags) =>
         (await import('../backup/create-command.js')).createCommand(clusterOf(flags), flags, terminal),
     }),
     command({
       typed: 'backup list',
-      about: 'list the backups in a directory, newest first',
+      about: 'list the backups in a directory or bucket, newest first',
       args: {},
       flags: { ...CONFIG_FLAGS, ...FROM_FLAG, json: { type: 'boolean', describe: 'print JSON' } },
       examples: [{ typed: 'backup list --from /backup', does: 'show what each backup contains' }],
-      run: async (flags) => (await import('../backup/read-commands.js')).listCommand(flags, terminal),
+      run: async (flags) => (await import('../backup/read-commands.js')).listCommand(load(flags), flags, terminal),
     }),
     command({
       typed: 'backup check',

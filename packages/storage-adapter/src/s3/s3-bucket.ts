@@ -16,6 +16,14 @@ export interface ListedObject {
   readonly modifiedMs: number;
 }
 
+/** A multipart upload in progress. */
+export interface Upload {
+  readonly key: string;
+  readonly id: string;
+}
+
+type Digest = Pick<PutObjectCommandInput, 'ContentMD5'>;
+
 /** The SDK's 2027 releases drop Node 20. */
 const SDK_RANGE = Number.parseInt(process.versions.node, 10) < 22 ? '3.1175' : '3';
 
@@ -88,22 +96,57 @@ export class S3Bucket {
 
   /** Creates or replaces an object. */
   async put(key: string, body: Uint8Array): Promise<void> {
-    const input = { Bucket: this.#bucket, Key: key, Body: body };
-    await this.#upload(input).catch((error: unknown) => {
-      throw this.#failed(error, 'write');
+    await this.#write(this.#upload({ Bucket: this.#bucket, Key: key, Body: body }));
+  }
+
+  /** Starts a multipart upload, and returns its id. The object appears only when the upload is completed. */
+  async startUpload(key: string): Promise<string> {
+    const command = new this.#sdk.CreateMultipartUploadCommand({ Bucket: this.#bucket, Key: key });
+    const { UploadId } = await this.#write(this.#client.send(command));
+    if (UploadId === undefined) throw new StorageError('ENGINE_UNFIT', 'the object store returned no upload id');
+    return UploadId;
+  }
+
+  /** Creates or replaces a part, and returns its ETag. */
+  async uploadPart({ key, id }: Upload, partNumber: number, body: Uint8Array): Promise<string> {
+    const input = { Bucket: this.#bucket, Key: key, UploadId: id, PartNumber: partNumber, Body: body };
+    const send = (digest: Digest) => this.#client.send(new this.#sdk.UploadPartCommand({ ...input, ...digest }));
+    return (await this.#write(this.#withDigest(body, send))).ETag ?? '';
+  }
+
+  async completeUpload({ key, id }: Upload, etags: readonly string[]): Promise<void> {
+    const Parts = etags.map((ETag, at) => ({ ETag, PartNumber: at + 1 }));
+    const input = { Bucket: this.#bucket, Key: key, UploadId: id, MultipartUpload: { Parts } };
+    await this.#write(this.#client.send(new this.#sdk.CompleteMultipartUploadCommand(input)));
+  }
+
+  /** Deletes the parts of an upload, unless it has already been completed or aborted. */
+  async abortUpload({ key, id }: Upload): Promise<void> {
+    const command = new this.#sdk.AbortMultipartUploadCommand({ Bucket: this.#bucket, Key: key, UploadId: id });
+    await this.#client.send(command).catch((error: unknown) => {
+      if (!(error instanceof Error && error.name === 'NoSuchUpload')) throw this.#failed(error, 'read'); // idempotent
     });
   }
 
+  #write<Result>(request: Promise<Result>): Promise<Result> {
+    return request.catch((error: unknown) => Promise.reject(this.#failed(error, 'write')));
+  }
+
   async #upload(input: PutObjectCommandInput & { readonly Body: Uint8Array }): Promise<void> {
-    const digest = () => ({ ContentMD5: createHash('md5').update(input.Body).digest('base64') });
+    await this.#withDigest(input.Body, (digest) =>
+      this.#client.send(new this.#sdk.PutObjectCommand({ ...input, ...digest })),
+    );
+  }
+
+  async #withDigest<Result>(body: Uint8Array, request: (digest: Digest) => Promise<Result>): Promise<Result> {
     const send = () =>
-      this.#client.send(new this.#sdk.PutObjectCommand(this.#digests === 'sent' ? { ...input, ...digest() } : input));
+      request(this.#digests === 'sent' ? { ContentMD5: createHash('md5').update(body).digest('base64') } : {});
     try {
-      await send();
+      return await send();
     } catch (error) {
       if (this.#digests === 'sent' || statusOf(error) !== 400 || !/Content-MD5/i.test(errorMessage(error))) throw error;
       this.#digests = 'sent';
-      await send();
+      return await send();
     }
   }
 

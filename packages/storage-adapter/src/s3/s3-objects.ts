@@ -1,8 +1,8 @@
-// Plain immutable objects in a bucket, used by the journal's tiered storage.
+// Plain immutable objects in a bucket, used by the journal's tiered storage and by backups.
 
 import { randomUUID } from 'node:crypto';
 import { StorageError } from '../contract/errors.js';
-import { type ListedObject, S3Bucket } from './s3-bucket.js';
+import { type ListedObject, S3Bucket, type Upload } from './s3-bucket.js';
 import { resolveS3StorageOptions, type S3StorageOptions } from './s3-options.js';
 
 export type S3ObjectsOptions = Pick<
@@ -45,6 +45,31 @@ export class S3Objects {
   /** Stores an object, unless it already exists. */
   async put(key: string, bytes: Uint8Array): Promise<void> {
     await this.#bucket.putIfAbsent(this.#prefix + key, bytes);
+  }
+
+  /** Stores an object without a conditional request, which not every store supports. */
+  async overwrite(key: string, bytes: Uint8Array): Promise<void> {
+    await this.#bucket.put(this.#prefix + key, bytes);
+  }
+
+  /** Starts a multipart upload. Its parts are stored, and billed, until it is completed or aborted. */
+  async startUpload(key: string): Promise<Upload> {
+    return { key, id: await this.#bucket.startUpload(this.#prefix + key) };
+  }
+
+  /** Returns the ETag of the part. Parts are numbered from 1 to 10,000, and all but the last have at least 5 MiB. */
+  async uploadPart({ key, id }: Upload, partNumber: number, bytes: Uint8Array): Promise<string> {
+    return await this.#bucket.uploadPart({ key: this.#prefix + key, id }, partNumber, bytes);
+  }
+
+  /** Creates the object atomically from the parts with these ETags, starting with part 1. */
+  async completeUpload({ key, id }: Upload, etags: readonly string[]): Promise<void> {
+    await this.#bucket.completeUpload({ key: this.#prefix + key, id }, etags);
+  }
+
+  /** Does nothing if the upload has already ended. */
+  async abortUpload({ key, id }: Upload): Promise<void> {
+    await this.#bucket.abortUpload({ key: this.#prefix + key, id });
   }
 
   async read(key: string, range?: { readonly from: number; readonly bytes: number }): Promise<Buffer | undefined> {

@@ -64,7 +64,8 @@ export const CLUSTER_RESTORE_FLAGS = {
   from: {
     type: 'string',
     demandOption: true,
-    describe: 'a backup directory, the manifest of one backup in it, or a file from etcdctl snapshot save',
+    describe:
+      'a backup directory or s3://BUCKET/PREFIX, the manifest of one backup in it, or a file from etcdctl snapshot save',
   },
   journal: {
     type: 'string',
