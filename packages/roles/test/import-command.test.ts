@@ -330,6 +330,11 @@ describe('output files', () => {
     expect(readdirSync(fixture.directory)).toEqual(before);
   });
 
+  it('refuses an ACL file in place of mosquitto.conf', async () => {
+    using fixture = fixtureOf('user ann\ntopic read a\ntopic write b\n');
+    await expect(fixture.run()).rejects.toThrow(/is not a mosquitto.conf/);
+  });
+
   it('writes nothing in a dry run', async () => {
     using fixture = fixtureOf(USERS);
     const before = readdirSync(fixture.directory);

@@ -35,10 +35,10 @@ export async function convert(conversion: Conversion): Promise<Converted> {
   const { files, lines } = await conversion.files.readConf();
   const { bridges, others } = convertBridges(lines);
   const conf = parseConf(others, conversion.report);
-  if (lines.length > 0 && conf.unknown === lines.length)
+  if (conf.unknown > lines.length / 2)
     throw new RuntimeError(
       'USAGE',
-      `${files[0]?.name} is not a mosquitto.conf: it contains none of Mosquitto's options`,
+      `${files[0]?.name} is not a mosquitto.conf: most of its lines are not options`,
     );
   const selection = selectListeners(conf, conversion);
   convertListeners(selection, conversion);
