@@ -8,7 +8,7 @@
 import { CLIENT_ID, isTopicFilter, type Permission, USERNAME } from './access-rules.js';
 import type { Report, Source } from './report.js';
 
-export interface AclContext {
+interface AclContext {
   readonly file: string;
   readonly report: Report;
   /** The users that can log in, as far as they are known. */

@@ -13,7 +13,7 @@ import { isTrue, type MosquittoConf, numberOf, parseConf, wordOf } from './mosqu
 import { notFound } from './source-files.js';
 import { authorities, tlsFile } from './tls-files.js';
 
-export interface ConvertedBridge {
+interface ConvertedBridge {
   readonly name: string;
   /** The `connection` line. */
   readonly line: MosquittoLine | undefined;
@@ -36,10 +36,7 @@ export async function convert(conversion: Conversion): Promise<Converted> {
   const { bridges, others } = convertBridges(lines);
   const conf = parseConf(others, conversion.report);
   if (conf.unknown > lines.length / 2)
-    throw new RuntimeError(
-      'USAGE',
-      `${files[0]?.name} is not a mosquitto.conf: most of its lines are not options`,
-    );
+    throw new RuntimeError('USAGE', `${files[0]?.name} is not a mosquitto.conf: most of its lines are not options`);
   const selection = selectListeners(conf, conversion);
   convertListeners(selection, conversion);
   convertAccess(selection, others, conversion);

@@ -21,7 +21,7 @@ interface Checks {
   readonly allowsWildcards: boolean;
 }
 
-export interface DynamicAccess {
+interface DynamicAccess {
   readonly users: readonly User[];
   /** The client id that a user is restricted to, by user name. */
   readonly clientIds: ReadonlyMap<string, string>;

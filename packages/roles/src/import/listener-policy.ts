@@ -10,7 +10,7 @@ import { isTrue, type Listener, type MosquittoConf, type Plugin, wordOf } from '
 
 export const LISTENER_KINDS = ['tcp', 'tls', 'ws', 'wss'] as const;
 
-export interface Policy {
+interface Policy {
   readonly allowsAnonymous: boolean;
   readonly passwordFile: MosquittoLine | undefined;
   readonly aclFile: MosquittoLine | undefined;

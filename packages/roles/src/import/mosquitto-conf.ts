@@ -20,7 +20,7 @@ export interface Plugin {
   readonly options: Options;
 }
 
-export interface Scope {
+interface Scope {
   readonly options: Options;
   readonly plugins: Plugin[];
 }

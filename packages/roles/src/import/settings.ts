@@ -10,7 +10,7 @@ interface GeneratedFile {
 
 export type Value = string | number | boolean | GeneratedFile | readonly Value[];
 
-export interface Table {
+interface Table {
   readonly values: Map<string, Value>;
   /** If set, the table is written as a comment, under this explanation. */
   disabledBecause?: string;
