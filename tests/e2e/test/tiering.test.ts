@@ -8,7 +8,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/glob
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { findMinio, MinioServer } from '../../../packages/storage-adapter/test/minio-server.js';
 import { installWith } from '../src/installed-program.js';
-import { ServerProcess } from '../src/server-process.js';
+import { runCommand, ServerProcess } from '../src/server-process.js';
 
 const MiB = 1024 * 1024;
 const FILLER = 'x'.repeat(1_000);
@@ -91,6 +91,29 @@ const payloadOf = (n: number) => `${n} ${FILLER}`;
     const filter = '$replay/earliest/sensors/#';
     expect(await received(again.mqtt, { clientId: 'replay' }, { messages, filter })).toEqual(expected);
     expect(await counted(again.http, 'journal_tier_fetched_bytes_total')).toBeGreaterThan(2.5 * MiB);
+  }, 120_000);
+
+  it('includes tiered segments in a backup, which restores without the bucket', async () => {
+    const server = start('original');
+    const { mqtt: address, http } = await server.ready();
+    const sensor = await connect(address, durable('reader'));
+    await sensor.subscribeAsync('sensors/#', { qos: 1 });
+    await sensor.endAsync();
+    const messages = await publish(await connect(address, { clientId: 'writer' }), http, { closed: 3 });
+    await until('uploaded', async () => (await counted(http, 'journal_tier_uploaded_bytes_total')) > 1.5 * MiB);
+    await until('removed', async () => messages * FILLER.length - (await bytesOnDisk('original')) > 1.5 * MiB);
+    const backup = join(scratch, 'backup');
+    const create = ['backup', 'create', '--to', backup, '--data-path', join(scratch, 'original')];
+    expect(await runCommand(create)).toMatchObject({ code: 0 });
+    expect(await counted(http, 'journal_tier_fetched_bytes_total')).toBeGreaterThan(MiB);
+    await server.end('SIGKILL');
+
+    const dataPath = join(scratch, 'restored');
+    expect(await runCommand(['restore', '--from', backup, '--data-path', dataPath])).toMatchObject({ code: 0 });
+    const restored = new ServerProcess({ dataPath, set: { 'mqtt.topics.streams': 'sensors keep=30d sensors/#' } });
+    running.push(restored);
+    const found = await received((await restored.ready()).mqtt, durable('reader'), { messages });
+    expect(found).toEqual(payloads({ from: 0, to: messages }));
   }, 120_000);
 
   it.each([
