@@ -1,6 +1,4 @@
-// Broker failover internals for simulations. Apps use only claimBroker() and startBrokerRole().
-
-// The backup core, which takes its effects as arguments.
+// The backup core and broker failover internals, for simulations. Apps use only claimBroker() and startBrokerRole().
 export type { BackupStore } from '../backup/backup-store.js';
 export { openBackup } from '../backup/catalog.js';
 export { checkBackup } from '../backup/check-backup.js';
