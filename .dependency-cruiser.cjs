@@ -121,7 +121,7 @@ module.exports = {
       'contract',
       'memory',
       'level',
-      'engine',
+      'external-backend',
       'redis',
       'postgres',
       's3',
@@ -202,7 +202,7 @@ module.exports = {
     ...order('roles', [
       'api-schemas',
       'cli-parser',
-      'claim',
+      'broker-election',
       'data-directory',
       'rpc-clients',
       'recovery',

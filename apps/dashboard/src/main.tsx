@@ -1,5 +1,5 @@
 import { render } from 'preact';
-import { initLogin } from './data/login.js';
+import { initLogin } from './data/login-state.js';
 import { prefetchOverview } from './data/overview.js';
 import { App } from './shell/app.js';
 import { installBidiEscaping } from './shell/escape-bidi.js';

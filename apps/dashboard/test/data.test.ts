@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import type { Payload, TopicRow } from '@robustmq/roles/api';
-import { clientOptions } from '../src/data/mqtt-cli-options.js';
+import { clientOptions } from '../src/data/example-command-options.js';
+import { summaryOf } from '../src/data/payload-field-ranking.js';
 import { diffParts, fieldsOf, indented } from '../src/data/payload-fields.js';
 import { chartsIn } from '../src/data/pinned-charts.js';
-import { summaryOf } from '../src/data/sensor-fields.js';
 import { foundLines, linesOf, parentOf, TopicTree } from '../src/data/topic-tree.js';
 
 const payload = (text: string): Payload => ({ bytes: text.length, text, isCut: false });

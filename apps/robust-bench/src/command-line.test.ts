@@ -1,7 +1,14 @@
 import { describe, expect, it } from '@jest/globals';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { parseCommandLine } from './command-line.js';
-import { checkIdlePlan, checkLoadPlan, IDLE_DEFAULTS, LOAD_DEFAULTS, topicFilterOf, topicNameOf } from './load-plan.js';
+import {
+  checkIdlePlan,
+  checkLoadPlan,
+  IDLE_DEFAULTS,
+  LOAD_DEFAULTS,
+  topicFilterOf,
+  topicNameOf,
+} from './run-parameters.js';
 import { SCENARIOS } from './scenarios.js';
 
 const parse = (line: string) => parseCommandLine(line.split(' '), { version: '1.2.3', run: 4321 });

@@ -2,7 +2,7 @@
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import { type Command, command, type FlagTypes, type Program, parseCommand } from '@robustmq/roles/program';
-import { IDLE_DEFAULTS, type IdlePlan, LOAD_DEFAULTS, type LoadPlan, type Target } from './load-plan.js';
+import { IDLE_DEFAULTS, type IdlePlan, LOAD_DEFAULTS, type LoadPlan, type Target } from './run-parameters.js';
 import { SCENARIOS } from './scenarios.js';
 
 /** The parsed command line. */

@@ -7,12 +7,12 @@ import { Counters } from './counters.js';
 import { type CpuTime, readCpuTime, readResidentBytes } from './cpu-usage.js';
 import { BenchError } from './errors.js';
 import { InterruptibleWait } from './interruptible-wait.js';
-import { checkLoadPlan, deliveriesPerMessage, type LoadPlan } from './load-plan.js';
+import { SequenceAudit } from './message-loss-detector.js';
 import type { ConnectionDeps } from './mqtt-connection.js';
 import { PublishScheduler } from './publish-scheduler.js';
 import { Publisher } from './publisher.js';
 import { type CoresReport, type LoadReport, latencyReport } from './report.js';
-import { SequenceAudit } from './sequence-audit.js';
+import { checkLoadPlan, deliveriesPerMessage, type LoadPlan } from './run-parameters.js';
 import { Subscriber, streamsOf } from './subscriber.js';
 import { Teardown } from './teardown.js';
 

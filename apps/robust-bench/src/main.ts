@@ -5,7 +5,7 @@ import { type RunContext, runMain } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { parseCommandLine, type Request } from './command-line.js';
 import { BenchError } from './errors.js';
-import { IdleRun } from './idle-run.js';
+import { IdleRun } from './idle-connections-run.js';
 import { LoadRun, type RunDeps } from './load-run.js';
 import { ProgressLine } from './progress-line.js';
 import { count, type Report, reportAsJson, reportAsTable } from './report.js';

@@ -5,9 +5,9 @@
 
 import { encodePublishFrame, type PacketReader } from '@robustmq/mqtt-broker/client';
 import type { Counters } from './counters.js';
-import { BATCH_BYTES, deliveriesPerMessage, type LoadPlan, type Target, topicNameOf } from './load-plan.js';
 import { type ConnectionDeps, type ConnectionReceiver, MqttConnection } from './mqtt-connection.js';
 import { blankPayload, markOf, stampPayload } from './payload.js';
+import { BATCH_BYTES, deliveriesPerMessage, type LoadPlan, type Target, topicNameOf } from './run-parameters.js';
 
 export interface PublisherOwner {
   onReady(): void;

@@ -1,7 +1,7 @@
 // The results of a run, formatted as JSON or as a table.
 
 import type { Histogram } from './histogram.js';
-import type { IdlePlan, LoadPlan, Target } from './load-plan.js';
+import type { IdlePlan, LoadPlan, Target } from './run-parameters.js';
 
 /** Latencies, in microseconds. */
 export interface LatencyReport {

@@ -1,7 +1,7 @@
 // Named scenarios, which make measurements comparable. The project's performance targets refer to these names
 // (docs/contributing/benchmarking.md).
 
-import { IDLE_DEFAULTS, type IdlePlan, LOAD_DEFAULTS, type LoadPlan } from './load-plan.js';
+import { IDLE_DEFAULTS, type IdlePlan, LOAD_DEFAULTS, type LoadPlan } from './run-parameters.js';
 
 export type Scenario =
   | { readonly kind: 'load'; readonly about: string; readonly plan: LoadPlan }

@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { ticksOfMachine, ticksOfProcess } from './cpu-usage.js';
 import { Histogram } from './histogram.js';
+import { SequenceAudit } from './message-loss-detector.js';
 import { blankPayload, dueMsOf, isMarked, markOf, publisherOf, sequenceOf, stampPayload } from './payload.js';
-import { SequenceAudit } from './sequence-audit.js';
 
 describe('Histogram', () => {
   it('estimates any quantile within 1 %', () => {

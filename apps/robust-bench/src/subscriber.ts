@@ -1,10 +1,10 @@
 import type { PacketReader } from '@robustmq/mqtt-broker/client';
 import type { Counters } from './counters.js';
-import { type LoadPlan, topicFilterOf } from './load-plan.js';
+import type { SequenceAudit } from './message-loss-detector.js';
 import { type ConnectionDeps, type ConnectionReceiver, MqttConnection } from './mqtt-connection.js';
 import { dueMsOf, isMarked, markOf, publisherOf, sequenceOf } from './payload.js';
 import type { Publisher } from './publisher.js';
-import type { SequenceAudit } from './sequence-audit.js';
+import { type LoadPlan, topicFilterOf } from './run-parameters.js';
 
 export interface SubscriberOwner {
   onReady(): void;

@@ -3,11 +3,11 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { createBroker } from '@robustmq/mqtt-broker';
 import { systemClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
-import { IdleRun } from '../src/idle-run.js';
-import { IDLE_DEFAULTS, LOAD_DEFAULTS, type LoadPlan, type Target } from '../src/load-plan.js';
+import { IdleRun } from '../src/idle-connections-run.js';
 import { LoadRun, type RunDeps } from '../src/load-run.js';
 import { ProgressLine } from '../src/progress-line.js';
 import { type LoadReport, reportAsJson, reportAsTable } from '../src/report.js';
+import { IDLE_DEFAULTS, LOAD_DEFAULTS, type LoadPlan, type Target } from '../src/run-parameters.js';
 import { type Fault, UnfaithfulPeer } from './faulty-broker.js';
 
 const SHORT = { ...LOAD_DEFAULTS, durationMs: 200, warmupMs: 50, drainMs: 5000, run: 1 } satisfies LoadPlan;

@@ -2,14 +2,14 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { maskUrl } from '@robustmq/stdx/url-secrets';
-import type { Sink } from './contract/sink.js';
+import type { Sink } from './contract/sink-interface.js';
 import type { TlsFiles } from './contract/tls-files.js';
 import { Routes } from './contract/topic-routes.js';
 import { BridgeError } from './errors.js';
 import { KafkaSink } from './kafka/kafka-sink.js';
 import type { Address } from './kafka/requests.js';
-import { literalNames, mayBeTopicName } from './kafka/topic-names.js';
-import { dialSocket } from './mqtt/dial.js';
+import { literalNames, mayBeTopicName } from './kafka/topic-name-validation.js';
+import { dialSocket } from './mqtt/dial-socket.js';
 import { Columns } from './postgres/column-mapping.js';
 import { PostgresSink } from './postgres/postgres-sink.js';
 import { WebhookSink } from './webhook/webhook-sink.js';

@@ -1,7 +1,7 @@
-export { Bridge, type BridgeState } from './bridge.js';
+export { Bridge, type BridgeState } from './bridge-connection-loop.js';
 export type { BridgeStats } from './contract/bridge-stats.js';
-export type { QueueRecord, QueueRecords, RetainedRecord } from './contract/queue-records.js';
-export type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from './contract/sink.js';
+export type { QueueRecord, QueueRecords, RetainedRecord } from './contract/queue-metadata-records.js';
+export type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from './contract/sink-interface.js';
 export { type Routed, Routes } from './contract/topic-routes.js';
 export { BRIDGE_ERRORS, BridgeError, type BridgeErrorCode } from './errors.js';
 export {
@@ -11,7 +11,7 @@ export {
   type MosquittoFile,
   type MosquittoLine,
   mosquittoLines,
-} from './import/mosquitto.js';
+} from './import/convert-mosquitto-bridges.js';
 export { registerBridgeMetrics } from './metrics.js';
 export { columnWarnings } from './postgres/column-mapping.js';
 export type { LocalBroker } from './queue/local-session.js';

@@ -1,5 +1,5 @@
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
-import type { Bridge } from './bridge.js';
+import type { Bridge } from './bridge-connection-loop.js';
 
 /** Registers the bridge metrics, labeled by bridge name. */
 export function registerBridgeMetrics(

@@ -3,19 +3,19 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Duration, milliseconds } from '@robustmq/stdx/duration';
 import { hash32 } from '@robustmq/stdx/hash32';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
-import { Bridge } from './bridge.js';
-import { PRESETS, type Preset, presetViolation } from './contract/cloud-presets.js';
-import type { Sink } from './contract/sink.js';
+import { Bridge } from './bridge-connection-loop.js';
+import { PRESETS, type Preset, presetViolation } from './contract/cloud-broker-limits.js';
+import type { Sink } from './contract/sink-interface.js';
 import { Routes, unshared } from './contract/topic-routes.js';
 import { checkSink, createSink, type SinkSettings } from './create-sink.js';
 import { BridgeError } from './errors.js';
+import { MqttSession } from './mqtt/bridge-session.js';
 import { checkConnection } from './mqtt/check-connection.js';
-import { type Dial, dial, isBrokerUrl } from './mqtt/dial.js';
-import { MqttSession } from './mqtt/mqtt-session.js';
+import { type Dial, dial, isBrokerUrl } from './mqtt/dial-socket.js';
 import { PoisonDetector } from './mqtt/poison-messages.js';
 import type { RetainedHistory } from './mqtt/retained-sync.js';
 import {
@@ -29,7 +29,7 @@ import {
   type QueueDeps,
   type QueueOptions,
   routesOf,
-} from './queue/bridge-queue.js';
+} from './queue/queue-preparation.js';
 import { Resend } from './queue/resend-dead-letters.js';
 import { SinkSession } from './sinks/sink-session.js';
 

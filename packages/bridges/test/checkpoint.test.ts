@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { resumeOffset } from '../src/contract/checkpoint.js';
-import type { ReadStream } from '../src/contract/read-stream.js';
+import { resumeOffset } from '../src/contract/stream-checkpoint.js';
+import type { ReadStream } from '../src/contract/stream-reader-interface.js';
 
 /** The time of each message by offset; undefined for one that has expired or has another topic. */
 const streamOf = (times: readonly (number | undefined)[]): ReadStream =>

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { importMosquitto } from '../src/import/mosquitto.js';
+import { importMosquitto } from '../src/import/convert-mosquitto-bridges.js';
 
 const imported = (...lines: string[]) => importMosquitto([{ text: lines.join('\n') }]).toml.split('\n');
 const ofTopic = (topic: string) =>

@@ -8,7 +8,7 @@ import { KafkaSink } from '../src/kafka/kafka-sink.js';
 import { partitionOf } from '../src/kafka/partitioner.js';
 import { saslHandshakeRequest } from '../src/kafka/requests.js';
 import { scramFinalMessage } from '../src/kafka/sasl.js';
-import { dialSocket } from '../src/mqtt/dial.js';
+import { dialSocket } from '../src/mqtt/dial-socket.js';
 import { hasKafkaMock, KafkaMock } from './kafka-mock.js';
 import { attempt, sinkMessage, write } from './sink-message.js';
 

@@ -1,9 +1,9 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { PRESETS } from '../src/contract/cloud-presets.js';
+import { PRESETS } from '../src/contract/cloud-broker-limits.js';
 import { Routes } from '../src/index.js';
 import { checkConnection } from '../src/mqtt/check-connection.js';
-import { isBrokerUrl } from '../src/mqtt/dial.js';
+import { isBrokerUrl } from '../src/mqtt/dial-socket.js';
 import { ScriptedBroker } from './scripted-broker.js';
 import { TwoBrokers } from './two-brokers.js';
 

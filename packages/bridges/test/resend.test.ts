@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
-import { INBOUND_REASON_PREFIX } from '../src/contract/dead-letter.js';
+import { INBOUND_REASON_PREFIX } from '../src/contract/dead-letter-format.js';
 import { prepareQueues, type Sink, type SinkMessage } from '../src/index.js';
 import { TwoBrokers, taken, texts } from './two-brokers.js';
 

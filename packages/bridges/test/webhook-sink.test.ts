@@ -2,7 +2,7 @@ import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
-import { scanJson } from '../src/webhook/json-scanner.js';
+import { scanJson } from '../src/webhook/incremental-json-validator.js';
 import { WebhookSink } from '../src/webhook/webhook-sink.js';
 import { attempt, sinkMessage, write } from './sink-message.js';
 

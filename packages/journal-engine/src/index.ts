@@ -1,4 +1,4 @@
-export type { DiskReport } from './disk/journal-disks.js';
+export type { DiskReport } from './disk/node-disk-set.js';
 export { JournalShardStorage } from './journal-shard-storage.js';
 export type { DiskStatus, DiskStatus as EngineStatus } from './model/disk-state.js';
 export { JOURNAL_ERRORS, JournalError, type JournalErrorCode } from './model/errors.js';
@@ -20,7 +20,7 @@ export {
   type JournalRpcMount,
   type JournalService,
   mountJournalService,
-} from './service/journal-service.js';
+} from './service/journal-grpc-server.js';
 export { type JournalDeps, type RunningJournal, type StartJournalDeps, startJournal } from './start-journal.js';
 export {
   GrpcReplicaTransport,
@@ -28,4 +28,4 @@ export {
   type GrpcReplicaTransportOptions,
   REPLICA_SERVICES,
 } from './transport/grpc-replica-transport.js';
-export { REPLICA_SERVICE } from './transport/journal-rpc.js';
+export { REPLICA_SERVICE } from './transport/grpc-service-definitions.js';

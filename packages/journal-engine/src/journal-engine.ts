@@ -11,39 +11,39 @@ import type { Prng } from '@robustmq/stdx/prng';
 import type { Claim, ShardConfig, ShardId } from '@robustmq/storage-adapter';
 import { configChange, StorageError } from '@robustmq/storage-adapter';
 import { StoredProducers } from './batch/producer-table.js';
-import { NodeReplication } from './cluster/node-replication.js';
+import { NodeReplication } from './cluster/replication-wiring.js';
 import { JournalDisk } from './disk/journal-disk.js';
-import { JournalDisks } from './disk/journal-disks.js';
+import type { FailedDisk } from './disk/missing-disk-check.js';
+import { JournalDisks } from './disk/node-disk-set.js';
 import { type OpenDisk, shareOf } from './disk/open-disk.js';
-import type { FailedDisk } from './disk/registered-disks.js';
 import { JournalError } from './model/errors.js';
 import type { SegmentRecord } from './model/meta-records.js';
 import type { ResolvedJournalOptions } from './model/options.js';
 import { noPeers, type ReplicaTransport } from './model/replica-transport.js';
 import type { RecoveredShard } from './recovery/recover-shards.js';
-import type { JournalRegistry, LoadedRegistry, RegisteredShard } from './registry/journal-registry.js';
-import { ShardRegistration } from './registry/shard-registration.js';
+import type { JournalRegistry, LoadedRegistry, RegisteredShard } from './registry/journal-metadata-store.js';
+import { ShardRegistration } from './registry/shard-metadata-updater.js';
 import { Compactor } from './retention/compactor.js';
 import { RetentionScheduler } from './retention/retention-scheduler.js';
 import { Scrubber } from './retention/scrubber.js';
 import { SegmentRepair } from './retention/segment-repair.js';
 import { ShardTrimmer } from './retention/shard-trimmer.js';
-import { LabelIndexes } from './secondary-index/label-indexes.js';
-import { LabelReader } from './secondary-index/label-reader.js';
+import { LabelIndexes } from './secondary-index/key-tag-index-cache.js';
+import { LabelReader } from './secondary-index/key-tag-reader.js';
 import { SegmentIndexes } from './segment/index-cache.js';
 import type { ObjectStore } from './segment/object-store.js';
 import { Segment } from './segment/segment.js';
-import type { SegmentFiles } from './segment/segment-files.js';
-import { TieredSegments } from './segment/tiered-segments.js';
+import type { SegmentFiles } from './segment/segment-file-handles.js';
+import { TieredSegments } from './segment/tiered-segment-reader.js';
+import { ShardMover } from './shard/move-to-healthy-disk.js';
+import { type HomeDisk, type ShardHandle, ShardMap } from './shard/open-shard-handles.js';
 import { Roller } from './shard/segment-roller.js';
 import { ShardLog } from './shard/shard-log.js';
-import type { ShardLogState } from './shard/shard-log-state.js';
-import { type HomeDisk, type ShardHandle, ShardMap } from './shard/shard-map.js';
-import { ShardMover } from './shard/shard-mover.js';
+import type { ShardLogState } from './shard/shard-log-initial-state.js';
 import { ShardReader } from './shard/shard-reader.js';
-import { assertClaim, type StorageClaims } from './shard/storage-claims.js';
+import { assertClaim, type StorageClaims } from './shard/writer-fencing.js';
 import { AbortableStore } from './tier/abortable-store.js';
-import { OrphanCollector } from './tier/orphan-collector.js';
+import { OrphanCollector } from './tier/orphan-object-collector.js';
 import { SegmentUploader } from './tier/segment-uploader.js';
 import { TieringScheduler } from './tier/tiering-scheduler.js';
 
@@ -259,7 +259,7 @@ export class JournalEngine {
     return here;
   }
 
-  /** In this and the following methods, `by` is the caller's claim, if any (storage-claims.ts). */
+  /** In this and the following methods, `by` is the caller's claim, if any (writer-fencing.ts). */
   async createShard(id: ShardId, config: ShardConfig, by: Claim | undefined): Promise<void> {
     const existing = this.shards.find(id);
     if (existing) return await storageErrors(() => this.#adoptConfig(existing, { config, by }));
@@ -406,7 +406,7 @@ export class JournalEngine {
     await storageErrors(() => this.trimmer.trim(handle, before, by));
   }
 
-  /** Applies a claim (storage-claims.ts) to one shard, or to the node and all its shards. */
+  /** Applies a claim (writer-fencing.ts) to one shard, or to the node and all its shards. */
   async claim(claim: Claim, shard?: ShardId): Promise<void> {
     await this.fence(claim, claim, shard);
   }

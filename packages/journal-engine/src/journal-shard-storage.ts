@@ -21,7 +21,7 @@ import {
   type WriterClaim,
 } from '@robustmq/storage-adapter';
 import type { JournalEngine } from './journal-engine.js';
-import { refusalOf } from './shard/storage-claims.js';
+import { refusalOf } from './shard/writer-fencing.js';
 
 export class JournalShardStorage extends ShardStorage {
   readonly capabilities: Capabilities;

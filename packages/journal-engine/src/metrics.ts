@@ -1,7 +1,7 @@
 import type { MetricSample, MetricsRegistry } from '@robustmq/stdx/metrics';
-import type { NodeReplication } from './cluster/node-replication.js';
+import type { NodeReplication } from './cluster/replication-wiring.js';
 import type { JournalDisk } from './disk/journal-disk.js';
-import type { DiskReport, JournalDisks } from './disk/journal-disks.js';
+import type { DiskReport, JournalDisks } from './disk/node-disk-set.js';
 import type { JournalEngine } from './journal-engine.js';
 import type { QuorumWriter } from './replication/quorum-writer.js';
 

@@ -1,14 +1,14 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { FreeSpace } from './disk/free-space.js';
+import { FreeSpace } from './disk/free-space-monitor.js';
 import { Compactor } from './retention/compactor.js';
 import { RetentionScheduler } from './retention/retention-scheduler.js';
 import { Scrubber } from './retention/scrubber.js';
 import { SegmentRepair } from './retention/segment-repair.js';
 import { Segment } from './segment/segment.js';
+import { ShardMover } from './shard/move-to-healthy-disk.js';
 import { Roller } from './shard/segment-roller.js';
-import { ShardMover } from './shard/shard-mover.js';
 import { TieringScheduler } from './tier/tiering-scheduler.js';
 
 const ROUNDS = 50;

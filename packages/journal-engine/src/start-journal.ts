@@ -9,11 +9,11 @@ import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { ShardId } from '@robustmq/storage-adapter';
 import { type Disk, nodeDisk } from '@robustmq/wal';
 import { metricsByDisk } from './disk/disk-metrics.js';
-import type { DiskReport } from './disk/journal-disks.js';
+import { assertRegistered, disksToRegister, reportDisks } from './disk/missing-disk-check.js';
 import { MultiDiskFiles } from './disk/multi-disk-files.js';
+import type { DiskReport } from './disk/node-disk-set.js';
+import { type FoundDirectories, findDirectories, openDisks } from './disk/open-all-disks.js';
 import { closeQuietly, releaseReplayed } from './disk/open-disk.js';
-import { type FoundDirectories, findDirectories, openDisks } from './disk/open-disks.js';
-import { assertRegistered, disksToRegister, reportDisks } from './disk/registered-disks.js';
 import { explainStartupError } from './disk/startup-space-error.js';
 import { JournalEngine } from './journal-engine.js';
 import { JournalShardStorage } from './journal-shard-storage.js';
@@ -25,10 +25,10 @@ import { type JournalOptions, type ResolvedJournalOptions, resolveJournalOptions
 import { noPeers, type ReplicaTransport } from './model/replica-transport.js';
 import { enableReplication } from './recovery/enable-replication.js';
 import { recoverShards } from './recovery/recover-shards.js';
-import { JournalRegistry } from './registry/journal-registry.js';
+import { JournalRegistry } from './registry/journal-metadata-store.js';
 import type { ObjectStore } from './segment/object-store.js';
-import type { ServedClaims } from './service/journal-service.js';
-import { StorageClaims } from './shard/storage-claims.js';
+import type { ServedClaims } from './service/journal-grpc-server.js';
+import { StorageClaims } from './shard/writer-fencing.js';
 
 export interface JournalDeps {
   readonly disk: Disk;

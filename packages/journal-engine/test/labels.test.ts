@@ -1,8 +1,8 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { createPrng } from '@robustmq/stdx/prng';
 import type { AppendRecord, Offset, ShardConfig, ShardId, StoredRecord } from '@robustmq/storage-adapter';
-import { keyHash, tagHash } from '../src/secondary-index/label-hash.js';
-import { LabelIndex } from '../src/secondary-index/label-index.js';
+import { keyHash, tagHash } from '../src/secondary-index/key-tag-hash.js';
+import { LabelIndex } from '../src/secondary-index/key-tag-index.js';
 import { Segment } from '../src/segment/segment.js';
 import type { RunningJournal } from '../src/start-journal.js';
 import { SimulatedJournal } from './simulated-journal.js';

@@ -4,11 +4,11 @@ import { beforeEach, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { Auditor } from '../src/cluster/replication-auditor.js';
+import { Auditor } from '../src/cluster/re-replication-controller.js';
 import { encodeRecord, JOURNAL_KEYS, type Replica, type SegmentRecord } from '../src/model/meta-records.js';
 import { noPeers, type ReplicaAnswer, type ReplicaRequest } from '../src/model/replica-transport.js';
-import { JournalRegistry } from '../src/registry/journal-registry.js';
-import { NodeDirectory } from '../src/registry/node-directory.js';
+import { JournalRegistry } from '../src/registry/journal-metadata-store.js';
+import { NodeDirectory } from '../src/registry/node-list-cache.js';
 import { ReplicaClient } from '../src/replica/replica-client.js';
 
 const clock = new ManualClock();

@@ -14,7 +14,7 @@ import type { JournalOptions } from '../src/model/options.js';
 import { segmentFileName } from '../src/segment/segment.js';
 import { type RunningJournal, startJournal } from '../src/start-journal.js';
 import { GrpcReplicaTransport } from '../src/transport/grpc-replica-transport.js';
-import { REPLICA_SERVICE } from '../src/transport/journal-rpc.js';
+import { REPLICA_SERVICE } from '../src/transport/grpc-service-definitions.js';
 import { CLUSTER, JournalServer, newServer } from './rpc-server.js';
 
 interface RealNode {

@@ -9,7 +9,7 @@ import {
   type PollEvent,
   type RecordHistory,
   type SendEvent,
-} from '../src/testing/record-history.js';
+} from '../src/testing/history-anomaly-checker.js';
 
 const shard = 's';
 let now = 0;

@@ -26,8 +26,8 @@ import { encodeRecord, JOURNAL_KEYS } from '../src/model/meta-records.js';
 import { startJournal } from '../src/start-journal.js';
 import { framedBytes, writeAppend } from '../src/transport/append-frame.js';
 import { callMetadata } from '../src/transport/call-metadata.js';
-import { JOURNAL_SERVICE } from '../src/transport/journal-rpc.js';
-import { MESSAGE_HEADER_BYTES, sealMessage } from '../src/transport/raw-message.js';
+import { JOURNAL_SERVICE } from '../src/transport/grpc-service-definitions.js';
+import { MESSAGE_HEADER_BYTES, sealMessage } from '../src/transport/zero-copy-protobuf-codec.js';
 import { CLUSTER, JournalServer, type JournalServerOptions, remoteOf } from './rpc-server.js';
 
 const opened: (() => unknown)[] = [];

@@ -6,11 +6,11 @@ import { Backoff } from '@robustmq/stdx/backoff';
 import { type Clock, ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import type { PushAnswer, PushFrame, PushSink, ReplicaService } from '../src/model/replica-transport.js';
-import { Follower, type FollowerOwner } from '../src/replication/follower.js';
-import { PeerPush } from '../src/replication/peer-push.js';
-import type { StoredBatch } from '../src/shard/stored-batch.js';
+import { Follower, type FollowerOwner } from '../src/replication/follower-sender.js';
+import { PeerPush } from '../src/replication/peer-push-stream.js';
+import type { StoredBatch } from '../src/shard/pending-batch-types.js';
 import { GrpcReplicaTransport } from '../src/transport/grpc-replica-transport.js';
-import { REPLICA_SERVICE } from '../src/transport/journal-rpc.js';
+import { REPLICA_SERVICE } from '../src/transport/grpc-service-definitions.js';
 
 const CLUSTER = 'tests';
 const SEGMENT = { shardUid: 1, epoch: 2 };

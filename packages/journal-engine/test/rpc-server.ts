@@ -7,7 +7,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { RemoteShardStorage, type RemoteStorageOptions } from '../src/client/index.js';
 import type { JournalNode } from '../src/client/node-connection.js';
-import { type JournalServiceDeps, mountJournalService, type ServedClaims } from '../src/service/journal-service.js';
+import { type JournalServiceDeps, mountJournalService, type ServedClaims } from '../src/service/journal-grpc-server.js';
 
 export const CLUSTER = 'tests';
 

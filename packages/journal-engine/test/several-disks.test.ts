@@ -7,7 +7,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import type { ShardConfig, ShardId } from '@robustmq/storage-adapter';
 import { SimDisk } from '@robustmq/wal/testing';
 import type { JournalOptions } from '../src/model/options.js';
-import { JournalRegistry } from '../src/registry/journal-registry.js';
+import { JournalRegistry } from '../src/registry/journal-metadata-store.js';
 import type { ObjectStore } from '../src/segment/object-store.js';
 import { type RunningJournal, startJournal } from '../src/start-journal.js';
 import { MemoryObjects } from '../src/testing/memory-object-store.js';

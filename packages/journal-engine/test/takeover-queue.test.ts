@@ -6,8 +6,8 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { TakeoverQueue } from '../src/cluster/takeover-queue.js';
 import { encodeRecord, JOURNAL_KEYS, type SegmentRecord } from '../src/model/meta-records.js';
 import { noPeers, type ReplicaAnswer, type ReplicaRequest } from '../src/model/replica-transport.js';
-import { JournalRegistry } from '../src/registry/journal-registry.js';
-import { NodeDirectory } from '../src/registry/node-directory.js';
+import { JournalRegistry } from '../src/registry/journal-metadata-store.js';
+import { NodeDirectory } from '../src/registry/node-list-cache.js';
 import { ReplicaClient } from '../src/replica/replica-client.js';
 
 /** More than are taken over at the same time. */

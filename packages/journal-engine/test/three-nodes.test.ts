@@ -9,7 +9,7 @@ import { describeShardStorage } from '@robustmq/storage-adapter/suite';
 import { nodeDisk } from '@robustmq/wal';
 import { startJournal } from '../src/start-journal.js';
 import { GrpcReplicaTransport } from '../src/transport/grpc-replica-transport.js';
-import { REPLICA_SERVICE } from '../src/transport/journal-rpc.js';
+import { REPLICA_SERVICE } from '../src/transport/grpc-service-definitions.js';
 import { CLUSTER, JournalServer, newServer, remoteOf } from './rpc-server.js';
 import { SharedNodes } from './shared-nodes.js';
 

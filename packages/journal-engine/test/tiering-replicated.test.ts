@@ -11,7 +11,7 @@ import { nodeDisk } from '@robustmq/wal';
 import { startJournal } from '../src/start-journal.js';
 import { MemoryObjects } from '../src/testing/memory-object-store.js';
 import { GrpcReplicaTransport } from '../src/transport/grpc-replica-transport.js';
-import { REPLICA_SERVICE } from '../src/transport/journal-rpc.js';
+import { REPLICA_SERVICE } from '../src/transport/grpc-service-definitions.js';
 import { CLUSTER, JournalServer, newServer } from './rpc-server.js';
 import { readAll, texts } from './simulated-journal.js';
 

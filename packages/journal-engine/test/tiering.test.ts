@@ -4,7 +4,7 @@ import type { Offset, ShardConfig } from '@robustmq/storage-adapter';
 import type { JournalDisk } from '../src/disk/journal-disk.js';
 import type { JournalOptions } from '../src/model/options.js';
 import { assembleShard } from '../src/recovery/assemble-shard.js';
-import { JournalRegistry } from '../src/registry/journal-registry.js';
+import { JournalRegistry } from '../src/registry/journal-metadata-store.js';
 import { type RunningJournal, startEngine } from '../src/start-journal.js';
 import { readAll, SimulatedJournal, texts } from './simulated-journal.js';
 

@@ -15,14 +15,14 @@ import {
   writeAppend,
 } from '../src/transport/append-frame.js';
 import { decodeAnswers, decodePush, encodeAnswers, encodePush, pushFrameBytes } from '../src/transport/push-frame.js';
-import { MESSAGE_HEADER_BYTES, openMessage, sealMessage } from '../src/transport/raw-message.js';
-import { decodePage, encodePage } from '../src/transport/record-page.js';
+import { decodePage, encodePage } from '../src/transport/read-response-codec.js';
 import {
   answerFromWire,
   answerToWire,
   requestFromWire,
   requestToWire,
 } from '../src/transport/replica-request-codec.js';
+import { MESSAGE_HEADER_BYTES, openMessage, sealMessage } from '../src/transport/zero-copy-protobuf-codec.js';
 
 const bytes = (maxLength = 40) => fc.uint8Array({ maxLength }).map((array) => Buffer.from(array));
 const u32 = fc.integer({ min: 0, max: 0xffff_ffff });

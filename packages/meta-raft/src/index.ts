@@ -1,7 +1,7 @@
 export { MetaError, type MetaErrorCode } from './errors.js';
-export type { MetaService } from './meta-service.js';
+export type { MetaService } from './meta-service-interface.js';
 export type { MetaOptions } from './options.js';
-export { copyMetadata } from './repair/copy-metadata.js';
+export { copyMetadata } from './repair/copy-for-dry-run.js';
 export type { RepairPlan } from './repair/quorum-repair-plan.js';
 export {
   type RepairedMetadata,
@@ -21,4 +21,4 @@ export {
 export { type RestoreDeps, type RestoredState, type RestoreOptions, restoreSnapshot } from './restore-snapshot.js';
 export { META_OPEN_METHODS, META_SERVICES, type RpcMount } from './rpc-service-list.js';
 export { type MetaDeps, startMeta } from './start-meta.js';
-export { type SnapshotChange, snapshotChanges } from './storage/snapshot-changes.js';
+export { type SnapshotChange, snapshotChanges } from './storage/snapshot-diff.js';

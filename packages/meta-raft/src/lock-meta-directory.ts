@@ -1,11 +1,10 @@
 // Locks the metadata directory and verifies its identity. With a fresh directory, bootstraps or joins a cluster.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Disk } from '@robustmq/wal';
 import { bootstrapCluster } from './bootstrap-cluster.js';
 import { channelCredentials } from './client/first-byte-timeout.js';
-import type { CloseStack } from './close-stack.js';
 import type { NodeId } from './core/types.js';
 import { Bootstrap } from './driver/bootstrap.js';
 import { type Introduction, introductionOf } from './driver/bootstrap-handshake.js';
@@ -15,7 +14,8 @@ import { RaftPeerServiceService } from './gen/robustmq/raft/v1/raft.js';
 import type { MetaNodeDeps } from './meta-node-deps.js';
 import { joinAsLearner } from './node-membership.js';
 import type { ResolvedMetaOptions } from './options.js';
-import { logDirectoryIn } from './storage/directories.js';
+import type { CloseStack } from './resource-cleanup-stack.js';
+import { logDirectoryIn } from './storage/directory-layout.js';
 import { introduceOverGrpc, PeerService } from './transport/bootstrap-rpc.js';
 
 const LATE_FOUNDER =

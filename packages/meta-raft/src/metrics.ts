@@ -1,9 +1,9 @@
 import { type Histogram, type MetricSample, type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import type { Space } from './driver/member-disk-space.js';
-import type { GroupStatus } from './driver/replication.js';
+import type { GroupStatus } from './driver/raft-group-interface.js';
 import type { SnapshotMeasure, SnapshotStatistics } from './driver/snapshot-exchange.js';
-import type { ProposalCounters } from './service/proposal-target.js';
-import type { MetaState } from './state/meta-state.js';
+import type { ProposalCounters } from './service/proposal-handler-interface.js';
+import type { MetaState } from './state/kv-state-machine.js';
 import type { PeerStatistics } from './transport/grpc-peer-transport.js';
 
 /** One group's values, read at every scrape. */

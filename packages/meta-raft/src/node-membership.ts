@@ -2,11 +2,11 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { CHANNEL_OPTIONS } from './client/endpoints.js';
+import { CHANNEL_OPTIONS } from './client/endpoint-connections.js';
 import { channelCredentials } from './client/first-byte-timeout.js';
 import { allMembers, isMember } from './core/membership.js';
 import type { Incarnation, Membership, MembershipStep, NodeId } from './core/types.js';
-import { GroupAlignment, hasCaughtUp } from './driver/group-alignment.js';
+import { GroupAlignment, hasCaughtUp } from './driver/group-membership-sync.js';
 import type { PeerTransport } from './driver/peer-transport.js';
 import type { RaftGroup } from './driver/raft-group.js';
 import { MetaError } from './errors.js';
@@ -16,8 +16,8 @@ import type { MetaNodeDeps } from './meta-node-deps.js';
 import { whyLeaderless } from './no-leader-diagnosis.js';
 import type { ResolvedMetaOptions } from './options.js';
 import { plainText } from './rpc-credentials.js';
-import type { ClusterAccess } from './service/cluster-access.js';
 import { demoteSelf, type JoinedCluster, type JoinOptions, joinCluster, promoteSelf } from './service/join-cluster.js';
+import type { ClusterAccess } from './service/membership-operations-interface.js';
 import type { CommandResult } from './state/command.js';
 
 export interface NodeClusterDeps {

@@ -1,27 +1,27 @@
 // Opens a node's identity, Raft log and group states from disk, and assembles the node.
 
-import type { CloseStack } from './close-stack.js';
 import type { Raft } from './core/raft.js';
 import type { NodeId } from './core/types.js';
 import { GROUP_IDS, type GroupId, type GroupName, groupNameOf } from './driver/group-id.js';
-import type { NodeIdentity } from './driver/identity-codec.js';
 import { MultiRaft } from './driver/multi-raft.js';
+import type { NodeIdentity } from './driver/node-identity-codec.js';
 import { noPeers } from './driver/noop-transport.js';
 import { PeerIncarnations } from './driver/peer-incarnations.js';
 import type { PeerTransport } from './driver/peer-transport.js';
-import { recoverRaft } from './driver/recovery.js';
 import { SnapshotSpool } from './driver/snapshot-spool.js';
+import { recoverRaft } from './driver/startup-recovery.js';
 import { MetaError } from './errors.js';
 import { type ClaimedNode, claimNode, clusterNames } from './lock-meta-directory.js';
 import type { MetaNodeDeps } from './meta-node-deps.js';
 import { NodeCluster } from './node-membership.js';
 import type { ResolvedMetaOptions } from './options.js';
-import type { OpenGroup } from './served-group.js';
+import type { CloseStack } from './resource-cleanup-stack.js';
+import type { OpenGroup } from './running-raft-group.js';
 import type { CommandResult } from './state/command.js';
-import { logDirectoryIn, stateDirectoryIn } from './storage/directories.js';
+import { logDirectoryIn, stateDirectoryIn } from './storage/directory-layout.js';
 import { SpaceGuard } from './storage/disk-space-guard.js';
 import { openLevelDatabase } from './storage/level-database.js';
-import { MetaStateMachine } from './storage/meta-state-machine.js';
+import { MetaStateMachine } from './storage/persistent-state-machine.js';
 import { RaftLogStore } from './storage/raft-log-store.js';
 import { StateCopy } from './storage/state-backup.js';
 import { GrpcPeerTransport } from './transport/grpc-peer-transport.js';

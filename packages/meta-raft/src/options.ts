@@ -1,8 +1,8 @@
 // The options of this package, with their defaults and the reasons for them.
 
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
+import type { RequestLimits } from './client/call-to-command-mapping.js';
 import { DEFAULT_REQUEST_LIMITS, milliseconds, REQUEST_TIMEOUT_MS } from './client/connect-options.js';
-import type { RequestLimits } from './client/request-mapping.js';
 import type { RaftConfig } from './core/config.js';
 import type { NodeId } from './core/types.js';
 import { GROUP_IDS, type GroupName, isGroupName } from './driver/group-id.js';
@@ -10,7 +10,7 @@ import type { GroupLimits } from './driver/raft-group.js';
 import { MetaError } from './errors.js';
 import type { RpcCredentials } from './rpc-credentials.js';
 import type { HistoryOptions } from './service/history-compactor.js';
-import type { ProposalWindow } from './service/proposal-target.js';
+import type { ProposalWindow } from './service/proposal-handler-interface.js';
 
 export interface MetaOptions {
   /** This node's id: a positive integer that is never reused in the cluster. */

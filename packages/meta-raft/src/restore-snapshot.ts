@@ -13,12 +13,12 @@ import type { LogPosition, Membership, NodeId } from './core/types.js';
 import { GROUP_IDS, type GroupId, groupNameOf } from './driver/group-id.js';
 import { clusterIdOf, IdentityFile } from './driver/node-identity.js';
 import { MetaError } from './errors.js';
-import { logDirectoryIn, stateDirectoryIn } from './storage/directories.js';
+import { logDirectoryIn, stateDirectoryIn } from './storage/directory-layout.js';
 import { type LevelDatabase, openLevelDatabase } from './storage/level-database.js';
-import { MetaStateMachine } from './storage/meta-state-machine.js';
+import { MetaStateMachine } from './storage/persistent-state-machine.js';
 import { RaftLogStore } from './storage/raft-log-store.js';
 import { openSnapshotFile } from './storage/snapshot-file.js';
-import { decodeStateStream } from './storage/state-stream.js';
+import { decodeStateStream } from './storage/snapshot-stream-codec.js';
 
 export interface RestoreOptions {
   /** A snapshot file written by `etcdctl snapshot save`. */

@@ -2,7 +2,7 @@ import type { ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc
 import { AuthService } from './gen/etcdserverpb/rpc.js';
 import { MetaProposalServiceService } from './gen/robustmq/raft/v1/proposal.js';
 import { MetaForwardServiceService, RaftPeerServiceService } from './gen/robustmq/raft/v1/raft.js';
-import { ETCD_SERVICES } from './service/etcd-services.js';
+import { ETCD_SERVICES } from './service/mount-etcd-services.js';
 
 /** The node's gRPC server, which verifies the shared secret. Services are mounted when they are ready. */
 export interface RpcMount {

@@ -15,7 +15,7 @@ import type { Introductions } from './driver/bootstrap-handshake.js';
 import type { PeerTransport } from './driver/peer-transport.js';
 import type { MetaError } from './errors.js';
 import { MetaNode } from './meta-node.js';
-import type { MetaService } from './meta-service.js';
+import type { MetaService } from './meta-service-interface.js';
 import { type MetaOptions, resolveMetaOptions } from './options.js';
 import type { RpcMount } from './rpc-service-list.js';
 import type { LevelDatabase } from './storage/level-database.js';

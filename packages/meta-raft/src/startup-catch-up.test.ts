@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { catchUp } from './startup-catch-up.js';
-import { RaftCluster } from './testing/raft-cluster.js';
+import { RaftCluster } from './testing/driver-test-cluster.js';
 
 /**
  * A leader, and a follower that needs a snapshot of 300 chunks at 30 ms each. `beforePart` gets each chunk's number.

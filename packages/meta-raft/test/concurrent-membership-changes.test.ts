@@ -8,10 +8,10 @@ import { fromRpcFailure } from '../src/client/rpc-status.js';
 import { isVoter } from '../src/core/membership.js';
 import { MetaError } from '../src/errors.js';
 import type { ClusterServer, MemberAddResponse } from '../src/gen/etcdserverpb/rpc.js';
-import type { ClusterAccess } from '../src/service/cluster-access.js';
-import { createClusterService } from '../src/service/cluster-service.js';
+import { createClusterService } from '../src/service/etcd-member-api.js';
+import type { ClusterAccess } from '../src/service/membership-operations-interface.js';
 import type { ServiceContext } from '../src/service/service-context.js';
-import { type ClusterNode, RaftCluster } from '../src/testing/raft-cluster.js';
+import { type ClusterNode, RaftCluster } from '../src/testing/driver-test-cluster.js';
 
 /** The service of a node that gets its peers' addresses from the membership. `special` overrides its methods. */
 function serviceOf(node: ClusterNode, cluster: RaftCluster, special: Partial<ClusterAccess> = {}): ClusterServer {

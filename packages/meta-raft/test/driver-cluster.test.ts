@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import type { LogStore } from '../src/driver/log-store.js';
-import type { Leadership } from '../src/driver/replication.js';
-import { type ClusterNode, RaftCluster } from '../src/testing/raft-cluster.js';
+import type { LogStore } from '../src/driver/log-store-interface.js';
+import type { Leadership } from '../src/driver/raft-group-interface.js';
+import { type ClusterNode, RaftCluster } from '../src/testing/driver-test-cluster.js';
 
 const bytes = (text: string) => Buffer.from(text);
 
@@ -30,7 +30,7 @@ describe('one node', () => {
     const { group, logDisk } = await cluster.leader();
     await cluster.pass(10);
     const before = logDisk.syncs;
-    // Of more than two dozen, half would be taken (proposals.ts).
+    // Of more than two dozen, half would be taken (pending-proposals.ts).
     await cluster.settled(Promise.all(Array.from({ length: 24 }, (_, i) => group.propose(bytes(`${i}`)))));
     expect(logDisk.syncs - before).toBe(1);
   });

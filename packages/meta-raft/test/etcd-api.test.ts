@@ -28,7 +28,7 @@ import {
 } from '../src/gen/etcdserverpb/rpc.js';
 import { Event_EventType } from '../src/gen/mvccpb/kv.js';
 import { MemoryStateAccess } from '../src/memory/memory-state-access.js';
-import { mountEtcdServices } from '../src/service/etcd-services.js';
+import { mountEtcdServices } from '../src/service/mount-etcd-services.js';
 
 const b = (text: string) => Buffer.from(text);
 /** A message with the fields given and every other at its default, as a client of another language sends it. */

@@ -8,7 +8,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { connectEtcd } from '../src/client/connect-etcd.js';
 import type { ConnectEtcdOptions } from '../src/client/connect-options.js';
-import type { MetaClient } from '../src/client/meta-client.js';
+import type { MetaClient } from '../src/client/meta-client-interface.js';
 import {
   KVClient,
   type KVServer,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { FencedMetaClient, raiseFence } from '../src/client/fenced-meta-client.js';
-import type { MetaClient } from '../src/client/meta-client.js';
+import type { MetaClient } from '../src/client/meta-client-interface.js';
 import { NamespacedMetaClient } from '../src/client/namespaced-meta-client.js';
 import { createMemoryMeta } from '../src/memory/memory-meta.js';
 import { describeMetaClient } from './meta-client-contract.js';

@@ -2,7 +2,7 @@
 
 import { expect, it } from '@jest/globals';
 import { GROUP_IDS, type GroupName } from '../src/driver/group-id.js';
-import { type ClusterNode, RaftCluster } from '../src/testing/raft-cluster.js';
+import { type ClusterNode, RaftCluster } from '../src/testing/driver-test-cluster.js';
 
 const GROUPS: readonly GroupName[] = ['metadata', 'mqtt'];
 

@@ -9,7 +9,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
 import { connectMeta } from '../src/client/connect-meta.js';
-import type { MetaClient } from '../src/client/meta-client.js';
+import type { MetaClient } from '../src/client/meta-client-interface.js';
 import { ClusterClient, KVClient, MaintenanceClient, RangeRequest } from '../src/gen/etcdserverpb/rpc.js';
 import { type MetaService, repairQuorum, startMeta } from '../src/index.js';
 import { collect } from './meta-client-contract.js';

@@ -1,6 +1,6 @@
 import { expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { isOver } from '@robustmq/stdx/moment';
+import { isOver } from '@robustmq/stdx/dual-clock-timestamp';
 import { pause } from '@robustmq/stdx/pause';
 import { abortable } from '../src/client/abortable.js';
 import { LeaseRenewer, type LeaseRenewerOptions } from '../src/client/lease-renewer.js';

@@ -1,7 +1,7 @@
 // The contract of every MetaClient, used by the tests of the memory, local and gRPC clients.
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import type { MetaClient, WatchBatch } from '../src/client/meta-client.js';
+import type { MetaClient, WatchBatch } from '../src/client/meta-client-interface.js';
 
 export interface ContractSubject {
   readonly client: MetaClient;

@@ -6,9 +6,9 @@ import { DEFAULT_REQUEST_LIMITS } from '../src/client/connect-options.js';
 import { MetaProposalServiceService } from '../src/gen/robustmq/raft/v1/proposal.js';
 import { createMemoryMeta } from '../src/memory/memory-meta.js';
 import { MemoryStateAccess } from '../src/memory/memory-state-access.js';
-import { mountEtcdServices } from '../src/service/etcd-services.js';
+import { mountEtcdServices } from '../src/service/mount-etcd-services.js';
+import { ProposalCounters } from '../src/service/proposal-handler-interface.js';
 import { createProposalService } from '../src/service/proposal-service.js';
-import { ProposalCounters } from '../src/service/proposal-target.js';
 import { type ContractSubject, describeMetaClient } from './meta-client-contract.js';
 
 describeMetaClient('memory', async (): Promise<ContractSubject> => {

@@ -3,7 +3,7 @@
 import type { CommandBody, CommandResult, Condition, RangeQuery, StateOperation } from '../src/state/command.js';
 import { rejected } from '../src/state/command.js';
 import { rangeContains } from '../src/state/key-range.js';
-import { isLeaseId } from '../src/state/meta-state.js';
+import { isLeaseId } from '../src/state/kv-state-machine.js';
 import type { LiveVersion } from '../src/state/record-codec.js';
 
 interface ModelKey {

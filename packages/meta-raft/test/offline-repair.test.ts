@@ -11,12 +11,12 @@ import { NO_MEMBERSHIP } from '../src/core/membership.js';
 import { encodeMembershipChange } from '../src/core/membership-codec.js';
 import type { Entry } from '../src/core/types.js';
 import { GROUP_IDS } from '../src/driver/group-id.js';
-import type { LogWrite } from '../src/driver/log-store.js';
+import type { LogWrite } from '../src/driver/log-store-interface.js';
 import { IdentityFile } from '../src/driver/node-identity.js';
 import { repairMetadata } from '../src/repair/repair-metadata.js';
 import { repairQuorum } from '../src/repair/repair-quorum.js';
 import { openLevelDatabase } from '../src/storage/level-database.js';
-import { MetaStateMachine } from '../src/storage/meta-state-machine.js';
+import { MetaStateMachine } from '../src/storage/persistent-state-machine.js';
 import { RaftLogStore } from '../src/storage/raft-log-store.js';
 
 const deps = { disk: nodeDisk(), clock: new ManualClock(), prng: createPrng('offline repair') };

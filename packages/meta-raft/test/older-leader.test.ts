@@ -9,7 +9,7 @@ import {
   type SubmitRequest,
 } from '../src/gen/robustmq/raft/v1/proposal.js';
 import { type MetaForwardServiceServer, MetaForwardServiceService } from '../src/gen/robustmq/raft/v1/raft.js';
-import { GrpcLeaderCalls } from '../src/service/forward-service.js';
+import { GrpcLeaderCalls } from '../src/service/forward-to-leader.js';
 
 it('a lease is renewed with a unary call if the leader does not support it on the stream', async () => {
   const server = new Server();

@@ -10,7 +10,7 @@ import { NO_MEMBERSHIP } from '../src/core/membership.js';
 import type { InstallSnapshot, Membership, Message } from '../src/core/types.js';
 import { wrongIncarnation } from '../src/driver/peer-incarnations.js';
 import type { GroupMessage, PeerReceiver } from '../src/driver/peer-transport.js';
-import type { StateSnapshot } from '../src/driver/state-machine.js';
+import type { StateSnapshot } from '../src/driver/state-machine-interface.js';
 import { DeliverRequest, RaftPeerServiceService } from '../src/gen/robustmq/raft/v1/raft.js';
 import { GrpcPeerTransport, type GrpcPeerTransportOptions } from '../src/transport/grpc-peer-transport.js';
 import { messageFromWire, messageToWire } from '../src/transport/peer-message-codec.js';

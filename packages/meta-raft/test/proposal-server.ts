@@ -5,8 +5,12 @@ import { DEFAULT_REQUEST_LIMITS } from '../src/client/connect-options.js';
 import type { KnownMembers } from '../src/client/member-discovery.js';
 import { type ClusterServer, ClusterService, type Member } from '../src/gen/etcdserverpb/rpc.js';
 import { MetaProposalServiceService } from '../src/gen/robustmq/raft/v1/proposal.js';
+import {
+  ProposalCounters,
+  type ProposalTarget,
+  type ProposalWindow,
+} from '../src/service/proposal-handler-interface.js';
 import { createProposalService } from '../src/service/proposal-service.js';
-import { ProposalCounters, type ProposalTarget, type ProposalWindow } from '../src/service/proposal-target.js';
 
 export interface ProposalServer {
   readonly address: string;

@@ -4,7 +4,7 @@ import { credentials } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { connectMeta } from '../src/client/connect-meta.js';
-import type { MetaClient } from '../src/client/meta-client.js';
+import type { MetaClient } from '../src/client/meta-client-interface.js';
 import { ProposalStream } from '../src/client/proposal-stream.js';
 import { MetaError } from '../src/errors.js';
 import {
@@ -13,7 +13,7 @@ import {
   type SubmitResponse,
 } from '../src/gen/robustmq/raft/v1/proposal.js';
 import { MemoryStateAccess } from '../src/memory/memory-state-access.js';
-import type { ProposalTarget } from '../src/service/proposal-target.js';
+import type { ProposalTarget } from '../src/service/proposal-handler-interface.js';
 import type { CommandBody, CommandResult } from '../src/state/command.js';
 import { encodeCommand } from '../src/state/command-codec.js';
 import { keyFromText, singleKey } from '../src/state/key-range.js';

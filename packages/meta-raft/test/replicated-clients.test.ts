@@ -7,7 +7,7 @@ import { credentials, Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { connectMeta } from '../src/client/connect-meta.js';
-import type { MetaClient, WatchBatch } from '../src/client/meta-client.js';
+import type { MetaClient, WatchBatch } from '../src/client/meta-client-interface.js';
 import { MaintenanceClient } from '../src/gen/etcdserverpb/rpc.js';
 import { type MetaService, startMeta } from '../src/index.js';
 import { type ContractSubject, describeMetaClient } from './meta-client-contract.js';

@@ -5,11 +5,11 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { AedesOptions as LibraryOptions } from 'aedes';
-import { BrokerAedes } from './aedes/broker-aedes.js';
+import { BrokerAedes } from './aedes/aedes-api-adapter.js';
 import type { Done } from './aedes/client.js';
-import { type AedesCluster, openClusterPort } from './aedes/cluster.js';
-import { asError } from './aedes/handlers.js';
-import { ignoredOptions, limitsOf, splitOptions } from './aedes/options.js';
+import { type AedesCluster, openClusterPort } from './aedes/cluster-option.js';
+import { asError } from './aedes/default-handlers.js';
+import { ignoredOptions, limitsOf, splitOptions } from './aedes/option-conversion.js';
 import type { Broker } from './broker.js';
 import { createBroker } from './create-broker.js';
 import type { CreateBrokerOptions } from './create-broker-options.js';
@@ -30,9 +30,9 @@ export type {
   UnsubscribePacket,
 } from 'aedes';
 export type { Client, SubscribeInput, UnsubscribeInput } from './aedes/client.js';
-export type { AedesCluster } from './aedes/cluster.js';
+export type { AedesCluster } from './aedes/cluster-option.js';
 export { type AedesEvents, AuthErrorCode } from './aedes/events.js';
-export type { PublishInput } from './aedes/packets.js';
+export type { PublishInput } from './aedes/packet-conversion.js';
 
 /** The options of aedes 1.x and of createBroker(), which take precedence. `directory` stores messages on disk. */
 export interface AedesOptions extends LibraryOptions, Omit<CreateBrokerOptions, 'hooks' | 'aedesInstance' | 'cluster'> {

@@ -5,12 +5,12 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { checkAuth } from './access/validate-auth-options.js';
-import { DEFAULT_STORAGE } from './log/storage-rules.js';
-import { isKindOfStore } from './log/stream-policy.js';
+import { DEFAULT_STORAGE } from './log/storage-routing-rules.js';
+import { isKindOfStore } from './log/stream-config-parser.js';
 import { type BrokerOptions, type ListenerOptions, resolveBrokerOptions } from './options.js';
 import { MqttError } from './protocol/errors.js';
 import { TlsCredentials } from './transport/tls-credentials.js';
-import { TrustedAddresses } from './transport/trusted-addresses.js';
+import { TrustedAddresses } from './transport/trusted-address-set.js';
 
 export interface CheckBrokerDeps {
   readonly clock: Clock;

@@ -1,13 +1,13 @@
-export { AccessStore } from './access/access-store.js';
 export type { AuthOptions } from './access/auth-options.js';
 export type { Authentication, Authenticator, Credentials } from './access/authenticator.js';
 export type { Authorizer, ClientIdentity, Verdict } from './access/authorizer.js';
 export { hashPassword } from './access/password-hash.js';
-export { installPlugins } from './aedes/plugins.js';
+export { AccessStore } from './access/user-and-acl-store.js';
+export { installPlugins } from './aedes/plugin-chaining.js';
 export type { Broker, Broker as RunningBroker } from './broker.js';
 export { type CheckBrokerDeps, checkBroker } from './check-broker-options.js';
-export { BrokerPort, type BrokerPortOptions } from './cluster/broker-port.js';
 export type { BrokerNetwork, ClusterPlace } from './cluster/cluster-facade.js';
+export { BrokerPort, type BrokerPortOptions } from './cluster/inter-broker-listener.js';
 export type {
   AedesHooks,
   BrokerHooks,
@@ -17,7 +17,7 @@ export type {
 } from './connection/broker-hooks.js';
 export { createBroker } from './create-broker.js';
 export type { CreateBrokerOptions } from './create-broker-options.js';
-export type { DeliveredMessage, LocalMessage, MessageListener } from './delivery/local-message.js';
+export type { DeliveredMessage, LocalMessage, MessageListener } from './delivery/in-process-message-types.js';
 export type { EngineStats } from './engine-api/engine-contract.js';
 export type { EngineOptions } from './engine-api/engine-options.js';
 export type { Finding } from './import/findings.js';
@@ -38,7 +38,7 @@ export { MQTT_ERRORS, MqttError, type MqttErrorCode } from './protocol/errors.js
 export type { MessageProperties, PublishPacket, QoS, SubscriptionRequest } from './protocol/packets.js';
 export { ReasonCode } from './protocol/reason-codes.js';
 export { type StartBrokerDeps, startBroker } from './start-broker.js';
-export type { ConsumeOptions, StreamMessage } from './streams/stream-consumers.js';
+export type { ConsumeOptions, StreamMessage } from './streams/in-process-consumers.js';
 export type { AttachOptions, WebServer } from './transport/attach-websocket.js';
 export type { TlsOptions } from './transport/tls-credentials.js';
 export type { ClientTransport, PeerAddress, TransportReceiver } from './transport/transport.js';

@@ -1,8 +1,8 @@
 // Registers the broker's Prometheus metrics, which docs/reference/metrics.md describes.
 
 import type { MetricSample, MetricsRegistry } from '@robustmq/stdx/metrics';
-import { LIMIT_NAMES } from './limits/limit-report.js';
-import { PROTOCOL_CHECKS } from './limits/protocol-checks.js';
+import { LIMIT_NAMES } from './limits/limit-violation-reporter.js';
+import { PROTOCOL_CHECKS } from './limits/protocol-strictness.js';
 import type { BrokerNumbers } from './sys/broker-stats.js';
 
 export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerNumbers): void {

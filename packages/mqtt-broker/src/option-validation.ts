@@ -5,7 +5,7 @@ import { nearestKey } from '@robustmq/stdx/nearest-key';
 import { type AclOptions, AUTH_METHODS, type AuthOptions } from './access/auth-options.js';
 import type { BrokerHooks } from './connection/broker-hooks.js';
 import type { CreateBrokerOptions } from './create-broker-options.js';
-import { OutboundMemory } from './delivery/outbound-memory.js';
+import { OutboundMemory } from './delivery/outbound-memory-pool.js';
 import { ENGINE_OPTIONS } from './engine-api/engine-options.js';
 import { CHECK_OPTIONS, CONNECTION_OPTIONS, FLAPPING_OPTIONS } from './limits/option-tables.js';
 import type { ListenerOptions } from './options.js';

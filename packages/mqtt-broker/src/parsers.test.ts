@@ -6,15 +6,15 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { parseAclRule, parseConfiguredRule, plainNamesOf } from './access/acl-rule.js';
-import { decodeBan } from './access/ban.js';
+import { decodeBan } from './access/ban-record-codec.js';
 import { parsePasswordFile } from './access/password-file.js';
 import { saslPrep } from './access/sasl-prep.js';
 import { parseScramVerifier } from './access/scram-verifier.js';
 import { decodeUser } from './access/user-record.js';
 import { AutoSubscribe } from './connection/auto-subscribe.js';
 import { TopicRewrite } from './connection/topic-rewrite.js';
-import { resolveStorageRules } from './log/storage-rules.js';
-import { resolveStreamPolicies } from './log/stream-policy.js';
+import { resolveStorageRules } from './log/storage-routing-rules.js';
+import { resolveStreamPolicies } from './log/stream-config-parser.js';
 import { MqttError } from './protocol/errors.js';
 import { covers } from './protocol/topic-filter.js';
 

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
-import { FrameType } from '../src/cluster/broker-frames.js';
+import { FrameType } from '../src/cluster/inter-broker-wire-format.js';
 import { Cluster, type Life, threeBrokers } from './cluster-fixture.js';
 import { durable, will } from './engine-fixture.js';
 import { ScriptedClient } from './scripted-client.js';

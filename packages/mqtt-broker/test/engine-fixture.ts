@@ -5,7 +5,7 @@ import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { createEngine } from '../src/engine/engine.js';
 import type { SessionEngine } from '../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
-import { KillableMeta, KillableStorage } from '../src/testing/killable-stores.js';
+import { KillableMeta, KillableStorage } from '../src/testing/crash-simulating-stores.js';
 import { BESIDE_PEERS, engineBesidePeers, whileTimePasses } from './peers/idle-peers.js';
 import { type ClientOptions, ScriptedClient } from './scripted-client.js';
 

@@ -23,7 +23,7 @@ import { resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import type { QoS } from '../src/protocol/packets.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
 import { topicMatches } from '../src/protocol/topic-filter.js';
-import { KillableMeta, KillableStorage } from '../src/testing/killable-stores.js';
+import { KillableMeta, KillableStorage } from '../src/testing/crash-simulating-stores.js';
 import { type ReceivedPacket, ScriptedClient } from './scripted-client.js';
 
 const OPTIONS = {

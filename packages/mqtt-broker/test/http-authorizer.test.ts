@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock, type Timer } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { type MetricSample, nullMetrics } from '@robustmq/stdx/metrics';
 import type { ClientIdentity, Verdict } from '../src/access/authorizer.js';

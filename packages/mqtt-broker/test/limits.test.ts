@@ -8,7 +8,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { type Offset, parseShardId } from '@robustmq/storage-adapter';
 import { ReasonCode } from '../src/index.js';
-import { LIMIT_SETTINGS, type LimitName } from '../src/limits/limit-report.js';
+import { LIMIT_SETTINGS, type LimitName } from '../src/limits/limit-violation-reporter.js';
 import { TokenBucket } from '../src/limits/token-bucket.js';
 import type { LimitOptions } from '../src/options.js';
 import { PINGREQ } from '../src/protocol/encode.js';

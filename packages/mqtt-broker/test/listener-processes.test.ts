@@ -6,7 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { OpenSockets } from '../src/limits/open-sockets.js';
+import { OpenSockets } from '../src/limits/open-socket-limiter.js';
 import { ALIVE_EVERY_MS, FRAMES_VERSION } from '../src/processes/control-messages.js';
 import { IpcChannel } from '../src/processes/ipc-channel.js';
 import { FrameKind } from '../src/processes/ipc-frames.js';

@@ -11,7 +11,7 @@ import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { MqttClient } from 'mqtt';
 import { encodeConnect, encodeSubscribe } from '../src/client/index.js';
 import { createBroker } from '../src/index.js';
-import { OpenSockets } from '../src/limits/open-sockets.js';
+import { OpenSockets } from '../src/limits/open-socket-limiter.js';
 import type { LimitOptions, ListenerOptions } from '../src/options.js';
 import { listenQuic } from '../src/transport/quic-listener.js';
 import type { ClientTransport } from '../src/transport/transport.js';

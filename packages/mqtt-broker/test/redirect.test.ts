@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
-import type { Redirect } from '../src/connection/redirect.js';
+import type { Redirect } from '../src/connection/server-redirect.js';
 import { ReasonCode } from '../src/index.js';
 import { TestBroker, type TestBrokerOptions } from '../src/testing/index.js';
 

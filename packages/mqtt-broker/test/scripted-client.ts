@@ -1,16 +1,16 @@
 // The far side of a SessionPort: a client that speaks decoded packets, over the real outbox and codec.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import type { SessionPort } from '../src/delivery/client-port.js';
+import { Outbox } from '../src/delivery/connection-write-buffer.js';
 import { FlushScheduler } from '../src/delivery/flush-scheduler.js';
-import { Outbox } from '../src/delivery/outbox.js';
+import type { SessionPort } from '../src/delivery/session-connection-interface.js';
 import type {
   DetachReason,
   LinkToSession,
   PublishDecisions,
   SessionEngine,
 } from '../src/engine-api/engine-contract.js';
-import { ClientFrameDecoder } from '../src/protocol/client-frame-decoder.js';
+import { ClientFrameDecoder } from '../src/protocol/client-side-decoder.js';
 import type {
   ConnectPacket,
   Properties,

@@ -5,9 +5,9 @@ import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { PasswordUsers } from '../src/access/password-authenticator.js';
 import { formatPasswordHash } from '../src/access/password-hash.js';
-import { PasswordUsers } from '../src/access/password-users.js';
-import { StoredUsers } from '../src/access/stored-users.js';
+import { StoredUsers } from '../src/access/stored-user-authenticator.js';
 
 const KEY = 'mqtt/default/users/ann';
 

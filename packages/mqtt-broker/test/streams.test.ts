@@ -7,7 +7,7 @@ import { MemoryShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { PacketType, type QoS } from '../src/protocol/packets.js';
 import { startBroker } from '../src/start-broker.js';
-import type { StreamMessage } from '../src/streams/stream-consumers.js';
+import type { StreamMessage } from '../src/streams/in-process-consumers.js';
 import { TestBroker, type TestClient } from '../src/testing/index.js';
 import { durable, ENGINE_OPTIONS, settle, useEngine } from './engine-fixture.js';
 import { TroubledStorage } from './troubled-storage.js';

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Config } from './config/load-config.js';
-import { settingsIn, valueAt } from './config/setting-tree.js';
+import { settingsIn, valueAt } from './config/schema-key-tree.js';
 
 /** Returns the dotted keys of the settings that differ, in schema order. */
 export function changedSettings(before: Config, after: Config): string[] {

@@ -4,12 +4,12 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { originForm } from '@robustmq/stdx/origin-form';
+import { originForm } from '@robustmq/stdx/http-request-target';
 import { type Address, formatAddress } from './config/address.js';
-import { limitConnections } from './connection-limit.js';
 import type { Health } from './health.js';
+import { limitConnections } from './http-connection-limit.js';
 import { createHttpServer, type DualProtocolServer, type HttpPem } from './http-tls.js';
 import { listenError } from './listen-error.js';
 import type { PrometheusMetrics } from './metrics.js';
@@ -50,7 +50,7 @@ export interface HttpServer extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/** The limit on concurrent connections. file-descriptors.ts reserves this many descriptors. */
+/** The limit on concurrent connections. file-descriptor-check.ts reserves this many descriptors. */
 const CONNECTIONS_MAX = 64;
 const HEADERS_MAX = 64;
 /** Fits a percent-encoded topic or client id of 65,535 bytes in the query string. */

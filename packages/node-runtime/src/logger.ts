@@ -4,14 +4,14 @@
 // terminal, or disguise a name. Long strings, such as a 60,000-byte client id, are truncated and logged with their
 // length. Passwords in URLs are masked.
 
-import type { AddedMember } from '@robustmq/stdx/added-member';
+import type { AddedMember } from '@robustmq/stdx/optional-member-type';
 import type { Logger } from '@robustmq/stdx/logger';
 import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import pino, { type DestinationStream } from 'pino';
 import pretty from 'pino-pretty';
 import type { Config } from './config/load-config.js';
-import { flattenError } from './error-report.js';
 import { withVisibleMarks } from './escape-control-characters.js';
+import { flattenError } from './fatal-error-report.js';
 import { type LogDestination, StdoutLogWriter } from './stdout-log-writer.js';
 
 /** The maximum length of a string field, in characters. */

@@ -1,5 +1,5 @@
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
-import type { AddedMember } from '@robustmq/stdx/added-member';
+import type { AddedMember } from '@robustmq/stdx/optional-member-type';
 import { assert } from '@robustmq/stdx/assert';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import type {

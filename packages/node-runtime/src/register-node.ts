@@ -8,13 +8,13 @@ import { Backoff } from '@robustmq/stdx/backoff';
 import { type Clock, systemClock, type Timer } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { later } from '@robustmq/stdx/moment';
+import { later } from '@robustmq/stdx/dual-clock-timestamp';
 import { pause } from '@robustmq/stdx/pause';
 import { createPrng } from '@robustmq/stdx/prng';
 import { RuntimeError } from './errors.js';
 import type { CheckResult } from './health.js';
 import { NodeClaim } from './node-id-claim.js';
-import type { NodeRecord } from './node-record.js';
+import type { NodeRecord } from './node-registration-record.js';
 import { limitedSignal } from './timeout-signal.js';
 
 export interface RegisterNodeOptions {

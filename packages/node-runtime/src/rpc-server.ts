@@ -19,7 +19,7 @@ import {
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { type Address, formatAddress } from './config/address.js';
 import { HealthService } from './gen/grpc/health/v1/health.js';

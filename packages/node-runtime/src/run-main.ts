@@ -2,15 +2,15 @@
 //
 // An error thrown by main is printed once, with its causes, and determines the exit code.
 
-import type { AddedMember } from '@robustmq/stdx/added-member';
+import type { AddedMember } from '@robustmq/stdx/optional-member-type';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Environment, readEnvironment } from './config/environment.js';
-import { type ErrorReport, reportError } from './error-report.js';
 import { RuntimeError } from './errors.js';
 import { EXIT_CODES, type ExitCode } from './exit-codes.js';
+import { type ErrorReport, reportError } from './fatal-error-report.js';
 import type { RuntimeLogger } from './logger.js';
-import { type ProcessHost, thisProcess } from './process-host.js';
+import { type ProcessHost, thisProcess } from './process-interface.js';
 import { exitCodeOfSignal, ShutdownRequest, type StopReason } from './shutdown-signals.js';
 
 /** The shutdown deadline before the configuration is loaded, when there is almost nothing to close. */

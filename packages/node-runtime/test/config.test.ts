@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
-import { editDistance, nearestKey } from '@robustmq/stdx/nearest-key';
+import { editDistance, nearestKey } from '@robustmq/stdx/spelling-suggestion';
 import fc from 'fast-check';
 import { formatAddress, isLoopback, parseAddress } from '../src/config/address.js';
 import { readEnvironment } from '../src/config/environment.js';

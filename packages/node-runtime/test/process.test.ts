@@ -4,13 +4,13 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { RuntimeError } from '../src/errors.js';
 import { EXIT_CODES } from '../src/exit-codes.js';
-import { checkFileDescriptors } from '../src/file-descriptors.js';
+import { checkFileDescriptors } from '../src/file-descriptor-check.js';
 import { Health } from '../src/health.js';
 import { createLogger } from '../src/logger.js';
-import type { ProcessHost } from '../src/process-host.js';
+import type { ProcessHost } from '../src/process-interface.js';
 import { type Main, runMain } from '../src/run-main.js';
 import type { StopSignal } from '../src/shutdown-signals.js';
-import { StartSteps } from '../src/start-steps.js';
+import { StartSteps } from '../src/startup-shutdown-sequence.js';
 
 /** A fake process that records calls instead of exiting. */
 class WatchedHost implements ProcessHost {

@@ -3,7 +3,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { RuntimeError } from '../src/errors.js';
-import { listNodes } from '../src/node-record.js';
+import { listNodes } from '../src/node-registration-record.js';
 import { type RegisterNodeOptions, registerNode } from '../src/register-node.js';
 
 const NODE: RegisterNodeOptions['node'] = {

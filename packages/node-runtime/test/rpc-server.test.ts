@@ -17,7 +17,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import type { Address } from '../src/config/address.js';
 import { HealthClient, HealthCheckResponse_ServingStatus as ServingStatus } from '../src/gen/grpc/health/v1/health.js';
 import { Health } from '../src/health.js';
-import { PeerLiveness } from '../src/rpc-liveness.js';
+import { PeerLiveness } from '../src/rpc-peer-liveness.js';
 import { type RpcServer, type RpcServerOptions, startRpcServer } from '../src/rpc-server.js';
 
 // A service with one method of each kind, using plain text messages.

@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { META_SERVICES, type MetaService, startMeta } from '@robustmq/meta-raft';
 import { type ConnectMetaOptions, connectMeta, type MetaClient } from '@robustmq/meta-raft/client';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { watchExpiry } from '@robustmq/stdx/expiry-report';
+import { watchExpiry } from '@robustmq/stdx/certificate-expiry-warnings';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { Health } from '../src/health.js';
 import { type RpcServer, startRpcServer } from '../src/rpc-server.js';

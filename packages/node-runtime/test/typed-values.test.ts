@@ -7,7 +7,7 @@ import { afterAll, describe, expect, it } from '@jest/globals';
 import { readEnvironment } from '../src/config/environment.js';
 import { type LoadedConfig, loadConfig } from '../src/config/load-config.js';
 import { givenSettings, printConfig } from '../src/config/print-config.js';
-import { reportError } from '../src/error-report.js';
+import { reportError } from '../src/fatal-error-report.js';
 import { createLogger } from '../src/logger.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'robustmq-values-'));

@@ -1,12 +1,12 @@
-export { STANDBY_MS_MAX } from './claim/broker-claim.js';
+export { STANDBY_MS_MAX } from './broker-election/active-broker-election.js';
 export { runApp } from './cli/command-line.js';
-export type { App } from './node/app.js';
 export { type Node, type Page, runsRole } from './node/node.js';
-export { STEPS } from './node/startup-steps.js';
-export { serveClients } from './start/broker-lifecycle.js';
+export type { App } from './node/server-app-interface.js';
+export { STEPS } from './node/startup-step-names.js';
+export { serveClients } from './start/broker-restart-loop.js';
 export { claimBroker, startBrokerRole } from './start/broker-role.js';
-export { storesMessages, warnOfMessages } from './start/journal-placement.js';
 export { isStandalone, startJournalRole } from './start/journal-role.js';
+export { storesMessages, warnOfMessages } from './start/message-storage-location.js';
 export { connectMetaRole, type MetaRole, metaHint, startMetaRole } from './start/meta-role.js';
 export { reportReady, startGrpc, startHttp, startRegistration } from './start/node-startup.js';
-export { startStorageRole } from './start/storage-role.js';
+export { startStorageRole } from './start/open-storages.js';

@@ -10,7 +10,7 @@ import { ReasonCode } from '@robustmq/mqtt-broker';
 import { TestBroker } from '@robustmq/mqtt-broker/testing';
 import { type Config, Health, loadConfig, type RpcServer, startRpcServer } from '@robustmq/node-runtime';
 import { ACCESS_GROUPS, accessCommands } from '../src/cli/access-command-definitions.js';
-import { parseCommand } from '../src/cli-parser/program.js';
+import { parseCommand } from '../src/cli-parser/command-table-parser.js';
 
 const SECRET = 'correct horse battery staple';
 

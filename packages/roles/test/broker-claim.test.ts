@@ -16,9 +16,9 @@ import { type LogMethod, nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { nodeDisk } from '@robustmq/wal';
-import { ActiveBrokerMonitor } from '../src/claim/active-broker-monitor.js';
-import { BrokerClaim, type BrokerClaimOptions } from '../src/claim/broker-claim.js';
-import { attemptClaim, CLAIM_TTL_MS } from '../src/claim/claim-attempt.js';
+import { BrokerClaim, type BrokerClaimOptions } from '../src/broker-election/active-broker-election.js';
+import { ActiveBrokerMonitor } from '../src/broker-election/active-broker-monitor.js';
+import { attemptClaim, CLAIM_TTL_MS } from '../src/broker-election/election-attempt.js';
 import { closeWhenLost, startClaimedBroker } from '../src/start/fenced-broker-start.js';
 
 const opened: (() => unknown)[] = [];

@@ -17,10 +17,10 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { RollbackError } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
-import { CLAIM_KEYS } from '../src/claim/claim-record.js';
+import { CLAIM_KEYS } from '../src/broker-election/claim-record.js';
+import { reloadOnSighup } from '../src/node/config-reload.js';
 import type { Node } from '../src/node/node.js';
-import { reloadOnSighup } from '../src/node/reload.js';
-import { serveClients } from '../src/start/broker-lifecycle.js';
+import { serveClients } from '../src/start/broker-restart-loop.js';
 
 const opened: (() => unknown)[] = [];
 afterEach(async () => {

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { ClusterQueries } from '../src/http-api/cluster-queries.js';
+import { ClusterQueries } from '../src/http-api/peer-query-fan-out.js';
 import { findEvents } from '../src/http-api/routes/client-routes.js';
 import type { ClusterFanOut, QueryTargets } from '../src/node/cluster-fan-out.js';
 

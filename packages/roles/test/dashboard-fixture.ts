@@ -6,11 +6,11 @@ import { createMetrics, Health, loadConfig, startHttpServer } from '@robustmq/no
 import { nullLogger } from '@robustmq/stdx/logger';
 import { z } from 'zod';
 import { serveDashboard } from '../src/http-api/dashboard.js';
-import { newCode } from '../src/http-api/logins.js';
+import { newCode } from '../src/http-api/login-sessions.js';
 import { History } from '../src/http-api/metrics-history.js';
-import { createQueryHandler } from '../src/http-api/query-handlers.js';
+import { createQueryHandler } from '../src/http-api/peer-query-handlers.js';
 import { protectedRoutes } from '../src/http-api/routes/protected-routes.js';
-import type { BridgeReport } from '../src/node/bridge-report.js';
+import type { BridgeReport } from '../src/node/bridge-status.js';
 import type { ClusterFanOut, QueryTargets } from '../src/node/cluster-fan-out.js';
 import type { Node } from '../src/node/node.js';
 

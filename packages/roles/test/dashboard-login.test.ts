@@ -3,7 +3,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { loadConfig } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { Logins, newCode } from '../src/http-api/logins.js';
+import { Logins, newCode } from '../src/http-api/login-sessions.js';
 import { createLoginApi } from '../src/http-api/routes/login-routes.js';
 import { protectedRoutes } from '../src/http-api/routes/protected-routes.js';
 import { DashboardFixture } from './dashboard-fixture.js';

@@ -10,7 +10,7 @@ import { LeaseRenewer, MetaError } from '@robustmq/meta-raft/client';
 import { Health, type LoadedConfig, loadConfig, startRpcServer } from '@robustmq/node-runtime';
 import type { NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
 import { removeNode } from '../src/cli/recovery/remove-node.js';
-import { whenSafe } from '../src/cli/safe-stop.js';
+import { whenSafe } from '../src/cli/stop-when-replicated.js';
 
 const opened: (() => unknown)[] = [];
 let meta: MetaService;

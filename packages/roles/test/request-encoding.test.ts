@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { Readable } from 'node:stream';
 import { expect, it } from '@jest/globals';
 import { PublishRequest } from '../src/api-schemas/index.js';
-import { basicLogin, jsonBody, queryOf } from '../src/http-api/request-checks.js';
+import { basicLogin, jsonBody, queryOf } from '../src/http-api/request-validation.js';
 
 const BODY = '{"topic":"home/k\u00fcche"}';
 

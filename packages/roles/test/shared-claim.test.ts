@@ -10,10 +10,10 @@ import { Health, loadConfig, startRpcServer } from '@robustmq/node-runtime';
 import type { NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
 import { systemClock as clock, ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { BrokerClaim } from '../src/claim/broker-claim.js';
-import { allowsManyBrokers } from '../src/claim/broker-mode.js';
-import { CLAIM_KEYS } from '../src/claim/claim-record.js';
-import { ClusterJoin } from '../src/claim/cluster-join.js';
+import { BrokerClaim } from '../src/broker-election/active-broker-election.js';
+import { allowsManyBrokers } from '../src/broker-election/broker-mode.js';
+import { CLAIM_KEYS } from '../src/broker-election/claim-record.js';
+import { ClusterJoin } from '../src/broker-election/cluster-join.js';
 import type { Node } from '../src/node/node.js';
 
 const opened: (() => unknown)[] = [];

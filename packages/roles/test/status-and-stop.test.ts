@@ -10,7 +10,7 @@ import { expect, it } from '@jest/globals';
 import { loadConfig, openDataDirectory, type RunContext } from '@robustmq/node-runtime';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { nodeDisk } from '@robustmq/wal';
-import { readRunningServer, writeServerFile } from '../src/data-directory/running-server.js';
+import { readRunningServer, writeServerFile } from '../src/data-directory/server-address-file.js';
 import { runNode } from '../src/node/node.js';
 import { fetchJson } from '../src/node/status-and-stop.js';
 

@@ -21,7 +21,7 @@ export interface Timer {
 export interface Clock {
   /**
    * Returns monotonic milliseconds from an arbitrary origin, for durations and deadlines. May not advance while the
-   * machine is suspended (moment.ts).
+   * machine is suspended (dual-clock-timestamp.ts).
    */
   now(): number;
   /**

@@ -2,11 +2,15 @@ export { parseOffset, parseShardId, STORAGE_LIMITS } from './contract/argument-v
 export type { Capabilities, Durability } from './contract/capabilities.js';
 export { assertEnd } from './contract/conflict-errors.js';
 export { STORAGE_ERRORS, StorageError, type StorageErrorCode } from './contract/errors.js';
+export {
+  type Admission,
+  type KeptBatch,
+  type ProducerState,
+  ProducerTable,
+} from './contract/idempotent-producer-table.js';
 export { EndListeners, type EndListenersOptions } from './contract/log-end-listeners.js';
-export { type Admission, type KeptBatch, type ProducerState, ProducerTable } from './contract/producer-table.js';
 export type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './contract/record.js';
 export { boundsOf, configChange, SHARD_BOUNDS } from './contract/shard-config.js';
-export type { FollowListener } from './contract/shard-follower.js';
 export {
   type AppendOptions,
   type AppendResult,
@@ -21,7 +25,14 @@ export {
   type TagQuery,
   TOMBSTONE_MS,
 } from './contract/shard-storage.js';
-export { type Claim, type ClaimedEpochs, claimRefusal, type WriterClaim, withClaim } from './contract/writer-claim.js';
+export type { FollowListener } from './contract/shard-tailer.js';
+export {
+  type Claim,
+  type ClaimedEpochs,
+  claimRefusal,
+  type WriterClaim,
+  withClaim,
+} from './contract/writer-fencing-rules.js';
 export type { LevelStorageOptions } from './level/level-options.js';
 export { LevelShardStorage, type LevelStorageDeps } from './level/level-shard-storage.js';
 export { MemoryShardStorage } from './memory/memory-shard-storage.js';

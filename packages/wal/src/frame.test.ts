@@ -3,7 +3,7 @@ import { crc32 } from '@robustmq/stdx/crc32';
 import fc from 'fast-check';
 import { encodeCheckpoint, parseCheckpoint } from './checkpoint-file.js';
 import { FRAME_HEADER_BYTES, frameBytes, frameIsIntact, frameSeed, readFrameHeader } from './frame.js';
-import { GroupEncoder } from './group-encoder.js';
+import { GroupEncoder } from './group-commit-encoder.js';
 
 const place = fc.record({
   generation: fc.integer({ min: 1, max: 2 ** 32 - 1 }),

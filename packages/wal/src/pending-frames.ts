@@ -1,7 +1,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { WalError } from './errors.js';
 import { frameBytes } from './frame.js';
-import type { FrameToWrite } from './group-encoder.js';
+import type { FrameToWrite } from './group-commit-encoder.js';
 
 /** Called once, when the frame is durable or has failed. Must not throw. */
 export type OnDurable = (error?: WalError) => void;

@@ -11,12 +11,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
 import type { Logger } from '@robustmq/stdx/logger';
-import { reportMiB } from '@robustmq/stdx/progress';
+import { reportMiB } from '@robustmq/stdx/byte-progress-reporter';
 import { type Checkpoint, loadCheckpoint, type NewestFile, storeCheckpoint } from './checkpoint-file.js';
 import type { Disk, DiskFile } from './disk/disk.js';
 import { WalError } from './errors.js';
-import { findRemains, type MissingFrame, type ScanResult, type ScanTarget, scanFrames } from './file-scan.js';
 import { FRAME_HEADER_BYTES } from './frame.js';
+import { findRemains, type MissingFrame, type ScanResult, type ScanTarget, scanFrames } from './frame-scanner.js';
 import { type LiveFile, logFileName, logFileNumbers, minimumFileSize } from './log-files.js';
 import type { ResolvedWalOptions } from './options.js';
 

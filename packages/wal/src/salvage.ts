@@ -9,7 +9,7 @@ import type { Disk } from './disk/disk.js';
 import { datasyncOnce, syncDirectoryOnce } from './disk/sync-failure.js';
 import { WalError } from './errors.js';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, frameBytes, frameIsIntact, readFrameHeader } from './frame.js';
-import { GroupEncoder } from './group-encoder.js';
+import { GroupEncoder } from './group-commit-encoder.js';
 import { logFileName, logFileNumbers, minimumFileSize } from './log-files.js';
 import { resolveWalOptions } from './options.js';
 import { isTruncated, missingFile, type WalFrame } from './replay.js';

@@ -10,15 +10,15 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { Disk, DiskLock } from './disk/disk.js';
+import { SpaceWatch } from './disk-space-monitor.js';
 import { isForNow, shortageOf, WalError } from './errors.js';
 import { frameBytes } from './frame.js';
-import { GroupWriter } from './group-writer.js';
+import { GroupWriter } from './group-commit-writer.js';
 import { LogFiles } from './log-files.js';
 import { WalMetrics } from './metrics.js';
 import { type ResolvedWalOptions, resolveWalOptions, type WalOptions } from './options.js';
 import { type FrameGroup, type OnDurable, type PendingFrame, PendingFrames } from './pending-frames.js';
 import { type Recovered, recover, type WalFrame } from './replay.js';
-import { SpaceWatch } from './space-watch.js';
 
 export interface WalDeps {
   readonly disk: Disk;

@@ -1,5 +1,5 @@
 // Three nodes of the last release, which all serve clients, are replaced one after the other by the built server, while
-// stock clients publish and consume. earlier-version.test.ts upgrades a release in which one node serves.
+// stock clients publish and consume. upgrade-from-active-standby.test.ts upgrades a release in which one node serves.
 
 import { afterEach, expect, it } from '@jest/globals';
 import { CheckedLoad } from '../src/checked-load.js';

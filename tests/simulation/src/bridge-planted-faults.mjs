@@ -1,6 +1,6 @@
 // Faults that bridges of other brokers have had: planted-faults.mjs says how they are put in.
 
-const RELAY = 'packages/bridges/src/mqtt/relay.ts';
+const RELAY = 'packages/bridges/src/mqtt/message-relay.ts';
 
 export const BRIDGE_PLANTED_FAULTS = [
   {

@@ -8,7 +8,7 @@ export const JOURNAL_PLANTED_FAULTS = [
     name: 'no-incarnation',
     what: 'a replica is a node, whatever disk it has: an emptied one goes on as the old one',
     from: 8,
-    file: `${JOURNAL}/model/placement.ts`,
+    file: `${JOURNAL}/model/replica-placement.ts`,
     changes: [['return a.node === b.node && a.incarnation === b.incarnation;', 'return a.node === b.node;']],
   },
   {
@@ -62,21 +62,21 @@ export const JOURNAL_PLANTED_FAULTS = [
     name: 'resends-in-one-message',
     what: 'all that a follower lacks is sent as one message, however much it is',
     from: 3,
-    file: `${JOURNAL}/replication/follower.ts`,
+    file: `${JOURNAL}/replication/follower-sender.ts`,
     changes: [['if (bytes > 0 && bytes + buffer.length > messageBytes) {', 'if (bytes < 0) {']],
   },
   {
     name: 'no-tail-copy',
     what: 'a segment is closed at an end that one disk has',
     from: 6,
-    file: `${JOURNAL}/recovery/takeover.ts`,
+    file: `${JOURNAL}/recovery/writer-takeover.ts`,
     changes: [['for (let position = range.from; position < to; ) {', 'for (let position = to; position < to; ) {']],
   },
   {
     name: 'trusts-own-copy',
     what: 'a writer that restarts goes on from its own copy of its open segment',
     from: 84,
-    file: `${JOURNAL}/recovery/takeover.ts`,
+    file: `${JOURNAL}/recovery/writer-takeover.ts`,
     changes: [
       [
         'const decision = decideEnd(votes, rules);',
@@ -110,13 +110,13 @@ export const JOURNAL_PLANTED_FAULTS = [
     name: 'forgets-copies',
     what: 'a checkpoint does not say how far the copies of other nodes were durable',
     from: 2,
-    file: `${JOURNAL}/disk/flusher.ts`,
+    file: `${JOURNAL}/disk/segment-flusher.ts`,
     changes: [['for (const { segment } of this.#deps.replicas.unfinished()) add(segment);', 'void add;']],
   },
   {
     name: 'takes-the-change-of-another',
     what: 'a writer that asks meta again takes the epoch of the node that overtook it for its own',
-    file: `${JOURNAL}/recovery/takeover.ts`,
+    file: `${JOURNAL}/recovery/writer-takeover.ts`,
     changes: [['epoch: found.record.epoch + 1, writer: this.#writer }', 'epoch: found.record.epoch + 1 }']],
   },
   {
@@ -139,14 +139,14 @@ export const JOURNAL_PLANTED_FAULTS = [
     name: 'claims-only-in-meta',
     what: 'a claim of one of several writers does not reach the record of the shard',
     from: 4,
-    file: `${JOURNAL}/shard/storage-claims.ts`,
+    file: `${JOURNAL}/shard/writer-fencing.ts`,
     changes: [['if (isClaimed(record, claim)) return undefined;', 'if (claim.writer) return undefined;']],
   },
   {
     name: 'claims-before-it-settled',
     what: 'a writer has claimed a shard while appends of the one before are under way',
     from: 23,
-    file: `${JOURNAL}/shard/storage-claims.ts`,
+    file: `${JOURNAL}/shard/writer-fencing.ts`,
     changes: [
       ['      await registration.change((record) => {', '      void registration.change((record) => {'],
       ['await log.settled();', 'void log;'],

@@ -12,7 +12,7 @@ export const PLANTED_FAULTS = [
     name: 'ack-before-durable',
     what: 'votes and acknowledgements leave before what they promise is written',
     from: 5,
-    file: `${CORE}/write-queue.ts`,
+    file: `${CORE}/unstable-write-tracker.ts`,
     changes: [
       [
         'this.#inFlight.push({ write, promises });',
@@ -162,14 +162,14 @@ export const PLANTED_FAULTS = [
   {
     name: 'founds-alone',
     what: 'a fresh node founds a cluster of its own',
-    file: `${DRIVER}/recovery.ts`,
+    file: `${DRIVER}/startup-recovery.ts`,
     changes: [['voters: [...founders].sort((a, b) => a - b)', 'voters: [node]']],
   },
   {
     name: 'snapshot-keeps-old-state',
     what: 'an installed snapshot does not replace the state in memory',
     from: 2,
-    file: `${STORAGE}/meta-state-machine.ts`,
+    file: `${STORAGE}/persistent-state-machine.ts`,
     changes: [['    this.#state = next;\n', '    this.#state.leases.all();\n']],
   },
   {
@@ -235,7 +235,7 @@ export const PLANTED_FAULTS = [
   {
     name: 'clock-in-apply',
     what: 'what a command does depends on the clock of the replica',
-    file: `${STATE}/meta-state.ts`,
+    file: `${STATE}/kv-state-machine.ts`,
     changes: [
       [
         'this.leases.grant(id, ttlMs, index);',
@@ -259,14 +259,14 @@ export const PLANTED_FAULTS = [
     name: 'damaged-log-is-cut',
     what: 'a log that is damaged in its middle is taken for one that was torn there, and cut',
     from: 100_265, // few seeds flip a bit that matters, and the database has not seen, before the power goes
-    file: 'packages/wal/src/file-scan.ts',
+    file: 'packages/wal/src/frame-scanner.ts',
     changes: [['if (header.sequence - header.groupIndex > sequence)', 'if (header.sequence < 0)']],
   },
   {
     name: 'writes-behind-torn-record',
     what: 'a database that found no space is written on, behind a record it will lose',
     from: 13,
-    file: `${STORAGE}/reopening-database.ts`,
+    file: `${STORAGE}/reopen-after-disk-full.ts`,
     changes: [
       [
         'if (!this.#reopening || !isNoSpace(error)',
@@ -311,7 +311,7 @@ export const PLANTED_FAULTS = [
     name: 'strands-proposals',
     what: 'who proposed is not told that leadership was lost, nor that the time is over',
     from: 446,
-    file: `${DRIVER}/proposals.ts`,
+    file: `${DRIVER}/pending-proposals.ts`,
     changes: [
       ['if (proposal.term > term) continue;', 'if (proposal.term > 0 && term > 0) continue;'],
       [

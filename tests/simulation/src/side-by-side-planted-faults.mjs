@@ -24,7 +24,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'floor-not-lowered',
     what: 'the log is trimmed of what a session needs that has just come',
     from: 12,
-    file: `${CLUSTER}/low-watermarks.ts`,
+    file: `${CLUSTER}/log-trim-watermarks.ts`,
     changes: [
       [
         'while (positions.some((offset, shard) => offset < (this.#published[shard] ?? 0)))',
@@ -40,7 +40,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'handed-out-over-a-gap',
     what: 'a broker hands out its own messages before those of others that lie before them',
     seconds: 1,
-    file: `${BROKER}/log/log-follower.ts`,
+    file: `${BROKER}/log/ordered-log-dispatcher.ts`,
     changes: [['if (at.offset === dispatched.endOf(at.shard)) {', 'if (at.offset >= dispatched.endOf(at.shard)) {']],
   },
   {
@@ -80,7 +80,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'exclusive-for-two',
     from: 5,
     what: 'an exclusive filter is free whoever has it',
-    file: `${CLUSTER}/exclusive-filters.ts`,
+    file: `${CLUSTER}/exclusive-subscription-locks.ts`,
     changes: [['return !this.#deps.others.mayAct(holder.broker) &&', 'return']],
   },
   {
@@ -115,7 +115,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'given-before-settled',
     what: 'a session is given away while messages of its client are on their way to storage',
     seconds: 1,
-    file: `${MIGRATION}/session-handover.ts`,
+    file: `${MIGRATION}/session-sender.ts`,
     changes: [
       ['await waitUntil(clock, () => !isStoring(),', 'await waitUntil(clock, () => !isStoring() || true,'],
       ['await this.#services.pendingWrites.settled(clientId);', '', `${BROKER}/session-lifecycle/session-registry.ts`],
@@ -137,7 +137,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'late-write-is-anothers',
     what: 'a broker takes its own write for that of another one when the metadata applies it late',
     from: 31,
-    file: `${BROKER}/session/record-writer.ts`,
+    file: `${BROKER}/session/session-record-writer.ts`,
     changes: [['const DOUBTFUL_ATTEMPTS = 2;', 'const DOUBTFUL_ATTEMPTS = 1;']],
   },
   {
@@ -151,7 +151,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
       [
         "throw new MqttError('PROTOCOL_ERROR', 'the peer acknowledged more frames than were sent');",
         'applied = this.#applied + this.#length;',
-        `${CLUSTER}/unconfirmed-frames.ts`,
+        `${CLUSTER}/frame-resend-buffer.ts`,
       ],
     ],
   },
@@ -160,7 +160,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'what a broker sends that is off the list is still applied',
     from: 158,
     seconds: 1,
-    file: `${CLUSTER}/peer-connections.ts`,
+    file: `${CLUSTER}/peer-connection-pool.ts`,
     changes: [['peer.dismiss();\n      this.#deps.onPeerLeft(peer);', 'this.#deps.onPeerLeft(peer);']],
   },
   {
@@ -168,7 +168,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'an expired retained message is removed although another one has taken its place',
     from: 6,
     seconds: 1,
-    file: `${BROKER}/log/mirrored-shard.ts`,
+    file: `${BROKER}/log/compacted-shard-cache.ts`,
     changes: [['records, { ifEnd: parseOffset(this.mirroredTo) });', 'records, {});']],
   },
   {
@@ -184,7 +184,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a subscriber that has a new message gets the retained one of before behind it',
     from: 15,
     seconds: 1,
-    file: `${BROKER}/retained/retained-reader.ts`,
+    file: `${BROKER}/retained/paged-retained-delivery.ts`,
     changes: [['if (retained.isBeingReplaced(topicName)) replaced', 'if (stored.bytes.length < 0) replaced']],
   },
   {
@@ -227,14 +227,14 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'log-of-the-dead-stays',
     what: 'the session log of a broker that has ended is never removed',
     seconds: 5,
-    file: `${MIGRATION}/adoption.ts`,
+    file: `${MIGRATION}/orphan-session-adoption.ts`,
     changes: [['await logs.remove(epoch);', 'void logs;']],
   },
   {
     name: 'retained-elsewhere-missed',
     what: 'a broker misses some of the messages that clients of others retain',
     seconds: 5,
-    file: `${BROKER}/log/mirrored-shard.ts`,
+    file: `${BROKER}/log/compacted-shard-cache.ts`,
     changes: [
       ['if (ahead < offset) this.#mirror.onRecord(record);', 'if (offset % 3 > 0) this.#mirror.onRecord(record);'],
     ],

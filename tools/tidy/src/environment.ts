@@ -24,7 +24,7 @@ const PLACES: readonly OnePlace[] = [
   },
   {
     names: new Set(['process.exit']),
-    files: /^packages\/node-runtime\/src\/fatal\.ts$/,
+    files: /^packages\/node-runtime\/src\/exit-process\.ts$/,
     instead: 'throw a coded error; runMain ends the process',
   },
   {

@@ -2,7 +2,7 @@ import type { ComponentChildren, JSX, TargetedPointerEvent } from 'preact';
 import { useState } from 'preact/hooks';
 import { runsOf, ticksOf } from '../charts/line-geometry.js';
 import { clockSeconds, clockTime } from '../format.js';
-import { useSize } from './use-size.js';
+import { useSize } from './use-element-size.js';
 
 export interface Point {
   readonly timeMs: number;

@@ -1,6 +1,6 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { useResult } from './use-result.js';
+import { useResult } from './use-action-result.js';
 
 interface ConfirmProps {
   /** The label of the button that opens the confirmation. It ends in "…". */

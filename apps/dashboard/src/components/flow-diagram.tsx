@@ -11,7 +11,7 @@ import {
   type PlacedItem,
 } from '../charts/flow-layout.js';
 import { formatCompact, truncateMiddle } from '../format.js';
-import { useSize } from './use-size.js';
+import { useSize } from './use-element-size.js';
 
 const OUTCOME_LABELS = { arrives: 'delivered', waits: 'queued', lost: 'dropped', nobody: 'no subscribers' };
 /** CSS class names. */

@@ -1,9 +1,9 @@
 import type { JSX, TargetedMouseEvent } from 'preact';
 import { useState } from 'preact/hooks';
-import { hasRole } from '../data/login.js';
+import { hasRole } from '../data/login-state.js';
 import { keyOf, type PinnedChart, pinnedCharts, unpin } from '../data/pinned-charts.js';
 import { link } from '../data/router.js';
-import { type Span, TimeChart, TimeRangeControl } from './field-chart.js';
+import { type Span, TimeChart, TimeRangeControl } from './payload-field-chart.js';
 import { Name } from './truncated-name.js';
 
 /** The pinned charts, except those of the selected topic. */

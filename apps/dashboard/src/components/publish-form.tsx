@@ -2,7 +2,7 @@ import type { JSX, TargetedSubmitEvent } from 'preact';
 import { post } from '../data/api-client.js';
 import type { Outcome, Published } from '../data/api-types.js';
 import { link } from '../data/router.js';
-import { useResult } from './use-result.js';
+import { useResult } from './use-action-result.js';
 
 interface PublishFormProps {
   readonly topic: string;

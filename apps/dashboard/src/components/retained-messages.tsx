@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { queryString, remove } from '../data/api-client.js';
 import type { Done, RetainedList } from '../data/api-types.js';
-import { hasRole } from '../data/login.js';
+import { hasRole } from '../data/login-state.js';
 import { usePolling } from '../data/use-polling.js';
 import { plural } from '../format.js';
 import { Confirm } from './confirm-button.js';

@@ -3,7 +3,7 @@
 import { effect, signal } from '@preact/signals';
 import { loginEnded, post, queryString, RequestError, request } from './api-client.js';
 import type { LiveEvents, LivePart } from './api-types.js';
-import { refreshLogin } from './login.js';
+import { refreshLogin } from './login-state.js';
 
 /** The data that a page needs in addition to the overview. The names are the parameters of `GET /live`. */
 export interface LiveSubscription {

@@ -2,8 +2,8 @@
 import { signal } from '@preact/signals';
 import { groupBy } from '../group-by.js';
 import type { LiveEvents, Seen, TopicRow } from './api-types.js';
+import { byInterest } from './payload-field-ranking.js';
 import { type Field, fieldsOf } from './payload-fields.js';
-import { byInterest } from './sensor-fields.js';
 
 export interface Reading {
   readonly timeMs: number;

@@ -1,8 +1,8 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { ChangeForm, fieldValue } from '../components/change-form.js';
+import { RulePreview } from '../components/acl-change-preview.js';
 import { Confirm } from '../components/confirm-button.js';
-import { RulePreview } from '../components/rule-preview.js';
+import { ChangeForm, fieldValue } from '../components/submit-form.js';
 import { post, remove } from '../data/api-client.js';
 import type { Done, RuleSet, Rules as RulesAnswer, SetRules } from '../data/api-types.js';
 import { usePolling } from '../data/use-polling.js';

@@ -3,7 +3,7 @@ import { useEffect } from 'preact/hooks';
 import { Problems } from '../components/problem-banner.js';
 import type { Role } from '../data/api-types.js';
 import { subscribe } from '../data/live-stream.js';
-import { hasRole, login } from '../data/login.js';
+import { hasRole, login } from '../data/login-state.js';
 import { link, route } from '../data/router.js';
 import { Rules } from './access-rules.js';
 import { AuditLog } from './audit-log.js';

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
-import { ChangeForm, fieldValue } from '../components/change-form.js';
 import { Confirm } from '../components/confirm-button.js';
 import { nowMs } from '../components/current-time.js';
+import { ChangeForm, fieldValue } from '../components/submit-form.js';
 import { post, remove } from '../data/api-client.js';
 import type { Bans as BansAnswer, Done } from '../data/api-types.js';
 import { usePolling } from '../data/use-polling.js';

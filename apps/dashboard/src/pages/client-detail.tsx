@@ -1,13 +1,13 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { State } from '../components/client-state.js';
+import { State } from '../components/client-state-badge.js';
 import { Confirm } from '../components/confirm-button.js';
 import { nowMs } from '../components/current-time.js';
 import { Title } from '../components/detail-title.js';
 import { EventLog, EventsSince } from '../components/event-log.js';
 import { get, post, queryString, RequestError, remove } from '../data/api-client.js';
 import type { Client, Done, EndedClient, Events, Trace } from '../data/api-types.js';
-import { hasRole } from '../data/login.js';
+import { hasRole } from '../data/login-state.js';
 import { link, navigate } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
 import { duration, formatCompact, plural } from '../format.js';

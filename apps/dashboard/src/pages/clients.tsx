@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { State } from '../components/client-state.js';
-import { closest } from '../components/closest.js';
+import { State } from '../components/client-state-badge.js';
+import { closest } from '../components/closest-ancestor.js';
 import { Problems } from '../components/problem-banner.js';
 import { SegmentedControl } from '../components/segmented-control.js';
 import { Name } from '../components/truncated-name.js';

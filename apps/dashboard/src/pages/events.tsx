@@ -6,8 +6,8 @@ import { SegmentedControl } from '../components/segmented-control.js';
 import { Name } from '../components/truncated-name.js';
 import { get } from '../data/api-client.js';
 import type { ApiEvent, EventKind, Events as EventsAnswer } from '../data/api-types.js';
-import { recentEvents } from '../data/events.js';
 import { outage, subscribe } from '../data/live-stream.js';
+import { recentEvents } from '../data/recent-events-store.js';
 import { enumParam, link } from '../data/router.js';
 import { clockSeconds } from '../format.js';
 

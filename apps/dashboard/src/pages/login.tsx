@@ -1,6 +1,6 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { Command } from '../components/copyable-command.js';
-import { logIn, loginError } from '../data/login.js';
+import { logIn, loginError } from '../data/login-state.js';
 import { LogoSymbol } from '../shell/logo.js';
 
 export function LoginPage(): JSX.Element {

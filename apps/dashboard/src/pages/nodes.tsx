@@ -1,12 +1,12 @@
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { Confirm } from '../components/confirm-button.js';
-import { NodeState } from '../components/node-state.js';
+import { NodeState } from '../components/node-state-badge.js';
 import { Problems } from '../components/problem-banner.js';
 import { post } from '../data/api-client.js';
 import type { Done, NodeRow } from '../data/api-types.js';
 import { subscribe } from '../data/live-stream.js';
-import { hasRole } from '../data/login.js';
+import { hasRole } from '../data/login-state.js';
 import { overview } from '../data/overview.js';
 import { formatInteger, plural } from '../format.js';
 import { Bridges } from './bridges.js';

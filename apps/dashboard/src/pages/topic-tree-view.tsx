@@ -1,13 +1,13 @@
 import type { JSX } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { closest } from '../components/closest.js';
+import { closest } from '../components/closest-ancestor.js';
 import { Sparkline } from '../components/sparkline.js';
 import { Name } from '../components/truncated-name.js';
 import { isTouchScreen, scrollToRow, useVirtualList } from '../components/use-virtual-list.js';
 import type { TopicRow } from '../data/api-types.js';
+import { summaryOf } from '../data/payload-field-ranking.js';
 import type { Field } from '../data/payload-fields.js';
 import { navigate } from '../data/router.js';
-import { summaryOf } from '../data/sensor-fields.js';
 import { type Line, type MoreLine, parentOf, type TopicTree } from '../data/topic-tree.js';
 import { bytes, formatCompact, formatInteger, plural } from '../format.js';
 

@@ -1,13 +1,13 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { ChangeForm, fieldValue } from '../components/change-form.js';
 import { nowMs } from '../components/current-time.js';
 import { Problems } from '../components/problem-banner.js';
+import { ChangeForm, fieldValue } from '../components/submit-form.js';
 import { Name } from '../components/truncated-name.js';
 import { post, remove } from '../data/api-client.js';
 import type { Done, Trace, TraceEntry, Traces as TracesAnswer } from '../data/api-types.js';
 import { listen, subscribe } from '../data/live-stream.js';
-import { hasRole } from '../data/login.js';
+import { hasRole } from '../data/login-state.js';
 import { link, navigate, route } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
 import { clockSeconds, duration } from '../format.js';

@@ -1,10 +1,10 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { ChangeForm, fieldValue } from '../components/change-form.js';
 import { Confirm } from '../components/confirm-button.js';
+import { ChangeForm, fieldValue } from '../components/submit-form.js';
 import { get, post, remove } from '../data/api-client.js';
 import type { Done, Role, User, Users as UsersAnswer } from '../data/api-types.js';
-import { login, ROLES } from '../data/login.js';
+import { login, ROLES } from '../data/login-state.js';
 import { usePolling } from '../data/use-polling.js';
 
 const PERMISSIONS: Readonly<Record<Role | 'none', string>> = {

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { outage, startLive } from '../data/live-stream.js';
-import { login } from '../data/login.js';
+import { login } from '../data/login-state.js';
 import { startOverview } from '../data/overview.js';
 import { type Page, route } from '../data/router.js';
 import { Access } from '../pages/access.js';

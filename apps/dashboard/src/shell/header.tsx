@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { SegmentedControl } from '../components/segmented-control.js';
-import { login, logOut } from '../data/login.js';
+import { login, logOut } from '../data/login-state.js';
 import type { Page } from '../data/router.js';
 import { openKeys } from './keyboard-shortcuts.js';
 import { LiveIndicator } from './live-indicator.js';

@@ -8,7 +8,7 @@
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import type { Deferral } from '../contract/sink.js';
+import type { Deferral } from '../contract/sink-interface.js';
 import { BridgeError } from '../errors.js';
 import { DUPLICATE, describeTopicError, needsNewProducer, rejectionReason, UNKNOWN_TOPIC } from './error-codes.js';
 import type { KafkaCluster } from './kafka-cluster.js';
@@ -16,7 +16,7 @@ import { ClosedByServer } from './kafka-connection.js';
 import { partitionOf } from './partitioner.js';
 import { encodeRecordBatch, type KafkaRecord, type ProducerId } from './record-batch.js';
 import type { TopicMetadata } from './topic-metadata.js';
-import { isTopicName } from './topic-names.js';
+import { isTopicName } from './topic-name-validation.js';
 
 type Outcome =
   | { readonly kind: 'written' }

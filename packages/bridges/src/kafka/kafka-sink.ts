@@ -3,7 +3,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink.js';
+import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink-interface.js';
 import { BridgeError } from '../errors.js';
 import { describeTopicError } from './error-codes.js';
 import { KafkaCluster, type KafkaClusterDeps, type KafkaClusterOptions } from './kafka-cluster.js';

@@ -6,7 +6,7 @@ import { describeReason } from '../client/client-connection.js';
 import { type Routes, unshared } from '../contract/topic-routes.js';
 import { IGNORED } from '../queue/local-session.js';
 import { connectRemote, type RemoteOptions } from './connect-remote.js';
-import type { Dial } from './dial.js';
+import type { Dial } from './dial-socket.js';
 import { requestFor } from './remote-subscriptions.js';
 
 /**

@@ -11,11 +11,11 @@ import {
 import type { Clock } from '@robustmq/stdx/clock';
 import { maskUrl } from '@robustmq/stdx/url-secrets';
 import { ClientConnection, type ConnectionEvents, describeReason } from '../client/client-connection.js';
-import type { Preset } from '../contract/cloud-presets.js';
+import type { Preset } from '../contract/cloud-broker-limits.js';
 import { BridgeError } from '../errors.js';
 import { IGNORED } from '../queue/local-session.js';
-import type { Dial, TlsOptions } from './dial.js';
-import { stateWill } from './state-topic.js';
+import { stateWill } from './connection-state-topic.js';
+import type { Dial, TlsOptions } from './dial-socket.js';
 
 export interface RemoteOptions {
   /** Tried in order until one responds. */
@@ -29,7 +29,7 @@ export interface RemoteOptions {
   /** Whether to use a clean session. */
   readonly isCleanSession?: boolean;
   readonly keepAliveSeconds: number;
-  /** Whether to publish the connection state on the remote broker; see state-topic.ts. */
+  /** Whether to publish the connection state on the remote broker; see connection-state-topic.ts. */
   readonly notify: boolean;
   /** The id of this cluster, exchanged with RobustMQ brokers for loop detection. */
   readonly clusterId: string;

@@ -10,7 +10,7 @@ import type { BridgeSessions, PublishPacket, RetainedState } from '@robustmq/mqt
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn, pause } from '@robustmq/stdx/pause';
 import type { ClientConnection } from '../client/client-connection.js';
-import type { QueueRecords, RetainedRecord } from '../contract/queue-records.js';
+import type { QueueRecords, RetainedRecord } from '../contract/queue-metadata-records.js';
 import { clientIdOf } from '../queue/local-session.js';
 
 /** State that persists across reconnects. */

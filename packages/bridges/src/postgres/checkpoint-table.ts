@@ -9,7 +9,7 @@
 //   <reader>:time      the publish time of the last message
 
 import type { Client } from 'pg';
-import type { Checkpoint } from '../contract/checkpoint.js';
+import type { Checkpoint } from '../contract/stream-checkpoint.js';
 import { BridgeError } from '../errors.js';
 
 const COLUMNS = '(reader text, filter text, next bigint NOT NULL, PRIMARY KEY (reader, filter))';

@@ -14,7 +14,7 @@
 // JSON, and PostgreSQL converts the values to the column types.
 
 import { isUtf8 } from 'node:buffer';
-import type { SinkMessage } from '../contract/sink.js';
+import type { SinkMessage } from '../contract/sink-interface.js';
 import { BridgeError } from '../errors.js';
 
 /** Returns a column value as JSON, or undefined for NULL. */

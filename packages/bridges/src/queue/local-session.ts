@@ -11,8 +11,8 @@ import { type BridgeSessions, type PublishPacket, ReasonCode } from '@robustmq/m
 import type { Clock } from '@robustmq/stdx/clock';
 import { hash32 } from '@robustmq/stdx/hash32';
 import { ClientConnection, type ConnectionEvents, describeReason } from '../client/client-connection.js';
-import { deadLetterPrefix, fromDeadLetter, isInbound } from '../contract/dead-letter.js';
-import type { ReadStream, StreamEntry } from '../contract/read-stream.js';
+import { deadLetterPrefix, fromDeadLetter, isInbound } from '../contract/dead-letter-format.js';
+import type { ReadStream, StreamEntry } from '../contract/stream-reader-interface.js';
 import { BridgeError } from '../errors.js';
 
 /** The part of the local broker's API that bridges use. */

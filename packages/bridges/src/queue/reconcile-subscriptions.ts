@@ -6,7 +6,7 @@
 
 import type { BridgeSubscription } from '@robustmq/mqtt-broker/client';
 import type { ClientConnection } from '../client/client-connection.js';
-import type { QueuedFilter } from '../contract/queue-records.js';
+import type { QueuedFilter } from '../contract/queue-metadata-records.js';
 import { INBOUND_MARKER, replayFrom, subscribeLocal } from './local-session.js';
 
 export interface QueueChanges {

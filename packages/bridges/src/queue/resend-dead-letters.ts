@@ -3,10 +3,10 @@
 // survives a restart. The queue record stores the last resent offset, so that each dead letter is resent once.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import { resumeOffset } from '../contract/checkpoint.js';
-import { deadLetterPrefix, isInbound } from '../contract/dead-letter.js';
-import type { QueueRecords } from '../contract/queue-records.js';
-import type { StreamEntry } from '../contract/read-stream.js';
+import { deadLetterPrefix, isInbound } from '../contract/dead-letter-format.js';
+import type { QueueRecords } from '../contract/queue-metadata-records.js';
+import { resumeOffset } from '../contract/stream-checkpoint.js';
+import type { StreamEntry } from '../contract/stream-reader-interface.js';
 import type { Routes } from '../contract/topic-routes.js';
 import { connectLocal, IGNORED, type LocalBroker, replayFrom, streamsOf, subscribeLocal } from './local-session.js';
 

@@ -1,6 +1,6 @@
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { ClientConnection } from '../client/client-connection.js';
-import { type DeadLetter, toDeadLetter } from '../contract/dead-letter.js';
+import { type DeadLetter, toDeadLetter } from '../contract/dead-letter-format.js';
 import { BridgeError } from '../errors.js';
 
 interface PendingAck {

@@ -7,7 +7,7 @@
 //     both.
 
 import { at } from '@robustmq/stdx/at';
-import type { Deferral, Deferrals } from '../contract/sink.js';
+import type { Deferral, Deferrals } from '../contract/sink-interface.js';
 
 export interface Queued {
   readonly lane: string;

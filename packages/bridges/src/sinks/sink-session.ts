@@ -11,15 +11,15 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { BridgeStats } from '../contract/bridge-stats.js';
-import { type DeadLetter, refusedAtMsOf } from '../contract/dead-letter.js';
-import type { Deferral, Sink, SinkMessage } from '../contract/sink.js';
+import { type DeadLetter, refusedAtMsOf } from '../contract/dead-letter-format.js';
+import type { Deferral, Sink, SinkMessage } from '../contract/sink-interface.js';
 import type { Routed, Routes } from '../contract/topic-routes.js';
 import { BridgeError } from '../errors.js';
-import type { Queue } from '../queue/bridge-queue.js';
 import type { LocalBroker } from '../queue/local-session.js';
+import type { Queue } from '../queue/queue-preparation.js';
 import { DeadLetterPublisher } from './dead-letter-publisher.js';
+import { type SourceMessage, StreamSource } from './local-broker-reader.js';
 import { type Queued, SendQueue } from './send-queue.js';
-import { type SourceMessage, StreamSource } from './stream-source.js';
 
 export interface SinkSessionOptions {
   readonly name: string;

@@ -7,9 +7,9 @@ import { isUtf8 } from 'node:buffer';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { StringDecoder } from 'node:string_decoder';
 import type { Clock } from '@robustmq/stdx/clock';
-import { inPortions } from '@robustmq/stdx/portioned-loop';
-import type { SinkMessage } from '../contract/sink.js';
-import { scanJson } from './json-scanner.js';
+import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import type { SinkMessage } from '../contract/sink-interface.js';
+import { scanJson } from './incremental-json-validator.js';
 
 export interface WebhookRequest {
   /** Includes Content-Length, because many services reject chunked encoding. */

@@ -12,7 +12,7 @@
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink.js';
+import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink-interface.js';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
 import { HttpPost, type HttpResponse, NoResponse } from './http-post.js';

@@ -9,7 +9,7 @@
 //   - Data in a slab is copied before it is returned to users.
 
 import { assert } from '@robustmq/stdx/assert';
-import { PackedBytes } from '@robustmq/stdx/packed-bytes';
+import { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
 
 const FIRST_SLAB_BYTES = 64 * 1024;
 const SLAB_BYTES_MAX = 16 * 1024 * 1024;

@@ -18,9 +18,9 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 import { type Outcome, readOutcomes, writeAppend } from '../transport/append-frame.js';
 import { type CallIdentity, callMetadata, takesIfEnd } from '../transport/call-metadata.js';
-import { JOURNAL_SERVICE } from '../transport/journal-rpc.js';
-import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/raw-message.js';
-import { storageError } from '../transport/rpc-failure.js';
+import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
+import { storageError } from '../transport/rpc-error-mapping.js';
+import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/zero-copy-protobuf-codec.js';
 import type { AppendGroup } from './append-group.js';
 import { ReconnectingStream } from './reconnecting-stream.js';
 

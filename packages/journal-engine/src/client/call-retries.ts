@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { StorageError } from '@robustmq/storage-adapter';
-import type { FailedCall } from '../transport/rpc-failure.js';
+import type { FailedCall } from '../transport/rpc-error-mapping.js';
 import type { NodeConnection } from './node-connection.js';
 
 /** Minimum timeout of an attempt. A shorter attempt would time out and hide the error of the earlier attempts. */

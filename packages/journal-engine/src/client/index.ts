@@ -7,7 +7,7 @@ export {
   lookAtGivingUp,
   lostRanges,
 } from '../lost-nodes/declare-nodes-lost.js';
-export type { OldDirectories } from '../lost-nodes/old-journal-reader.js';
+export type { OldDirectories } from '../lost-nodes/offline-journal-reader.js';
 export {
   type JournalBackup,
   type JournalRestored,
@@ -15,7 +15,7 @@ export {
   restoreJournal,
 } from '../lost-nodes/restore-journal.js';
 export { decodeSegment, decodeShard, JOURNAL_KEYS, type LostRange } from '../model/meta-records.js';
-export { countGoingOnAlone, plannedCopies } from '../model/placement.js';
+export { countGoingOnAlone, plannedCopies } from '../model/replica-placement.js';
 export {
   forgetJournalNode,
   type JournalNodeHoldings,

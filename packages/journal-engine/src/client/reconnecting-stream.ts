@@ -10,7 +10,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { StorageError } from '@robustmq/storage-adapter';
-import { fromRpcFailure } from '../transport/rpc-failure.js';
+import { fromRpcFailure } from '../transport/rpc-error-mapping.js';
 
 /** The subset of ClientDuplexStream used here. */
 export interface DuplexCall<Request, Response> {

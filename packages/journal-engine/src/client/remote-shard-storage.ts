@@ -42,13 +42,13 @@ import {
   type WriterClaim,
 } from '@robustmq/storage-adapter';
 import { type GroupOffsets, groupOffsetsOf } from '../registry/group-offsets.js';
-import { decodePage } from '../transport/record-page.js';
+import { decodePage } from '../transport/read-response-codec.js';
 import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
-import { AppendQueues } from './append-queues.js';
+import { AppendQueues } from './append-queue-manager.js';
 import { RemoteCalls } from './call-retries.js';
 import { LogEndWatch } from './log-end-watch.js';
 import type { JournalNode, NodeConnection, RequestOf, ResponseOf, UnaryMethod } from './node-connection.js';
-import { NodeConnections } from './node-connections.js';
+import { NodeConnections } from './node-connection-pool.js';
 import { rejectIfMoved } from './reject-if-shard-moved.js';
 import {
   type RemoteStorageOptions,
@@ -56,7 +56,7 @@ import {
   resolveRemoteStorageOptions,
 } from './remote-options.js';
 import { TailFollower } from './tail-follower.js';
-import { UnreachableNodes } from './unreachable-nodes.js';
+import { UnreachableNodes } from './unreachable-node-reporter.js';
 import { WriterLookup } from './writer-lookup.js';
 
 /** A claim updates every shard record. Concurrent updates share the syncs of the metadata service. */

@@ -8,8 +8,8 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { type ShardId, StorageError, type StoredRecord } from '@robustmq/storage-adapter';
 import type { JournalServiceClient, TailRequest, TailResponse } from '../gen/robustmq/journal/v1/journal.js';
 import { type CallIdentity, callMetadata } from '../transport/call-metadata.js';
-import { decodePage } from '../transport/record-page.js';
-import { storageError } from '../transport/rpc-failure.js';
+import { decodePage } from '../transport/read-response-codec.js';
+import { storageError } from '../transport/rpc-error-mapping.js';
 import { type DuplexCall, ReconnectingStream } from './reconnecting-stream.js';
 
 export interface TailListener {

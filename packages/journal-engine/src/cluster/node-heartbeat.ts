@@ -1,5 +1,5 @@
 // The periodic heartbeat of a journal node in a cluster. Each round publishes the node's liveness record and picks up
-// its takeover requests. Rounds also trigger file cleanup and, on the elected node, the audit (replication-auditor.ts).
+// its takeover requests. Rounds also trigger file cleanup and, on the elected node, the audit (re-replication-controller.ts).
 //
 // Invariants:
 //   - `journal/live/<node>` exists only while this process renews its lease. Without it, peers treat the node as down.
@@ -16,10 +16,10 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { encodeRecord, JOURNAL_KEYS, type LiveRecord } from '../model/meta-records.js';
-import type { NodeDirectory } from '../registry/node-directory.js';
-import { KeyWatch } from './key-watch.js';
+import type { NodeDirectory } from '../registry/node-list-cache.js';
+import { KeyWatch } from './metadata-prefix-watch.js';
 import { PeerDiskWarnings } from './peer-disk-warnings.js';
-import type { Auditor } from './replication-auditor.js';
+import type { Auditor } from './re-replication-controller.js';
 import type { SegmentFileCleanup } from './segment-file-cleanup.js';
 import type { TakeoverQueue } from './takeover-queue.js';
 

@@ -7,9 +7,9 @@
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { JournalDisk } from '../disk/journal-disk.js';
-import type { JournalDisks } from '../disk/journal-disks.js';
+import type { JournalDisks } from '../disk/node-disk-set.js';
 import type { Replica } from '../model/meta-records.js';
-import { isSameDisk } from '../model/placement.js';
+import { isSameDisk } from '../model/replica-placement.js';
 import type {
   PushAnswer,
   PushFrame,
@@ -18,7 +18,7 @@ import type {
   ReplicaRequest,
   ReplicaService,
 } from '../model/replica-transport.js';
-import type { JournalRegistry } from '../registry/journal-registry.js';
+import type { JournalRegistry } from '../registry/journal-metadata-store.js';
 import { filesOfSegment, type SegmentName, segmentFileName } from '../segment/segment.js';
 
 export interface NodeReplicaServerDeps {

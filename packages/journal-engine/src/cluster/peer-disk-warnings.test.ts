@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
-import type { NodeView } from '../model/placement.js';
+import type { NodeView } from '../model/replica-placement.js';
 import { PeerDiskWarnings } from './peer-disk-warnings.js';
 
 it('the others say once that the disks of a node are full, and once that it takes records again', () => {

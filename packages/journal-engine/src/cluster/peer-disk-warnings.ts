@@ -1,5 +1,5 @@
 import type { Logger } from '@robustmq/stdx/logger';
-import type { NodeView } from '../model/placement.js';
+import type { NodeView } from '../model/replica-placement.js';
 
 /** Logs when a peer stops accepting records because its disks are full or hung, and when it recovers. */
 export class PeerDiskWarnings {

@@ -10,11 +10,11 @@
 //     were thought deleted.
 
 import type { JournalDisk } from '../disk/journal-disk.js';
-import type { JournalDisks } from '../disk/journal-disks.js';
-import type { JournalRegistry } from '../registry/journal-registry.js';
-import { deletedShards } from '../registry/meta-operations.js';
+import type { JournalDisks } from '../disk/node-disk-set.js';
+import type { JournalRegistry } from '../registry/journal-metadata-store.js';
 import { isOnlyTiered, obsoleteFiles, surplusFiles } from '../registry/obsolete-files.js';
-import type { RemoteSegments } from '../replica/remote-segments.js';
+import { deletedShards } from '../registry/transaction-builders.js';
+import type { RemoteSegments } from '../replica/remote-segment-reader.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
 import {
   filesOfSegment,
@@ -23,7 +23,7 @@ import {
   type SegmentName,
   segmentFileName,
 } from '../segment/segment.js';
-import type { ShardMap } from '../shard/shard-map.js';
+import type { ShardMap } from '../shard/open-shard-handles.js';
 
 export interface SegmentFileCleanupDeps {
   readonly registry: JournalRegistry;

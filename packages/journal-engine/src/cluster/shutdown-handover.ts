@@ -13,11 +13,11 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
-import { countNodes, countReliable, type NodeView } from '../model/placement.js';
 import { ackQuorum } from '../model/quorum.js';
-import type { JournalRegistry } from '../registry/journal-registry.js';
-import type { NodeDirectory } from '../registry/node-directory.js';
-import type { ShardMap } from '../shard/shard-map.js';
+import { countNodes, countReliable, type NodeView } from '../model/replica-placement.js';
+import type { JournalRegistry } from '../registry/journal-metadata-store.js';
+import type { NodeDirectory } from '../registry/node-list-cache.js';
+import type { ShardMap } from '../shard/open-shard-handles.js';
 import type { NodeHeartbeat } from './node-heartbeat.js';
 import type { TakeoverQueue } from './takeover-queue.js';
 

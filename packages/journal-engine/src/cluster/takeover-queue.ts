@@ -8,7 +8,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
-import { type TakenShard, Takeover, type TakeoverDeps } from '../recovery/takeover.js';
+import { type TakenShard, Takeover, type TakeoverDeps } from '../recovery/writer-takeover.js';
 
 export interface TakeoverQueueDeps {
   readonly clock: Clock;

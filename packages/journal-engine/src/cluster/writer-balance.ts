@@ -2,8 +2,8 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Replica, ShardRecord } from '../model/meta-records.js';
-import { isSameDisk, type NodeView } from '../model/placement.js';
-import type { LoadedRegistry } from '../registry/journal-registry.js';
+import { isSameDisk, type NodeView } from '../model/replica-placement.js';
+import type { LoadedRegistry } from '../registry/journal-metadata-store.js';
 
 export interface WriterMove {
   readonly record: ShardRecord;

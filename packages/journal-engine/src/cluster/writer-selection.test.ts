@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { NodeView } from '../model/placement.js';
+import type { NodeView } from '../model/replica-placement.js';
 import { selectWriter } from './writer-selection.js';
 
 const diskOf = (node: number) => ({ node, incarnation: `disk-${node}` });

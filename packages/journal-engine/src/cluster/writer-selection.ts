@@ -1,8 +1,8 @@
 // Decides whether a replicated shard needs a new writer, and selects it. Pure.
 
 import type { Replica, SegmentRecord, ShardRecord } from '../model/meta-records.js';
-import { countNodes, isSameDisk, type NodeView, placeReplacement, placeWriter } from '../model/placement.js';
 import { ackQuorum } from '../model/quorum.js';
+import { countNodes, isSameDisk, type NodeView, placeReplacement, placeWriter } from '../model/replica-placement.js';
 
 /** Returns the next writer, or undefined if the current writer can stay or no other node is available. */
 export function selectWriter(

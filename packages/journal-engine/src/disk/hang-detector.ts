@@ -7,7 +7,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { WriteWatch } from '@robustmq/wal';
 import type { DiskState } from '../model/disk-state.js';
-import { isLate } from '../model/pause-detection.js';
+import { isLate } from '../model/process-pause-detection.js';
 
 /** After a hang, peers avoid the disk for this many write timeouts, because it may hang again. */
 const STEADY_AFTER = 6;

@@ -11,21 +11,21 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { BatchMemory } from '../batch/batch-memory-pool.js';
 import type { DiskState } from '../model/disk-state.js';
 import type { Replica } from '../model/meta-records.js';
-import type { DiskCapacity } from '../model/placement.js';
+import type { DiskCapacity } from '../model/replica-placement.js';
 import type { ReplicaTransport } from '../model/replica-transport.js';
-import { ReplicaReader } from '../replica/replica-reader.js';
 import { ReplicaStore, type ReplicaStoreOptions } from '../replica/replica-store.js';
 import { SegmentCopier } from '../replica/segment-copier.js';
+import { ReplicaReader } from '../replica/serve-replica-reads.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
 import { type Segment, type SegmentName, segmentFileName } from '../segment/segment.js';
-import type { DirectoryFiles } from '../segment/segment-files.js';
-import { BatchWriter } from '../shard/batch-writer.js';
+import type { DirectoryFiles } from '../segment/segment-file-handles.js';
+import type { HomeDisk, ShardHandle, ShardMap } from '../shard/open-shard-handles.js';
+import type { WriteBudgetOptions } from '../shard/pending-write-limits.js';
 import type { ShardLog } from '../shard/shard-log.js';
-import type { HomeDisk, ShardHandle, ShardMap } from '../shard/shard-map.js';
 import { TailCache } from '../shard/tail-cache.js';
-import type { WriteBudgetOptions } from '../shard/write-budget.js';
-import { Flusher, type FlusherOptions } from './flusher.js';
+import { BatchWriter } from '../shard/wal-batch-writer.js';
 import type { OpenDisk } from './open-disk.js';
+import { Flusher, type FlusherOptions } from './segment-flusher.js';
 
 export interface JournalDiskOptions extends WriteBudgetOptions, FlusherOptions, ReplicaStoreOptions {
   readonly tailCacheBytes: number;

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { DirectoryFiles } from '../segment/segment-files.js';
+import type { DirectoryFiles } from '../segment/segment-file-handles.js';
 import { MultiDiskFiles } from './multi-disk-files.js';
 
 it('removes what one disk refuses from the others, and says that it was refused', async () => {

@@ -7,7 +7,7 @@
 //     both files are complete (cluster/node-replica-server.ts).
 
 import { JournalError } from '../model/errors.js';
-import type { DirectoryFiles, SegmentFiles } from '../segment/segment-files.js';
+import type { DirectoryFiles, SegmentFiles } from '../segment/segment-file-handles.js';
 
 export interface DiskWithFiles {
   readonly files: DirectoryFiles;

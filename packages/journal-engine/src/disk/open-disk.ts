@@ -8,17 +8,17 @@ import { type Disk, type DiskLock, Wal, type WalOptions } from '@robustmq/wal';
 import { DiskState } from '../model/disk-state.js';
 import type { Replica } from '../model/meta-records.js';
 import type { ResolvedJournalOptions } from '../model/options.js';
-import type { LoadedRegistry } from '../registry/journal-registry.js';
+import type { LoadedRegistry } from '../registry/journal-metadata-store.js';
 import type { LocalReplica } from '../replica/local-replica.js';
 import { fenceOf } from '../replica/replica-store.js';
-import { DirectoryFiles } from '../segment/segment-files.js';
+import { DirectoryFiles } from '../segment/segment-file-handles.js';
 import { encodeCheckpointState } from '../wal-frames/checkpoint-state.js';
 import { encodeFences } from '../wal-frames/fence-frame.js';
 import { WAL_KIND } from '../wal-frames/frame-kind.js';
 import { ReplayedBatches } from '../wal-frames/replayed-batches.js';
-import { FreeSpace } from './free-space.js';
+import type { JournalDirectory } from './directory-lock-and-identity.js';
+import { FreeSpace } from './free-space-monitor.js';
 import { HangDetector } from './hang-detector.js';
-import type { JournalDirectory } from './journal-directory.js';
 import { recoverReplicas } from './recover-replicas.js';
 
 export interface OpenDisk {

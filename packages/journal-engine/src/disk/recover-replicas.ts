@@ -1,5 +1,5 @@
 // Recovers a disk's replicas after a shutdown or crash. The end of an open segment is decided later by a vote
-// (recovery/takeover.ts).
+// (recovery/writer-takeover.ts).
 //
 // Invariants:
 //   - A recovered replica has exactly the durable data and the fence that it had before. It is never truncated or
@@ -9,16 +9,16 @@
 import { readHeader } from '../batch/batch-format.js';
 import { StoredProducers } from '../batch/producer-table.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
-import { isSameDisk } from '../model/placement.js';
-import type { LoadedRegistry } from '../registry/journal-registry.js';
+import { isSameDisk } from '../model/replica-placement.js';
+import type { LoadedRegistry } from '../registry/journal-metadata-store.js';
 import { LocalReplica, type LocalReplicaOptions } from '../replica/local-replica.js';
 import { closeReplica } from '../replica/replica-store.js';
 import { Segment } from '../segment/segment.js';
-import type { SegmentFiles } from '../segment/segment-files.js';
+import type { SegmentFiles } from '../segment/segment-file-handles.js';
 import { verifySegment } from '../segment/verify-segment.js';
 import type { ReplayedBatches } from '../wal-frames/replayed-batches.js';
-import { writeSidecar } from './flusher.js';
 import { recoverSegment } from './recover-segment.js';
+import { writeSidecar } from './segment-flusher.js';
 
 export interface ReplicaRecoveryContext extends LocalReplicaOptions {
   readonly files: SegmentFiles;

@@ -8,14 +8,14 @@
 //   - Each WAL batch directly follows the previous one.
 
 import { assert } from '@robustmq/stdx/assert';
-import { reportMiB } from '@robustmq/stdx/progress';
+import { reportMiB } from '@robustmq/stdx/byte-progress-reporter';
 import { readHeader } from '../batch/batch-format.js';
 import type { StoredProducers } from '../batch/producer-table.js';
 import { JournalError } from '../model/errors.js';
 import { decodeSidecar } from '../segment/index-sidecar.js';
 import type { Segment } from '../segment/segment.js';
 import { sidecarFileName } from '../segment/segment.js';
-import type { SegmentFiles } from '../segment/segment-files.js';
+import type { SegmentFiles } from '../segment/segment-file-handles.js';
 import { scanSegment } from '../segment/segment-scan.js';
 import type { DurableSegment } from '../wal-frames/checkpoint-state.js';
 

@@ -21,8 +21,8 @@ import {
   type Replica,
   type SegmentRecord,
 } from '../model/meta-records.js';
-import { JournalRegistry, type RegisteredSegment, type RegisteredShard } from '../registry/journal-registry.js';
-import { OPERATIONS_MAX, withMetaErrors } from '../registry/meta-operations.js';
+import { JournalRegistry, type RegisteredSegment, type RegisteredShard } from '../registry/journal-metadata-store.js';
+import { OPERATIONS_MAX, withMetaErrors } from '../registry/transaction-builders.js';
 import { type LostNodes, type NodeLossPlan, planNodeLoss } from './node-loss-plan.js';
 
 export interface GiveUpOptions {

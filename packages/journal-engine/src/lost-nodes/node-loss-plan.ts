@@ -71,7 +71,7 @@ export function planNodeLoss(
     }
   }
   if (isOpenLeft && !isWriterGone && put.length === 0) return undefined;
-  // The epoch of the next segment, or of the hole that recovery/takeover.ts adds after the open segment.
+  // The epoch of the next segment, or of the hole that recovery/writer-takeover.ts adds after the open segment.
   const epoch = isOpenLeft && isEndKnown ? shard.epoch : shard.epoch + 1;
   if (!isOpenLeft) put.push({ epoch, state: 'open', base: end, generation: 0, replicas: [home] });
   const target = isOpenLeft ? (holders.find(({ node }) => node === home.node) ?? holders[0] ?? home) : home;

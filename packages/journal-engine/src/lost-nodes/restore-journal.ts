@@ -15,7 +15,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { StoredRecord } from '@robustmq/storage-adapter';
 import type { Disk } from '@robustmq/wal';
 import { extendDigest } from '../batch/batch-format.js';
-import { openJournalDirectory } from '../disk/journal-directory.js';
+import { openJournalDirectory } from '../disk/directory-lock-and-identity.js';
 import {
   encodeRecord,
   JOURNAL_KEYS,
@@ -25,15 +25,15 @@ import {
   type ShardRecord,
 } from '../model/meta-records.js';
 import { type RetentionPause, withPause } from '../model/retention-pauses.js';
-import { JournalRegistry } from '../registry/journal-registry.js';
-import { OPERATIONS_MAX, withMetaErrors } from '../registry/meta-operations.js';
-import { closedRecordAt } from '../segment/closed-segment-record.js';
+import { JournalRegistry } from '../registry/journal-metadata-store.js';
+import { OPERATIONS_MAX, withMetaErrors } from '../registry/transaction-builders.js';
+import { closedRecordAt } from '../segment/closed-segment-metadata.js';
 import { segmentFileName } from '../segment/segment.js';
-import { DirectoryFiles } from '../segment/segment-files.js';
+import { DirectoryFiles } from '../segment/segment-file-handles.js';
+import { SegmentBuilder } from './backup-segment-writer.js';
 import { holeOf, OFFSETS_OF_SEGMENT_MAX } from './node-loss-plan.js';
-import { batchesOfAny, type OldDirectories, OldJournal } from './old-journal-reader.js';
+import { batchesOfAny, type OldDirectories, OldJournal } from './offline-journal-reader.js';
 import { type ChainSegment, restoredChain } from './restored-segment-chain.js';
-import { SegmentBuilder } from './segment-builder.js';
 
 export interface JournalRestoreOptions {
   /** The new node's journal directory. It must be empty or not exist. */

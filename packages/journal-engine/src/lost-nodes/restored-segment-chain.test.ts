@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { OldJournal, OldSegment } from './old-journal-reader.js';
+import type { OldJournal, OldSegment } from './offline-journal-reader.js';
 import { restoredChain } from './restored-segment-chain.js';
 
 const from = {} as OldJournal; // nothing is read

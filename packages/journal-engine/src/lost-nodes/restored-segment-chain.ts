@@ -8,7 +8,7 @@
 //     its first and its last source segment exist, because sources are deleted in order.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { OldSegment } from './old-journal-reader.js';
+import type { OldSegment } from './offline-journal-reader.js';
 
 export interface ChainSegment {
   readonly segment: OldSegment;

@@ -160,7 +160,7 @@ export interface ShardRecord {
    * another's change for its own.
    */
   readonly writer?: ShardWriter;
-  /** The highest epoch with which an exclusive writer has claimed the shard (storage-claims.ts), if any. */
+  /** The highest epoch with which an exclusive writer has claimed the shard (writer-fencing.ts), if any. */
   readonly claimedEpoch?: number;
   /** The highest epoch claimed by each named, concurrent writer. */
   readonly claims?: Readonly<Record<string, number>>;

@@ -3,16 +3,16 @@
 import { assert } from '@robustmq/stdx/assert';
 import { parseShardId } from '@robustmq/storage-adapter';
 import { StoredProducers } from '../batch/producer-table.js';
-import type { JournalDisks } from '../disk/journal-disks.js';
+import type { JournalDisks } from '../disk/node-disk-set.js';
 import type { SegmentRecord } from '../model/meta-records.js';
 import { readWholeSegment } from '../replica/read-whole-segment.js';
-import type { RemoteSegments } from '../replica/remote-segments.js';
+import type { RemoteSegments } from '../replica/remote-segment-reader.js';
 import { decodeSidecar, matchesSegment } from '../segment/index-sidecar.js';
 import { Segment, sidecarFileName } from '../segment/segment.js';
-import type { SegmentFiles } from '../segment/segment-files.js';
-import type { TieredSegments } from '../segment/tiered-segments.js';
-import type { ShardLogState } from '../shard/shard-log-state.js';
-import type { TakenShard } from './takeover.js';
+import type { SegmentFiles } from '../segment/segment-file-handles.js';
+import type { TieredSegments } from '../segment/tiered-segment-reader.js';
+import type { ShardLogState } from '../shard/shard-log-initial-state.js';
+import type { TakenShard } from './writer-takeover.js';
 
 export interface AssemblyDeps {
   readonly disks: JournalDisks;

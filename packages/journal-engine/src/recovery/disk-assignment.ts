@@ -2,7 +2,7 @@
 // so moving is free: older segments stay where they are.
 
 import { assert } from '@robustmq/stdx/assert';
-import { type DiskCapacity, spacePerSegment, withMostSpace } from '../model/placement.js';
+import { type DiskCapacity, spacePerSegment, withMostSpace } from '../model/replica-placement.js';
 
 /**
  * A shard moves only if another disk offers more than this multiple of the space, so that a restart does not shuffle

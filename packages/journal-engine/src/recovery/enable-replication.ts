@@ -10,10 +10,10 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { OpenDisk } from '../disk/open-disk.js';
 import { type ReplicaRecoveryContext, recoverReplicas } from '../disk/recover-replicas.js';
 import type { ResolvedJournalOptions } from '../model/options.js';
-import { countNodes } from '../model/placement.js';
 import { ackQuorum } from '../model/quorum.js';
-import type { JournalRegistry, LoadedRegistry, ShardChange } from '../registry/journal-registry.js';
-import { NodeDirectory } from '../registry/node-directory.js';
+import { countNodes } from '../model/replica-placement.js';
+import type { JournalRegistry, LoadedRegistry, ShardChange } from '../registry/journal-metadata-store.js';
+import { NodeDirectory } from '../registry/node-list-cache.js';
 import type { RecoveredShard } from './recover-shards.js';
 
 export interface EnableReplicationDeps {

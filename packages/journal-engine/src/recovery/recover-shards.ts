@@ -13,22 +13,27 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { parseShardId } from '@robustmq/storage-adapter';
 import { StoredProducers } from '../batch/producer-table.js';
-import { writeSidecar } from '../disk/flusher.js';
 import type { OpenDisk } from '../disk/open-disk.js';
 import { batchesBelow } from '../disk/recover-replicas.js';
 import { recoverSegment } from '../disk/recover-segment.js';
+import { writeSidecar } from '../disk/segment-flusher.js';
 import { holeOf, OFFSETS_OF_SEGMENT_MAX } from '../lost-nodes/node-loss-plan.js';
 import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
-import { isSameDisk } from '../model/placement.js';
-import type { JournalRegistry, LoadedRegistry, RegisteredShard, ShardChange } from '../registry/journal-registry.js';
-import { deletedShards } from '../registry/meta-operations.js';
+import { isSameDisk } from '../model/replica-placement.js';
+import type {
+  JournalRegistry,
+  LoadedRegistry,
+  RegisteredShard,
+  ShardChange,
+} from '../registry/journal-metadata-store.js';
 import { obsoleteFiles } from '../registry/obsolete-files.js';
-import { closedRecord } from '../segment/closed-segment-record.js';
+import { deletedShards } from '../registry/transaction-builders.js';
+import { closedRecord } from '../segment/closed-segment-metadata.js';
 import { decodeSidecar, matchesSegment } from '../segment/index-sidecar.js';
 import { filesOfSegment, parseSegmentFileName, Segment, segmentFileName, sidecarFileName } from '../segment/segment.js';
-import type { SegmentFiles } from '../segment/segment-files.js';
-import type { ShardLogState } from '../shard/shard-log-state.js';
+import type { SegmentFiles } from '../segment/segment-file-handles.js';
+import type { ShardLogState } from '../shard/shard-log-initial-state.js';
 import { assignDisks } from './disk-assignment.js';
 
 /** Shards recovered concurrently: enough to keep a disk busy without exhausting the thread pool. */

@@ -36,8 +36,8 @@ import {
   StorageError,
 } from '@robustmq/storage-adapter';
 import { JOURNAL_KEYS, offsetPrefixesOf } from '../model/meta-records.js';
-import { GroupGenerations } from './group-generations.js';
-import { toStorageError } from './meta-errors.js';
+import { GroupGenerations } from './group-generation-cache.js';
+import { toStorageError } from './metadata-error-mapping.js';
 
 /** Maximum operations per transaction, excluding the marker key. etcd's default limit is 128 per list. */
 const OPERATIONS_MAX = 120;

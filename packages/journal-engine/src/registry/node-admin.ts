@@ -10,8 +10,8 @@ import {
   type SegmentRecord,
 } from '../model/meta-records.js';
 import { fenceQuorum } from '../model/quorum.js';
-import { JournalRegistry } from './journal-registry.js';
-import { withMetaErrors } from './meta-operations.js';
+import { JournalRegistry } from './journal-metadata-store.js';
+import { withMetaErrors } from './transaction-builders.js';
 
 export interface JournalNodeHoldings {
   readonly node: number;

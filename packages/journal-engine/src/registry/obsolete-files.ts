@@ -1,9 +1,9 @@
 // Finds the files that a disk no longer needs. Pure.
 
 import type { Replica, SegmentRecord, ShardRecord } from '../model/meta-records.js';
-import { isSameDisk } from '../model/placement.js';
+import { isSameDisk } from '../model/replica-placement.js';
 import { parseSegmentFileName, type SegmentName } from '../segment/segment.js';
-import type { LoadedRegistry } from './journal-registry.js';
+import type { LoadedRegistry } from './journal-metadata-store.js';
 
 /**
  * Returns the files of segments that the metadata can never list again, because they were trimmed, merged or rewritten.

@@ -3,12 +3,12 @@
 
 import type { Disk } from '@robustmq/wal';
 import { extendDigest } from '../batch/batch-format.js';
-import { IDENTITY, type Identity, readIdentity } from '../disk/journal-directory.js';
-import { OldJournal } from '../lost-nodes/old-journal-reader.js';
+import { IDENTITY, type Identity, readIdentity } from '../disk/directory-lock-and-identity.js';
+import { OldJournal } from '../lost-nodes/offline-journal-reader.js';
 import { JournalError } from '../model/errors.js';
 import { disksOf, type Replica, type SegmentRecord, type ShardRecord } from '../model/meta-records.js';
-import { isSameDisk } from '../model/placement.js';
-import type { LoadedRegistry } from '../registry/journal-registry.js';
+import { isSameDisk } from '../model/replica-placement.js';
+import type { LoadedRegistry } from '../registry/journal-metadata-store.js';
 import { segmentFileName } from '../segment/segment.js';
 import type { DurableSegment } from '../wal-frames/checkpoint-state.js';
 import { type DamagedFile, SalvagedLog } from './wal-salvage.js';

@@ -5,8 +5,8 @@ import { type BatchHeader, extendDigest, readHeader } from '../batch/batch-forma
 import { JournalError } from '../model/errors.js';
 import type { Segment } from '../segment/segment.js';
 import { type SegmentBytes, scanDurable, scanSegment } from '../segment/segment-scan.js';
-import type { TieredSegments } from '../segment/tiered-segments.js';
-import type { RemoteSegments } from './remote-segments.js';
+import type { TieredSegments } from '../segment/tiered-segment-reader.js';
+import type { RemoteSegments } from './remote-segment-reader.js';
 
 const READ_BYTES = 1024 * 1024;
 

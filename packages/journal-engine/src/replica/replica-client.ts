@@ -4,7 +4,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import type { Replica } from '../model/meta-records.js';
 import type { ReplicaAnswer, ReplicaRequest, ReplicaService, ReplicaTransport } from '../model/replica-transport.js';
-import { timeoutFor } from '../model/request-timeout.js';
+import { timeoutFor } from '../model/size-scaled-timeout.js';
 
 export interface ReplicaClientDeps {
   readonly node: number;

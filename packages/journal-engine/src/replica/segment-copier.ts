@@ -20,17 +20,17 @@ import { splitBatches } from '../batch/split-batches.js';
 import type { DiskState } from '../model/disk-state.js';
 import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
-import { isSameDisk } from '../model/placement.js';
+import { isSameDisk } from '../model/replica-placement.js';
 import type { ReplicaAnswer, ReplicaRequest, ReplicaTransport } from '../model/replica-transport.js';
-import { timeoutFor } from '../model/request-timeout.js';
+import { timeoutFor } from '../model/size-scaled-timeout.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
 import { type Segment, type SegmentName, segmentFileName, tempFileName } from '../segment/segment.js';
-import type { DirectoryFiles } from '../segment/segment-files.js';
+import type { DirectoryFiles } from '../segment/segment-file-handles.js';
 import type { SegmentBytes } from '../segment/segment-scan.js';
 import { verifySegment } from '../segment/verify-segment.js';
 import { LocalReplica, type LocalReplicaOptions } from './local-replica.js';
-import type { ReplicaReader } from './replica-reader.js';
 import { closeReplica, type ReplicaStore } from './replica-store.js';
+import type { ReplicaReader } from './serve-replica-reads.js';
 
 const CHUNK_BYTES = 1024 * 1024;
 

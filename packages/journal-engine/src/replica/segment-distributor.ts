@@ -5,10 +5,10 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
-import { isSameDisk, placeSegment } from '../model/placement.js';
 import { ackQuorum } from '../model/quorum.js';
-import type { NodeDirectory } from '../registry/node-directory.js';
-import type { NodeInstance, ReplicaSets } from '../registry/replica-sets.js';
+import { isSameDisk, placeSegment } from '../model/replica-placement.js';
+import type { NodeDirectory } from '../registry/node-list-cache.js';
+import type { NodeInstance, ReplicaSets } from '../registry/replica-set-updates.js';
 import type { ReplicaClient } from './replica-client.js';
 
 /** A disk with a complete replica, as confirmed by the given instance of its node. */

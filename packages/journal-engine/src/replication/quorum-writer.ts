@@ -20,14 +20,14 @@ import type { Replica, SegmentRecord } from '../model/meta-records.js';
 import { ackQuorum, committedOf } from '../model/quorum.js';
 import type { SegmentKey } from '../model/replica-transport.js';
 import type { LocalReplica, SegmentWriter } from '../replica/local-replica.js';
-import { closedRecordAt, type SegmentEnd } from '../segment/closed-segment-record.js';
+import { closedRecordAt, type SegmentEnd } from '../segment/closed-segment-metadata.js';
 import type { Segment } from '../segment/segment.js';
-import type { BatchWriter } from '../shard/batch-writer.js';
+import type { BatchReplication, StoredBatch, WaitingAppends } from '../shard/pending-batch-types.js';
 import type { ShardLog } from '../shard/shard-log.js';
-import type { BatchReplication, StoredBatch, WaitingAppends } from '../shard/stored-batch.js';
-import { Follower, type FollowerOwner } from './follower.js';
-import type { PeerPush } from './peer-push.js';
-import { isOverdue, type Moment, type RollLimits, shouldRoll } from './roll-decision.js';
+import type { BatchWriter } from '../shard/wal-batch-writer.js';
+import { Follower, type FollowerOwner } from './follower-sender.js';
+import type { PeerPush } from './peer-push-stream.js';
+import { isOverdue, type Moment, type RollLimits, shouldRoll } from './slow-replica-roll-policy.js';
 
 export interface QuorumWriterDeps {
   readonly clock: Clock;

@@ -21,17 +21,24 @@ import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
-import { isLate } from '../model/pause-detection.js';
-import { countLive, countReliable, hasLeft, isSameDisk, type NodeView, placeSegment } from '../model/placement.js';
+import { isLate } from '../model/process-pause-detection.js';
+import {
+  countLive,
+  countReliable,
+  hasLeft,
+  isSameDisk,
+  type NodeView,
+  placeSegment,
+} from '../model/replica-placement.js';
 import type { ReplicaTransport } from '../model/replica-transport.js';
-import type { NodeDirectory } from '../registry/node-directory.js';
+import type { NodeDirectory } from '../registry/node-list-cache.js';
 import type { ReplicaClient } from '../replica/replica-client.js';
 import { Segment } from '../segment/segment.js';
+import type { HomeDisk, ShardHandle, ShardMap } from '../shard/open-shard-handles.js';
 import type { ShardLog } from '../shard/shard-log.js';
-import type { HomeDisk, ShardHandle, ShardMap } from '../shard/shard-map.js';
-import { PeerPush } from './peer-push.js';
+import { PeerPush } from './peer-push-stream.js';
 import { QuorumWriter } from './quorum-writer.js';
-import type { RollLimits } from './roll-decision.js';
+import type { RollLimits } from './slow-replica-roll-policy.js';
 
 export interface ReplicatorOptions extends RollLimits {
   readonly tendIntervalMs: number;

@@ -2,12 +2,12 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
-import { Rounds } from '@robustmq/stdx/rounds';
+import { Rounds } from '@robustmq/stdx/periodic-task';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
+import type { ShardHandle, ShardMap } from '../shard/open-shard-handles.js';
 import type { Roller } from '../shard/segment-roller.js';
-import type { ShardHandle, ShardMap } from '../shard/shard-map.js';
 import type { Compactor } from './compactor.js';
 import type { ShardTrimmer } from './shard-trimmer.js';
 

@@ -9,13 +9,13 @@
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { extendDigest } from '../batch/batch-format.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import type { Segment } from '../segment/segment.js';
-import type { SegmentFiles } from '../segment/segment-files.js';
+import type { SegmentFiles } from '../segment/segment-file-handles.js';
 import { scanSegment } from '../segment/segment-scan.js';
 
 export interface ScrubberOptions {

@@ -13,11 +13,11 @@ import { at } from '@robustmq/stdx/at';
 import { BatchCursor } from '../batch/batch-decoder.js';
 import { BATCH_HEADER_BYTES, type BatchHeader, writeBatchHeader } from '../batch/batch-format.js';
 import { StoredProducers } from '../batch/producer-table.js';
-import { writeSidecar } from '../disk/flusher.js';
+import { writeSidecar } from '../disk/segment-flusher.js';
 import { JournalError } from '../model/errors.js';
 import { readWholeSegment, type WholeSegmentDeps } from '../replica/read-whole-segment.js';
 import { Segment, type SegmentName, tempFileName } from '../segment/segment.js';
-import type { DirectoryFiles } from '../segment/segment-files.js';
+import type { DirectoryFiles } from '../segment/segment-file-handles.js';
 
 const WRITE_BYTES = 1024 * 1024;
 

@@ -12,20 +12,20 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Claim } from '@robustmq/storage-adapter';
-import type { JournalDisks } from '../disk/journal-disks.js';
+import type { JournalDisks } from '../disk/node-disk-set.js';
 import { JournalError } from '../model/errors.js';
 import type { SegmentRecord } from '../model/meta-records.js';
 import { retentionCutoff } from '../model/retention-pauses.js';
-import type { JournalRegistry } from '../registry/journal-registry.js';
-import { countPerTransaction } from '../registry/meta-operations.js';
+import type { JournalRegistry } from '../registry/journal-metadata-store.js';
+import { countPerTransaction } from '../registry/transaction-builders.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
 import { filesOfSegment, type Segment } from '../segment/segment.js';
-import type { SegmentFiles } from '../segment/segment-files.js';
-import type { TieredSegments } from '../segment/tiered-segments.js';
+import type { SegmentFiles } from '../segment/segment-file-handles.js';
+import type { TieredSegments } from '../segment/tiered-segment-reader.js';
+import type { ShardHandle } from '../shard/open-shard-handles.js';
 import type { ShardLog } from '../shard/shard-log.js';
-import type { ShardHandle } from '../shard/shard-map.js';
 import type { ShardReader } from '../shard/shard-reader.js';
-import { assertClaim } from '../shard/storage-claims.js';
+import { assertClaim } from '../shard/writer-fencing.js';
 
 export interface ShardTrimmerDeps {
   readonly clock: Clock;

@@ -4,10 +4,10 @@ import { assert } from '@robustmq/stdx/assert';
 import { JournalError } from '../model/errors.js';
 import { decodeSidecar, matchesSegment } from './index-sidecar.js';
 import { type Segment, sidecarFileName } from './segment.js';
-import type { SegmentFiles } from './segment-files.js';
+import type { SegmentFiles } from './segment-file-handles.js';
 import { type SegmentBytes, scanSegment } from './segment-scan.js';
 import { SparseIndex } from './sparse-index.js';
-import { isReadFromTier, type TieredSegments } from './tiered-segments.js';
+import { isReadFromTier, type TieredSegments } from './tiered-segment-reader.js';
 
 /** The index of a full segment takes about 400 KB, so the cache takes at most 50 MB. */
 const LOADED_MAX = 128;

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
-import { DirectoryFiles } from './segment-files.js';
+import { DirectoryFiles } from './segment-file-handles.js';
 
 async function openFiles(openFilesMax = 2) {
   const disk = new SimDisk(createPrng('segment syncs'));

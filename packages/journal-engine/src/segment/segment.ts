@@ -373,7 +373,7 @@ export function sidecarFileName(logFileName: string): string {
   return logFileName.replace(/\.log$/, '.idx');
 }
 
-/** Returns the name of the key and tag index file (secondary-index/label-index.ts). */
+/** Returns the name of the key and tag index file (secondary-index/key-tag-index.ts). */
 export function labelFileName(logFileName: string): string {
   return logFileName.replace(/\.log$/, '.lbl');
 }

@@ -7,7 +7,7 @@
 //   - Every entry points to the start of a batch. A reader that starts there skips at most one interval.
 
 import { assert } from '@robustmq/stdx/assert';
-import { firstWhere } from '@robustmq/stdx/first-where';
+import { firstWhere } from '@robustmq/stdx/binary-search';
 
 const FIELDS = 3;
 

@@ -13,10 +13,10 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { parseOffset, parseShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { type Outcome, OutcomeWriter, type ReceivedAppend, readAppends } from '../transport/append-frame.js';
 import { appendCapabilities } from '../transport/call-metadata.js';
-import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/raw-message.js';
+import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/zero-copy-protobuf-codec.js';
 import { closedToUnavailable } from './shutdown-error.js';
 
-/** Both directions carry raw frames; see journal-rpc.ts. */
+/** Both directions carry raw frames; see grpc-service-definitions.ts. */
 export type AppendCall = ServerDuplexStream<Buffer, Buffer>;
 
 export interface AppendStreamDeps {

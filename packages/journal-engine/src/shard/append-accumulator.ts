@@ -1,6 +1,6 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { AppendRecord, AppendResult, StorageError } from '@robustmq/storage-adapter';
-import type { PendingAppend, WaitingAppends } from './stored-batch.js';
+import type { PendingAppend, WaitingAppends } from './pending-batch-types.js';
 
 /** Maximum records of several appends in one batch. The header allows more, but a reader decodes a batch in one go. */
 const BATCH_RECORDS_MAX = 65_536;

@@ -12,10 +12,10 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { AppendResult, EndListener, Offset, ShardConfig, ShardId } from '@robustmq/storage-adapter';
 import { StorageError } from '@robustmq/storage-adapter';
-import type { BatchSource, BatchWriter } from './batch-writer.js';
 import { DuplicateAppends, resultOf } from './duplicate-appends.js';
-import type { BatchReplication, PendingAppend, StoredBatch, WaitingAppends } from './stored-batch.js';
+import type { BatchReplication, PendingAppend, StoredBatch, WaitingAppends } from './pending-batch-types.js';
 import { UnsyncedBatches, type UnsyncedLimits } from './unsynced-batches.js';
+import type { BatchSource, BatchWriter } from './wal-batch-writer.js';
 
 /** The log whose batches are committed. */
 export interface CommittingLog extends BatchSource {

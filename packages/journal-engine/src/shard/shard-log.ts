@@ -10,7 +10,7 @@
 //   - A replicated shard commits what a quorum has stored (replication/quorum-writer.ts). When it rolls, uncommitted
 //     batches move to the next segment in order, with the same offsets.
 //
-// An append is gathered (append-accumulator.ts), placed in a batch in the open segment (open-segment.ts), and then
+// An append is gathered (append-accumulator.ts), placed in a batch in the open segment (active-segment.ts), and then
 // committed and acknowledged (batch-commits.ts).
 
 import { assert } from '@robustmq/stdx/assert';
@@ -33,14 +33,14 @@ import { BATCH_HEADER_BYTES } from '../batch/batch-format.js';
 import { assertProducer } from '../batch/producer-codec.js';
 import type { StoredProducers } from '../batch/producer-table.js';
 import { Segment } from '../segment/segment.js';
+import { OpenSegment } from './active-segment.js';
 import { AppendAccumulator, type TakenAppends } from './append-accumulator.js';
 import { BatchCommits } from './batch-commits.js';
-import type { BatchSource, BatchWriter } from './batch-writer.js';
 import { resultOf } from './duplicate-appends.js';
-import { OpenSegment } from './open-segment.js';
-import type { ShardLogOptions, ShardLogState } from './shard-log-state.js';
-import type { StoredBatch, WaitingAppends } from './stored-batch.js';
+import type { StoredBatch, WaitingAppends } from './pending-batch-types.js';
+import type { ShardLogOptions, ShardLogState } from './shard-log-initial-state.js';
 import { ShardTail } from './tail-cache.js';
+import type { BatchSource, BatchWriter } from './wal-batch-writer.js';
 
 /**
  * A segment that cannot roll, because the metadata service is unavailable, rejects appends beyond this multiple of its

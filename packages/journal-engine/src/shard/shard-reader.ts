@@ -12,19 +12,19 @@
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { firstWhere } from '@robustmq/stdx/first-where';
+import { firstWhere } from '@robustmq/stdx/binary-search';
 import type { Offset, ReadOptions, ReadResult } from '@robustmq/storage-adapter';
 import { StorageError } from '@robustmq/storage-adapter';
 import { BatchCursor } from '../batch/batch-decoder.js';
 import { readHeader } from '../batch/batch-format.js';
 import { JournalError } from '../model/errors.js';
-import type { RemoteSegments } from '../replica/remote-segments.js';
+import type { RemoteSegments } from '../replica/remote-segment-reader.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
 import type { CorruptRange, Segment } from '../segment/segment.js';
-import type { SegmentFiles } from '../segment/segment-files.js';
+import type { SegmentFiles } from '../segment/segment-file-handles.js';
 import { type SegmentBytes, scanDurable } from '../segment/segment-scan.js';
-import { isReadFromTier, type TieredSegments } from '../segment/tiered-segments.js';
-import { Page, type RecordFilter } from './read-page.js';
+import { isReadFromTier, type TieredSegments } from '../segment/tiered-segment-reader.js';
+import { Page, type RecordFilter } from './read-result-builder.js';
 import type { ShardLog } from './shard-log.js';
 
 const CHUNK_BYTES_MIN = 64 * 1024;

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { StoredBatch } from './stored-batch.js';
+import type { StoredBatch } from './pending-batch-types.js';
 import { ShardTail, TailCache } from './tail-cache.js';
 
 it('counts the objects of small batches, which take more memory than their bytes', () => {

@@ -5,8 +5,8 @@
 //   - A batch is not evicted until it is in its segment file, so every committed batch is readable.
 
 import { assert } from '@robustmq/stdx/assert';
-import { firstWhere } from '@robustmq/stdx/first-where';
-import type { BatchTail, StoredBatch } from './stored-batch.js';
+import { firstWhere } from '@robustmq/stdx/binary-search';
+import type { BatchTail, StoredBatch } from './pending-batch-types.js';
 
 /**
  * The heap overhead per cached batch: its object, a buffer view and two list entries. It dominates under light load,

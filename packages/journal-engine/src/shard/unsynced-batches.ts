@@ -9,7 +9,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { StorageError } from '@robustmq/storage-adapter';
-import type { StoredBatch } from './stored-batch.js';
+import type { StoredBatch } from './pending-batch-types.js';
 
 export interface UnsyncedLimits {
   readonly ms: number;

@@ -9,7 +9,7 @@ export {
   type PollEvent,
   type RecordHistory,
   type SendEvent,
-} from './record-history.js';
+} from './history-anomaly-checker.js';
 export { JOURNAL_FAULTS } from './simulation/journal-nemesis.js';
 export {
   type JournalSimulationOptions,

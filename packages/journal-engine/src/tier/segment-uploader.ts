@@ -14,7 +14,7 @@ import { decodeSidecar, encodeSidecar, matchesSegment } from '../segment/index-s
 import { ObjectBlockCache } from '../segment/object-block-cache.js';
 import type { ObjectStore } from '../segment/object-store.js';
 import { type Segment, sidecarFileName } from '../segment/segment.js';
-import type { SegmentFiles } from '../segment/segment-files.js';
+import type { SegmentFiles } from '../segment/segment-file-handles.js';
 import { allBytesOf } from '../segment/segment-scan.js';
 import { indexKey, partKey } from '../segment/tier-object-keys.js';
 import { verifySegment } from '../segment/verify-segment.js';

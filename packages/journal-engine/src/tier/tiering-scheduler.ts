@@ -14,20 +14,20 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
-import { Rounds } from '@robustmq/stdx/rounds';
+import { Rounds } from '@robustmq/stdx/periodic-task';
 import { StorageError } from '@robustmq/storage-adapter';
-import type { JournalDisks } from '../disk/journal-disks.js';
+import type { JournalDisks } from '../disk/node-disk-set.js';
 import type { TierLocation } from '../model/meta-records.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
-import type { JournalRegistry, RegisteredSegment } from '../registry/journal-registry.js';
+import type { JournalRegistry, RegisteredSegment } from '../registry/journal-metadata-store.js';
 import type { ShardTrimmer } from '../retention/shard-trimmer.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
 import type { Segment } from '../segment/segment.js';
 import { tierObjects } from '../segment/tier-object-keys.js';
-import type { ShardHandle, ShardMap } from '../shard/shard-map.js';
-import { ORPHAN_AGE_MS, type OrphanCollector } from './orphan-collector.js';
+import type { ShardHandle, ShardMap } from '../shard/open-shard-handles.js';
+import { ORPHAN_AGE_MS, type OrphanCollector } from './orphan-object-collector.js';
 import type { SegmentUploader } from './segment-uploader.js';
 
 export interface TieringOptions {

@@ -33,11 +33,11 @@ import type {
 } from '../model/replica-transport.js';
 import { type CallIdentity, callMetadata, checkCall, diskOf, senderOf, withDisk } from './call-metadata.js';
 import { CHANNEL_OPTIONS } from './channel-options.js';
-import { ExitDetector } from './exit-detector.js';
 import { GrpcPushStream } from './grpc-push-stream.js';
-import { REPLICA_SERVICE } from './journal-rpc.js';
+import { REPLICA_SERVICE } from './grpc-service-definitions.js';
+import { ExitDetector } from './peer-exit-detector.js';
+import { servePush } from './push-stream-server.js';
 import { answerFromWire, answerToWire, requestFromWire, requestToWire } from './replica-request-codec.js';
-import { servePush } from './serve-push.js';
 
 export interface GrpcReplicaTransportOptions extends CallIdentity {
   readonly nodeId: number;
@@ -72,7 +72,7 @@ export class GrpcReplicaTransport implements ReplicaTransport {
     this.#deps = deps;
     this.#exits = new ExitDetector(deps.clock, deps.addressOf);
     this.service = {
-      // raw frames; see journal-rpc.ts
+      // raw frames; see grpc-service-definitions.ts
       push: (call) => this.#push(call as unknown as ServerDuplexStream<Buffer, Buffer>),
       ask: (call, answer) => {
         const to = { node: options.nodeId, incarnation: diskOf(call.metadata) };

@@ -20,7 +20,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { crc32 } from '@robustmq/stdx/crc32';
 import { readU64, writeU64 } from '@robustmq/stdx/u64';
 import type { PushAnswer, PushFrame, RefusalReason } from '../model/replica-transport.js';
-import { MESSAGE_HEADER_BYTES, sealMessage } from './raw-message.js';
+import { MESSAGE_HEADER_BYTES, sealMessage } from './zero-copy-protobuf-codec.js';
 
 const FRAME_HEADER_BYTES = 32;
 const ANSWER_BYTES = 17;

@@ -11,11 +11,11 @@ import { MetaError } from '../errors.js';
 import type { ConnectMetaDeps } from './connect-meta.js';
 import type { ConnectEtcdOptions } from './connect-options.js';
 import { resolveEtcdOptions } from './connect-options.js';
-import { Endpoints } from './endpoints.js';
+import { Endpoints } from './endpoint-connections.js';
 import { EtcdLogin } from './etcd-login.js';
 import { GrpcMetaClient } from './grpc-meta-client.js';
 import { REQUIRE_LEADER_KEY } from './grpc-metadata-keys.js';
-import type { MetaClient } from './meta-client.js';
+import type { MetaClient } from './meta-client-interface.js';
 import { NamespacedMetaClient } from './namespaced-meta-client.js';
 import { tlsCredentials } from './tls-credentials.js';
 
@@ -53,7 +53,7 @@ export function connectEtcd(options: ConnectEtcdOptions, deps: ConnectMetaDeps =
     requestTimeoutMs,
     attemptTimeoutMs,
     // etcd does not deduplicate requests, so a write with a lost response is retried only if it is idempotent
-    // (idempotent-writes.ts).
+    // (retry-safety-rules.ts).
     writeRetries: 'when-safe',
     clock,
     prng,

@@ -4,11 +4,11 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { ConnectMetaOptions } from './connect-options.js';
 import { resolveConnectOptions } from './connect-options.js';
-import { Endpoints } from './endpoints.js';
+import { Endpoints } from './endpoint-connections.js';
 import { GrpcMetaClient } from './grpc-meta-client.js';
 import { GROUP_KEY } from './grpc-metadata-keys.js';
 import { type KnownMembers, MemberDiscovery } from './member-discovery.js';
-import type { MetaClient } from './meta-client.js';
+import type { MetaClient } from './meta-client-interface.js';
 
 export interface ConnectMetaDeps {
   readonly clock?: Clock;

@@ -4,8 +4,8 @@ import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { GroupName } from '../driver/group-id.js';
 import { MetaError } from '../errors.js';
 import type { RpcCredentials } from '../rpc-credentials.js';
+import type { RequestLimits } from './call-to-command-mapping.js';
 import type { KnownMembers } from './member-discovery.js';
-import type { RequestLimits } from './request-mapping.js';
 
 export interface ConnectMetaOptions {
   /** The Raft group to use. Default `metadata`. */

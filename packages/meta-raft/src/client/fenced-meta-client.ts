@@ -17,7 +17,7 @@ import {
   type Transaction,
   type TransactionResult,
   unchanged,
-} from './meta-client.js';
+} from './meta-client-interface.js';
 
 export interface Fence {
   readonly key: string;

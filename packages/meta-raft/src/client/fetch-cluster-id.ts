@@ -1,7 +1,7 @@
 import { type ChannelCredentials, Metadata } from '@grpc/grpc-js';
 import type { Clock } from '@robustmq/stdx/clock';
 import { MaintenanceClient } from '../gen/etcdserverpb/rpc.js';
-import { CHANNEL_OPTIONS } from './endpoints.js';
+import { CHANNEL_OPTIONS } from './endpoint-connections.js';
 import { channelCredentials } from './first-byte-timeout.js';
 
 export interface AskedNode {

@@ -5,11 +5,23 @@ import type { Command, CommandResult, RangeQuery, RequestIdentity, StateTransact
 import { encodeCommand } from '../state/command-codec.js';
 import type { LeaseId } from '../state/record-codec.js';
 import { abortable } from './abortable.js';
-import { queryToWire, transactionToWire } from './etcd-requests.js';
-import { rangeAnswerFromWire, transactionResultFromWire } from './etcd-responses.js';
-import { GrpcCalls, type GrpcCallsInit } from './grpc-calls.js';
+import {
+  accepted,
+  type RequestLimits,
+  toFromRevision,
+  toLeaseId,
+  toPut,
+  toQuery,
+  toRange,
+  toRangeResult,
+  toTransaction,
+  toTransactionResult,
+  toTtlMs,
+} from './call-to-command-mapping.js';
+import { queryToWire, transactionToWire } from './etcd-request-codec.js';
+import { rangeAnswerFromWire, transactionResultFromWire } from './etcd-response-codec.js';
+import { GrpcCalls, type GrpcCallsInit } from './grpc-retry-failover.js';
 import { GrpcWatch } from './grpc-watch.js';
-import { ambiguousRetry, isAppliedAtMostOnce } from './idempotent-writes.js';
 import { KeepAliveStream } from './keep-alive-stream.js';
 import type {
   CallOptions,
@@ -23,24 +35,12 @@ import type {
   TransactionResult,
   WatchBatch,
   WatchOptions,
-} from './meta-client.js';
+} from './meta-client-interface.js';
 import type { SubmitOptions } from './proposal-stream.js';
-import { ProposalStreams } from './proposal-streams.js';
-import {
-  accepted,
-  type RequestLimits,
-  toFromRevision,
-  toLeaseId,
-  toPut,
-  toQuery,
-  toRange,
-  toRangeResult,
-  toTransaction,
-  toTransactionResult,
-  toTtlMs,
-} from './request-mapping.js';
+import { ProposalStreams } from './proposal-stream-pool.js';
 import { RequestSequence } from './request-sequence.js';
 import type { Attempt } from './retry.js';
+import { ambiguousRetry, isAppliedAtMostOnce } from './retry-safety-rules.js';
 
 export interface GrpcMetaClientInit extends GrpcCallsInit {
   readonly group: GroupName;

@@ -9,11 +9,11 @@ import type { WatchRequest, WatchResponse } from '../gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType } from '../gen/mvccpb/kv.js';
 import { type KeyRange, keyFromBytes, keyToBytes } from '../state/key-range.js';
 import type { Version } from '../state/record-codec.js';
-import type { Endpoint, Endpoints } from './endpoints.js';
-import { versionFromWire } from './etcd-responses.js';
+import { toWatchBatch } from './call-to-command-mapping.js';
+import type { Endpoint, Endpoints } from './endpoint-connections.js';
+import { versionFromWire } from './etcd-response-codec.js';
 import { REQUIRE_LEADER_KEY } from './grpc-metadata-keys.js';
-import type { WatchBatch } from './meta-client.js';
-import { toWatchBatch } from './request-mapping.js';
+import type { WatchBatch } from './meta-client-interface.js';
 import { fromRpcFailure } from './rpc-status.js';
 
 export interface GrpcWatchInit {

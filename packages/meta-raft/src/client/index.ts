@@ -3,7 +3,7 @@ export { MetaError, type MetaErrorCode } from '../errors.js';
 export { connectEtcd } from './connect-etcd.js';
 export { type ConnectMetaDeps, connectMeta } from './connect-meta.js';
 export { type ConnectEtcdOptions, type ConnectMetaOptions, DEFAULT_REQUEST_LIMITS } from './connect-options.js';
-export { CHANNEL_OPTIONS } from './endpoints.js';
+export { CHANNEL_OPTIONS } from './endpoint-connections.js';
 export { type Fence, FencedMetaClient, raiseFence } from './fenced-meta-client.js';
 export { type AskedNode, clusterIdAt } from './fetch-cluster-id.js';
 export { fetchSnapshot } from './fetch-snapshot.js';
@@ -28,7 +28,7 @@ export {
   type WatchBatch,
   type WatchEvent,
   type WatchOptions,
-} from './meta-client.js';
+} from './meta-client-interface.js';
 export { removeMember } from './remove-member.js';
 export { reasonOf } from './rpc-status.js';
 export { type TlsFiles, tlsCredentials } from './tls-credentials.js';

@@ -2,7 +2,7 @@ import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { MetaError } from '../errors.js';
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from '../gen/etcdserverpb/rpc.js';
 import type { LeaseId } from '../state/record-codec.js';
-import type { Endpoint, Endpoints } from './endpoints.js';
+import type { Endpoint, Endpoints } from './endpoint-connections.js';
 import { fromRpcFailure } from './rpc-status.js';
 
 interface Waiting {

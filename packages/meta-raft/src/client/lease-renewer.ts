@@ -7,9 +7,9 @@
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
-import { LONG_AGO, later, type Moment, momentOf } from '@robustmq/stdx/moment';
+import { LONG_AGO, later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
 import { MetaError } from '../errors.js';
-import type { CallOptions, LeaseId, MetaClient } from './meta-client.js';
+import type { CallOptions, LeaseId, MetaClient } from './meta-client-interface.js';
 
 export interface LeaseRenewerOptions {
   readonly ttlMs: number;

@@ -5,7 +5,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { MemberListResponse } from '../gen/etcdserverpb/rpc.js';
-import type { Endpoint, Endpoints } from './endpoints.js';
+import type { Endpoint, Endpoints } from './endpoint-connections.js';
 
 /** A cluster's members, which a client can persist for its next startup. */
 export interface KnownMembers {

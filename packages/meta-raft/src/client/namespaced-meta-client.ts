@@ -15,7 +15,7 @@ import type {
   WatchBatch,
   WatchEvent,
   WatchOptions,
-} from './meta-client.js';
+} from './meta-client-interface.js';
 
 /** A client that transparently prefixes all keys, and hides keys outside the prefix. */
 export class NamespacedMetaClient implements MetaClient {

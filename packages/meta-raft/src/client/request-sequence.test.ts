@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { CommandBody, RequestIdentity } from '../state/command.js';
 import { encodeCommand } from '../state/command-codec.js';
-import { MetaState } from '../state/meta-state.js';
+import { MetaState } from '../state/kv-state-machine.js';
 import { RequestSequence } from './request-sequence.js';
 
 const NOTHING: CommandBody = { kind: 'transact', when: [], then: [], otherwise: [] };

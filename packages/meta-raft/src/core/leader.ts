@@ -7,7 +7,7 @@ import { encodeMembershipChange } from './membership-codec.js';
 import { Progress } from './progress.js';
 import { quorumReached, quorumVote } from './quorum/joint.js';
 import type { Leader, RaftState } from './raft-state.js';
-import { type ReadPace, ReadQueue, type ReadRequest } from './read-queue.js';
+import { type ReadPace, ReadQueue, type ReadRequest } from './read-index-queue.js';
 import { advanceCommit, appendOwn, isActive, sendHeartbeats } from './replicate.js';
 import type {
   AppendResponse,

@@ -7,7 +7,7 @@ import type { RaftConfig } from './config.js';
 import { NO_MEMBERSHIP } from './membership.js';
 import type { Progress } from './progress.js';
 import type { RaftLog } from './raft-log.js';
-import type { ReadQueue } from './read-queue.js';
+import type { ReadQueue } from './read-index-queue.js';
 import type { ReadState } from './ready.js';
 import type { LogIndex, Membership, Message, NodeId, Term } from './types.js';
 

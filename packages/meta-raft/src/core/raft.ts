@@ -17,7 +17,7 @@ import { changeMembership } from './membership.js';
 import { decodeMembershipChange } from './membership-codec.js';
 import { RaftLog, type RestoredLog } from './raft-log.js';
 import { RaftState, type Role, type Voting } from './raft-state.js';
-import type { ReadPace } from './read-queue.js';
+import type { ReadPace } from './read-index-queue.js';
 import type { CommittedSlice, Ready, StorageWrite } from './ready.js';
 import { isActive, peersCatchUpFrom, sendAppends } from './replicate.js';
 import type {
@@ -31,7 +31,7 @@ import type {
   NodeId,
   Term,
 } from './types.js';
-import { WriteQueue } from './write-queue.js';
+import { WriteQueue } from './unstable-write-tracker.js';
 
 export interface RaftOptions {
   readonly id: NodeId;

@@ -1,6 +1,6 @@
 import type { Incarnation, NodeId } from '../core/types.js';
-import type { Incarnations } from './identity-codec.js';
 import type { IdentityFile } from './node-identity.js';
+import type { Incarnations } from './node-identity-codec.js';
 
 /** A node's description of itself, exchanged during bootstrap. */
 export interface Introduction {

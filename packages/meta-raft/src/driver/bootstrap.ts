@@ -15,8 +15,8 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { NodeId } from '../core/types.js';
 import { MetaError } from '../errors.js';
 import { type Introduction, introductionOf } from './bootstrap-handshake.js';
-import type { Incarnations, NodeIdentity } from './identity-codec.js';
 import { clusterIdOf, type IdentityFile } from './node-identity.js';
+import type { Incarnations, NodeIdentity } from './node-identity-codec.js';
 import { wrongIncarnation } from './peer-incarnations.js';
 
 export type BootstrapState =

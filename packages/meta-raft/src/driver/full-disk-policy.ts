@@ -6,7 +6,7 @@ import type { Raft } from '../core/raft.js';
 import { MetaError } from '../errors.js';
 import type { GroupId } from './group-id.js';
 import type { MemberSpace, Space } from './member-disk-space.js';
-import type { ProposeOptions } from './replication.js';
+import type { ProposeOptions } from './raft-group-interface.js';
 
 /** The state of the disk that stores the log. */
 export interface LogSpace {

@@ -1,6 +1,6 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { Leadership } from './replication.js';
+import type { Leadership } from './raft-group-interface.js';
 
 /** Notifies listeners of each leadership change once, in order. */
 export class LeadershipListeners {

@@ -6,7 +6,7 @@ import type { Raft } from '../core/raft.js';
 import type { NodeId } from '../core/types.js';
 import { MetaError } from '../errors.js';
 import type { Call } from './pending-call.js';
-import { notLeader } from './proposals.js';
+import { notLeader } from './pending-proposals.js';
 
 interface RequestedTransfer {
   readonly to: NodeId;

@@ -15,12 +15,12 @@ import type { InstallSnapshot, LogPosition, Membership, Message, NodeId } from '
 import { MetaError } from '../errors.js';
 import { TurnScheduler } from './coalescing-scheduler.js';
 import type { GroupId } from './group-id.js';
-import type { LogStore, LogWrite } from './log-store.js';
+import type { LogStore, LogWrite } from './log-store-interface.js';
 import { MemberSpace, type Space } from './member-disk-space.js';
 import type { GroupMessage, PeerReceiver, PeerTransport } from './peer-transport.js';
 import { type GroupHost, RaftGroup, type RaftGroupOptions } from './raft-group.js';
 import type { TurnOutput } from './ready-executor.js';
-import type { StateSnapshot } from './state-machine.js';
+import type { StateSnapshot } from './state-machine-interface.js';
 import { Ticker } from './ticker.js';
 
 /**

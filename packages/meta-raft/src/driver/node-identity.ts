@@ -29,7 +29,7 @@ import {
   type Incarnations,
   type NodeIdentity,
   readIdentityText,
-} from './identity-codec.js';
+} from './node-identity-codec.js';
 
 export interface IdentityOptions {
   readonly directory: string;

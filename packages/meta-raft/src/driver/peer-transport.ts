@@ -7,7 +7,7 @@
 
 import type { InstallSnapshot, Message, NodeId } from '../core/types.js';
 import type { GroupId } from './group-id.js';
-import type { StateSnapshot } from './state-machine.js';
+import type { StateSnapshot } from './state-machine-interface.js';
 
 export interface GroupMessage {
   readonly group: GroupId;

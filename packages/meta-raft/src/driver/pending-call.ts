@@ -1,5 +1,5 @@
 import { MetaError } from '../errors.js';
-import type { ReplicationCallOptions } from './replication.js';
+import type { ReplicationCallOptions } from './raft-group-interface.js';
 
 /**
  * A pending call, settled exactly once by its outcome, deadline or abort signal. Deadlines are checked once per tick,

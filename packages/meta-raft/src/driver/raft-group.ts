@@ -26,9 +26,7 @@ import { LeadershipTransfer } from './leadership-transfer.js';
 import type { CompactionLimits } from './log-compaction.js';
 import type { Space } from './member-disk-space.js';
 import { Call } from './pending-call.js';
-import { Proposals } from './proposals.js';
-import { ReadBarriers } from './read-barriers.js';
-import { ReadyExecutor, type TurnOutput } from './ready-executor.js';
+import { Proposals } from './pending-proposals.js';
 import type {
   GroupStatus,
   Leadership,
@@ -37,10 +35,12 @@ import type {
   ReadOptions,
   Replication,
   ReplicationCallOptions,
-} from './replication.js';
+} from './raft-group-interface.js';
+import { ReadBarriers } from './read-barriers.js';
+import { ReadyExecutor, type TurnOutput } from './ready-executor.js';
 import type { SnapshotStatistics } from './snapshot-exchange.js';
 import type { SnapshotSpool } from './snapshot-spool.js';
-import type { StateMachine, StateSnapshot } from './state-machine.js';
+import type { StateMachine, StateSnapshot } from './state-machine-interface.js';
 
 export interface GroupLimits {
   readonly callTimeoutMs: number;

@@ -3,7 +3,7 @@
 // One request is in flight at a time, and later reads wait for the next request. A request that times out is resent
 // with a new id. Deferred reads use separate requests and do not delay other reads.
 
-import type { ReadPace } from '../core/read-queue.js';
+import type { ReadPace } from '../core/read-index-queue.js';
 import type { ReadState } from '../core/ready.js';
 import type { LogIndex } from '../core/types.js';
 import { MetaError } from '../errors.js';

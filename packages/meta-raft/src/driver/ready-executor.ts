@@ -11,7 +11,7 @@ import { ApplyQueue } from './apply-queue.js';
 import { type CompactionLimits, compactionPoint, limitsFor } from './log-compaction.js';
 import { SnapshotExchange, type SnapshotStatistics } from './snapshot-exchange.js';
 import type { SnapshotSpool } from './snapshot-spool.js';
-import type { StateMachine, StateSnapshot } from './state-machine.js';
+import type { StateMachine, StateSnapshot } from './state-machine-interface.js';
 
 /** The messages and log writes that a turn produces. */
 export interface TurnOutput {
@@ -102,7 +102,7 @@ export class ReadyExecutor<Result> {
 
   /**
    * Issues writes in order. Writes that follow a snapshot wait until it is installed. Recovery can repair a state that
-   * is ahead of its log (recovery.ts), but not a log that is ahead of its snapshot.
+   * is ahead of its log (startup-recovery.ts), but not a log that is ahead of its snapshot.
    */
   #pass(writes: readonly StorageWrite[], output: TurnOutput): void {
     for (const write of writes) {

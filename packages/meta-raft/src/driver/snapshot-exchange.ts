@@ -5,7 +5,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { InstallSnapshot, NodeId, SnapshotMetadata } from '../core/types.js';
 import type { SnapshotSpool, SpooledSnapshot } from './snapshot-spool.js';
-import type { StateMachine, StateSnapshot } from './state-machine.js';
+import type { StateMachine, StateSnapshot } from './state-machine-interface.js';
 
 /** Counters since startup, and the size and duration of the last snapshot in each direction. */
 export interface SnapshotStatistics {

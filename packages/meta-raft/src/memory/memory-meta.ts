@@ -1,10 +1,10 @@
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { DEFAULT_REQUEST_LIMITS } from '../client/connect-options.js';
-import { LocalMetaClient } from '../client/local-meta-client.js';
-import type { MetaClient } from '../client/meta-client.js';
+import { LocalMetaClient } from '../client/in-process-meta-client.js';
+import type { MetaClient } from '../client/meta-client-interface.js';
 import { RequestSequence } from '../client/request-sequence.js';
-import type { Digest } from '../state/record-writer.js';
+import type { Digest } from '../state/record-change-sink.js';
 import { MemoryStateAccess } from './memory-state-access.js';
 
 export interface MemoryMetaOptions {

@@ -1,11 +1,11 @@
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { ProposedCommand, StateAccess } from '../client/state-access.js';
+import type { ProposedCommand, StateAccess } from '../client/state-access-interface.js';
 import { MetaError } from '../errors.js';
 import { LeaseDeadlines } from '../service/lease-deadlines.js';
 import type { Command, CommandResult } from '../state/command.js';
 import { encodeCommand, stampCommand } from '../state/command-codec.js';
-import { MetaState } from '../state/meta-state.js';
+import { MetaState } from '../state/kv-state-machine.js';
 import type { LeaseId } from '../state/record-codec.js';
 import { leaseNotFound } from '../state/transaction.js';
 import { WatchHub } from '../state/watch-hub.js';

@@ -3,8 +3,8 @@
 import { changeMembership, isMember, isVoter, NO_MEMBERSHIP } from '../core/membership.js';
 import { decodeMembershipChange } from '../core/membership-codec.js';
 import type { LogPosition, Membership, NodeId } from '../core/types.js';
-import type { RecoveredLog } from '../driver/log-store.js';
-import type { AppliedState } from '../driver/state-machine.js';
+import type { RecoveredLog } from '../driver/log-store-interface.js';
+import type { AppliedState } from '../driver/state-machine-interface.js';
 import { MetaError } from '../errors.js';
 
 export interface RepairPlan {

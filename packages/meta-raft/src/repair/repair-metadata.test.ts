@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
-import type { MetaService } from '../meta-service.js';
+import type { MetaService } from '../meta-service-interface.js';
 import { startMeta } from '../start-meta.js';
 import { repairMetadata } from './repair-metadata.js';
 

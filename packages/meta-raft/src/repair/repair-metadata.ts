@@ -15,20 +15,20 @@ import { copyFiles, type Disk, replaceLog } from '@robustmq/wal';
 import { allMembers, incarnationOf } from '../core/membership.js';
 import type { Membership, NodeId } from '../core/types.js';
 import { GROUP_IDS, type GroupId, type GroupName, isGroupName } from '../driver/group-id.js';
-import { decodeIdentity, IDENTITY_FILE, readIdentityText } from '../driver/identity-codec.js';
-import type { RecoveredLog } from '../driver/log-store.js';
+import type { RecoveredLog } from '../driver/log-store-interface.js';
 import { clusterIdOf, IdentityFile } from '../driver/node-identity.js';
-import type { AppliedState } from '../driver/state-machine.js';
+import { decodeIdentity, IDENTITY_FILE, readIdentityText } from '../driver/node-identity-codec.js';
+import type { AppliedState } from '../driver/state-machine-interface.js';
 import { MetaError } from '../errors.js';
-import { logDirectoryIn, stateDirectoryIn } from '../storage/directories.js';
+import { logDirectoryIn, stateDirectoryIn } from '../storage/directory-layout.js';
 import { openLevelDatabase } from '../storage/level-database.js';
-import { encodeLogParts, TURN_FRAME } from '../storage/log-frame.js';
-import { MetaStateMachine } from '../storage/meta-state-machine.js';
+import { MetaStateMachine } from '../storage/persistent-state-machine.js';
+import { encodeLogParts, TURN_FRAME } from '../storage/raft-log-frame-codec.js';
 import { RaftLogStore } from '../storage/raft-log-store.js';
 import { openSnapshotFile } from '../storage/snapshot-file.js';
+import { decodeStateStream } from '../storage/snapshot-stream-codec.js';
 import { stateCopyPath } from '../storage/state-backup.js';
-import { decodeStateStream } from '../storage/state-stream.js';
-import { changedKeys } from './changed-keys.js';
+import { changedKeys } from './keys-changed-by-entry.js';
 import { type DamagedFile, SalvagedRaftLog } from './salvaged-raft-log.js';
 
 export interface RepairMetadataOptions {

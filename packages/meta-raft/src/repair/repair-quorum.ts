@@ -12,13 +12,13 @@ import { copyFiles, type Disk } from '@robustmq/wal';
 import { encodeMembershipChange } from '../core/membership-codec.js';
 import type { LogPosition, Membership, NodeId } from '../core/types.js';
 import { GROUP_IDS, type GroupId, groupNameOf } from '../driver/group-id.js';
-import { decodeIdentity, IDENTITY_FILE, readIdentityText } from '../driver/identity-codec.js';
-import type { LogWrite, RecoveredLog } from '../driver/log-store.js';
+import type { LogWrite, RecoveredLog } from '../driver/log-store-interface.js';
 import { clusterIdOf, IdentityFile } from '../driver/node-identity.js';
+import { decodeIdentity, IDENTITY_FILE, readIdentityText } from '../driver/node-identity-codec.js';
 import { MetaError } from '../errors.js';
-import { logDirectoryIn, stateDirectoryIn } from '../storage/directories.js';
+import { logDirectoryIn, stateDirectoryIn } from '../storage/directory-layout.js';
 import { openLevelDatabase } from '../storage/level-database.js';
-import { MetaStateMachine } from '../storage/meta-state-machine.js';
+import { MetaStateMachine } from '../storage/persistent-state-machine.js';
 import { RaftLogStore } from '../storage/raft-log-store.js';
 import { lostMembers, type RepairPlan, readForRepair, roleOf } from './quorum-repair-plan.js';
 

@@ -4,7 +4,7 @@
 import { type Disk, salvageLog } from '@robustmq/wal';
 import type { Entry, HardState, LogPosition } from '../core/types.js';
 import type { GroupId } from '../driver/group-id.js';
-import { decodeLogParts, type LogPart } from '../storage/log-frame.js';
+import { decodeLogParts, type LogPart } from '../storage/raft-log-frame-codec.js';
 
 export interface DamagedFile {
   readonly path: string;

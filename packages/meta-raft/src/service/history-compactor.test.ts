@@ -2,13 +2,13 @@ import { describe, expect, it } from '@jest/globals';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import type { Leadership, Replication } from '../driver/replication.js';
+import type { Leadership, Replication } from '../driver/raft-group-interface.js';
 import { MetaError } from '../errors.js';
 import type { CommandResult } from '../state/command.js';
 import { encodeCommand } from '../state/command-codec.js';
 import { keyFromText } from '../state/key-range.js';
-import { MetaState } from '../state/meta-state.js';
-import type { VersionStore } from '../state/version-store.js';
+import { MetaState } from '../state/kv-state-machine.js';
+import type { VersionStore } from '../state/mvcc-store.js';
 import { HistoryCompactor, type HistoryOptions } from './history-compactor.js';
 
 /** A single-node group that applies proposals while it is the leader. */

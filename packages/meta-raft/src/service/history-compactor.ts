@@ -1,10 +1,10 @@
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { Replication } from '../driver/replication.js';
+import type { Replication } from '../driver/raft-group-interface.js';
 import type { CommandResult } from '../state/command.js';
 import { encodeCommand } from '../state/command-codec.js';
-import type { VersionStore } from '../state/version-store.js';
+import type { VersionStore } from '../state/mvcc-store.js';
 
 export interface HistoryOptions {
   /** The retention period for revisions, in milliseconds. */

@@ -1,6 +1,6 @@
 import { BinaryHeap } from '@robustmq/stdx/binary-heap';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { LEASE_TTL_MS_MIN } from '../client/request-mapping.js';
+import { LEASE_TTL_MS_MIN } from '../client/call-to-command-mapping.js';
 import type { LeaseId, LeaseRecord } from '../state/record-codec.js';
 
 export interface LeaseDeadlinesDeps {

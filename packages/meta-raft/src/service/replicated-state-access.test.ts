@@ -3,12 +3,12 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import type { Membership } from '../core/types.js';
-import type { Leadership, Replication } from '../driver/replication.js';
+import type { Leadership, Replication } from '../driver/raft-group-interface.js';
 import { MetaError } from '../errors.js';
 import type { CommandBody, CommandResult } from '../state/command.js';
 import { encodeCommand } from '../state/command-codec.js';
 import { keyFromText } from '../state/key-range.js';
-import { MetaStateMachine } from '../storage/meta-state-machine.js';
+import { MetaStateMachine } from '../storage/persistent-state-machine.js';
 import { openMemoryDatabase } from '../testing/level-memory-database.js';
 import { type LeaderCalls, ReplicatedStateAccess } from './replicated-state-access.js';
 

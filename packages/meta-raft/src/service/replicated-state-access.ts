@@ -1,19 +1,19 @@
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { PackedBytes } from '@robustmq/stdx/packed-bytes';
+import { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
 import type { Prng } from '@robustmq/stdx/prng';
 import { Watermark } from '@robustmq/stdx/watermark';
 import { type Attempt, retrying } from '../client/retry.js';
-import type { AccessOptions, ProposedCommand, StateAccess } from '../client/state-access.js';
-import type { Replication } from '../driver/replication.js';
+import type { AccessOptions, ProposedCommand, StateAccess } from '../client/state-access-interface.js';
+import type { Replication } from '../driver/raft-group-interface.js';
 import { MetaError } from '../errors.js';
 import { type CommandResult, everyOperation, type RequestIdentity } from '../state/command.js';
 import { encodeCommand, stampCommand } from '../state/command-codec.js';
-import { type MetaState, tryDecodeCommand } from '../state/meta-state.js';
+import { type MetaState, tryDecodeCommand } from '../state/kv-state-machine.js';
 import type { LeaseId, LeaseRecord } from '../state/record-codec.js';
 import { leaseNotFound } from '../state/transaction.js';
 import type { WatchHub } from '../state/watch-hub.js';
-import type { MetaStateMachine } from '../storage/meta-state-machine.js';
+import type { MetaStateMachine } from '../storage/persistent-state-machine.js';
 import { LogTime } from './command-timestamps.js';
 import { LeaseDeadlines } from './lease-deadlines.js';
 

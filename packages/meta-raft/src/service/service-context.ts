@@ -1,11 +1,11 @@
 import type { Clock } from '@robustmq/stdx/clock';
-import type { LimitedLog } from '@robustmq/stdx/limited-log';
+import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Prng } from '@robustmq/stdx/prng';
-import type { RequestLimits } from '../client/request-mapping.js';
-import type { StateAccess } from '../client/state-access.js';
+import type { RequestLimits } from '../client/call-to-command-mapping.js';
+import type { StateAccess } from '../client/state-access-interface.js';
 import type { ResponseHeader } from '../gen/etcdserverpb/rpc.js';
-import type { ClusterAccess } from './cluster-access.js';
-import type { StorageAccess } from './storage-access.js';
+import type { StorageAccess } from './maintenance-storage-interface.js';
+import type { ClusterAccess } from './membership-operations-interface.js';
 
 /** The etcd API version reported to clients. */
 export const API_VERSION = '3.5.0';

@@ -1,5 +1,5 @@
 import type { handleUnaryCall, ServerUnaryCall } from '@grpc/grpc-js';
-import { IDENTITY_KEYS } from '../client/request-identity.js';
+import { IDENTITY_KEYS } from '../client/request-id-headers.js';
 import { toRpcFailure } from '../client/rpc-status.js';
 import { MetaError } from '../errors.js';
 import type { RequestIdentity } from '../state/command.js';

@@ -1,8 +1,8 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Timer } from '@robustmq/stdx/clock';
-import { leaseToWire, watchRangeFromWire } from '../client/etcd-requests.js';
-import { versionToWire } from '../client/etcd-responses.js';
+import { leaseToWire, watchRangeFromWire } from '../client/etcd-request-codec.js';
+import { versionToWire } from '../client/etcd-response-codec.js';
 import {
   type WatchCreateRequest,
   WatchCreateRequest_FilterType,
@@ -11,8 +11,8 @@ import {
 } from '../gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType } from '../gen/mvccpb/kv.js';
 import { keyToBytes } from '../state/key-range.js';
+import { isLive } from '../state/mvcc-store.js';
 import type { Version } from '../state/record-codec.js';
-import { isLive } from '../state/version-store.js';
 import type { TakeLimits, Watcher } from '../state/watch-hub.js';
 import { responseHeader, type ServiceContext } from './service-context.js';
 

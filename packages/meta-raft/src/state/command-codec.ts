@@ -29,7 +29,7 @@ import { unreachable } from '@robustmq/stdx/assert';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { KiB } from '@robustmq/stdx/byte-size';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
-import { PackedBytes } from '@robustmq/stdx/packed-bytes';
+import { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
 import { writeU64 } from '@robustmq/stdx/u64';
 import {
   type Command,

@@ -1,7 +1,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { KeyBytes } from './key-range.js';
+import type { RecordWriter } from './record-change-sink.js';
 import { encodeLease, type LeaseId, type LeaseRecord, leaseRecordKey } from './record-codec.js';
-import type { RecordWriter } from './record-writer.js';
 
 interface LeaseEntry {
   readonly record: LeaseRecord;

@@ -1,6 +1,6 @@
 import type { RequestIdentity } from './command.js';
+import type { RecordWriter } from './record-change-sink.js';
 import { encodeRequest, type RequestRecord, requestRecordKey } from './record-codec.js';
-import type { RecordWriter } from './record-writer.js';
 
 // These limits shape the replicated state, so they must be identical on all replicas and are not configurable.
 /** The idle time, in log time, after which a client is evicted. */

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import type { CommandBody } from './command.js';
 import { encodeCommand } from './command-codec.js';
 import { keyFromText } from './key-range.js';
-import { MetaState } from './meta-state.js';
+import { MetaState } from './kv-state-machine.js';
 
 const HOUR_MS = 3_600_000;
 const body: CommandBody = {

@@ -17,8 +17,8 @@ import {
 } from './command.js';
 import { type KeyBytes, type KeyRange, rangeContains } from './key-range.js';
 import type { LeaseTable } from './lease-table.js';
+import type { ChangeWriter, VersionStore } from './mvcc-store.js';
 import type { LeaseId, LiveVersion } from './record-codec.js';
-import type { ChangeWriter, VersionStore } from './version-store.js';
 
 export interface TransactionContext {
   readonly versions: VersionStore;

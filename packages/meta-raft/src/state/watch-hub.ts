@@ -1,7 +1,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { type KeyRange, rangeContains } from './key-range.js';
+import type { VersionStore } from './mvcc-store.js';
 import type { Version } from './record-codec.js';
-import type { VersionStore } from './version-store.js';
 
 export type WatchTake =
   /** All changes to the watched keys from the cursor through `revision`, as complete revisions in order. */

@@ -14,8 +14,8 @@ import { keyFromText } from '../state/key-range.js';
 import { openMemoryDatabase } from '../testing/level-memory-database.js';
 import { isNoSpace } from './disk-full-errors.js';
 import { type LevelDatabase, openLevelDatabase } from './level-database.js';
-import { MetaStateMachine } from './meta-state-machine.js';
-import { reading } from './stored-rows.js';
+import { MetaStateMachine } from './persistent-state-machine.js';
+import { reading } from './state-row-reader.js';
 
 const membership: Membership = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 

@@ -15,10 +15,10 @@ import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { MetaError } from '../errors.js';
+import type { RecordSink } from '../state/record-change-sink.js';
 import { LEASE_PREFIX } from '../state/record-codec.js';
-import type { RecordSink } from '../state/record-writer.js';
 import type { LevelDatabase } from './level-database.js';
-import type { ReopeningDatabase } from './reopening-database.js';
+import type { ReopeningDatabase } from './reopen-after-disk-full.js';
 import { decodeHeader, encodeHeader, type StoredHeader } from './state-header.js';
 import {
   CURRENT,
@@ -29,7 +29,7 @@ import {
   type StoredRecord,
   storedRows,
   verifyStored,
-} from './stored-rows.js';
+} from './state-row-reader.js';
 
 /** A point-in-time view of the header and records, valid until close(). */
 export interface StoredView {

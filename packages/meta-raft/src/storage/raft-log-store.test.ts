@@ -4,8 +4,8 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
 import fc from 'fast-check';
 import type { Entry, HardState, LogPosition } from '../core/types.js';
-import type { LogWrite } from '../driver/log-store.js';
-import { decodeLogParts, encodeLogParts, type LogPart } from './log-frame.js';
+import type { LogWrite } from '../driver/log-store-interface.js';
+import { decodeLogParts, encodeLogParts, type LogPart } from './raft-log-frame-codec.js';
 import { RaftLogStore } from './raft-log-store.js';
 
 const DIRECTORY = '/data/raft-log';

@@ -9,10 +9,10 @@ import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { type Disk, Wal, WalError, type WalFrame } from '@robustmq/wal';
 import type { LogPosition } from '../core/types.js';
 import type { GroupId } from '../driver/group-id.js';
-import type { LogStore, LogWrite, RecoveredLog } from '../driver/log-store.js';
+import type { LogStore, LogWrite, RecoveredLog } from '../driver/log-store-interface.js';
 import { MetaError, type MetaErrorCode, REPAIR_OR_REPLACE } from '../errors.js';
-import { BASE_FRAME, decodeLogParts, encodeLogParts, type LogPart, TURN_FRAME } from './log-frame.js';
-import { LogMirror } from './log-mirror.js';
+import { LogMirror } from './log-entry-wal-index.js';
+import { BASE_FRAME, decodeLogParts, encodeLogParts, type LogPart, TURN_FRAME } from './raft-log-frame-codec.js';
 
 export interface RaftLogStoreOptions {
   readonly directory: string;

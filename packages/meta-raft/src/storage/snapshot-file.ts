@@ -1,6 +1,6 @@
 // The snapshot file format, streamed by Maintenance.Snapshot and written by `etcdctl snapshot save`.
 //
-//   …          each group's state stream (state-stream.ts), concatenated
+//   …          each group's state stream (snapshot-stream-codec.ts), concatenated
 //   table      per group: u8 group, u64 bytes; then u8 group count. Omitted if `metadata` is the only group
 //   zeros      padding, so that the next field ends at a multiple of 512
 //   u64        the length of the streams and the table, big-endian
@@ -17,7 +17,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { DiskFile } from '@robustmq/wal';
 import { GROUP_IDS, type GroupId } from '../driver/group-id.js';
 import { MetaError } from '../errors.js';
-import { CHUNK_BYTES } from './state-stream.js';
+import { CHUNK_BYTES } from './snapshot-stream-codec.js';
 
 const BLOCK_BYTES = 512;
 const LENGTH_BYTES = 8;

@@ -9,8 +9,8 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { Disk } from '@robustmq/wal';
 import type { GroupName } from '../driver/group-id.js';
 import { GROUP_IDS } from '../driver/group-id.js';
-import type { StateSnapshot } from '../driver/state-machine.js';
-import { stateDirectoryIn } from './directories.js';
+import type { StateSnapshot } from '../driver/state-machine-interface.js';
+import { stateDirectoryIn } from './directory-layout.js';
 import { encodeSnapshotFile } from './snapshot-file.js';
 
 /** Larger states are not copied, because the copy is rewritten every few thousand changes. */

@@ -6,7 +6,7 @@
 //   u64     revision
 //   u64     compacted revision
 //   u64     log time, milliseconds since 1970
-//   u64     number of records            } the digest (record-writer.ts), recomputed during loading
+//   u64     number of records            } the digest (record-change-sink.ts), recomputed during loading
 //   u64     sum of their checksums       } to detect lost records
 //   u8      1 if a membership follows, else 0
 //   4 lists (u32 count, then u64 node ids): voters, outgoing voters, learners, next learners
@@ -19,10 +19,10 @@ import { ByteReader, UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { crc32 } from '@robustmq/stdx/crc32';
 import type { MemberAddress, MemberIncarnation, Membership, NodeId } from '../core/types.js';
-import type { AppliedState } from '../driver/state-machine.js';
+import type { AppliedState } from '../driver/state-machine-interface.js';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
-import type { StateHeader } from '../state/meta-state.js';
-import type { Digest } from '../state/record-writer.js';
+import type { StateHeader } from '../state/kv-state-machine.js';
+import type { Digest } from '../state/record-change-sink.js';
 
 export interface StoredHeader {
   readonly applied: AppliedState;

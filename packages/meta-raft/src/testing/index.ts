@@ -8,13 +8,18 @@ export {
   type SequentialModel,
 } from './linearizability.js';
 export {
+  type RegisterInput,
+  type RegisterOutput,
+  type RegisterState,
+  registerModel,
+} from './linearizability-key-model.js';
+export {
   History,
   type HistoryRecord,
   type OperationEnd,
   type RegisterHistory,
   recordOperation,
 } from './operation-history.js';
-export { type RegisterInput, type RegisterOutput, type RegisterState, registerModel } from './register-model.js';
 export { simulateMeta } from './simulation/meta-simulation.js';
 export { type SimEvent, type SimHost, SimWorld } from './simulation/sim-event-loop.js';
 export type { MetaSimulationOptions, MetaSimulationReport } from './simulation/simulation-report.js';

@@ -2,8 +2,13 @@ import { describe, expect, it } from '@jest/globals';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import fc from 'fast-check';
 import { checkLinearizability } from './linearizability.js';
+import {
+  type RegisterInput,
+  type RegisterOutput,
+  type RegisterState,
+  registerModel,
+} from './linearizability-key-model.js';
 import type { RegisterOperation } from './operation-history.js';
-import { type RegisterInput, type RegisterOutput, type RegisterState, registerModel } from './register-model.js';
 
 const verdictOf = (history: readonly RegisterOperation[], stepsMax?: number) =>
   checkLinearizability(registerModel, history, stepsMax === undefined ? {} : { stepsMax }).verdict;

@@ -4,7 +4,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Entry, HardState, LogPosition } from '../core/types.js';
 import type { GroupId } from '../driver/group-id.js';
-import type { LogStore, LogWrite, RecoveredLog } from '../driver/log-store.js';
+import type { LogStore, LogWrite, RecoveredLog } from '../driver/log-store-interface.js';
 
 interface GroupLog {
   base: LogPosition;

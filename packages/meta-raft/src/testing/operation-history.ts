@@ -3,10 +3,10 @@
 // The default clock is a counter, which gives unique timestamps within one thread. Pass a shared clock to record across
 // threads or machines.
 
-import type { KeyValue, MetaClient } from '../client/meta-client.js';
+import type { KeyValue, MetaClient } from '../client/meta-client-interface.js';
 import { MetaError } from '../errors.js';
 import type { ObservedOperation } from './linearizability.js';
-import type { RegisterInput, RegisterOutput, SeenValue } from './register-model.js';
+import type { RegisterInput, RegisterOutput, SeenValue } from './linearizability-key-model.js';
 
 export type RegisterOperation = ObservedOperation<RegisterInput, RegisterOutput>;
 

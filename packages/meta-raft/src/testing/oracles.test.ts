@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import type { KeyValue, WatchBatch } from '../client/meta-client.js';
+import type { KeyValue, WatchBatch } from '../client/meta-client-interface.js';
 import { createMemoryMeta } from '../memory/memory-meta.js';
 import { checkLinearizability } from './linearizability.js';
+import { type RegisterInput, type RegisterOutput, registerModel } from './linearizability-key-model.js';
 import { History, type RegisterHistory, recordOperation } from './operation-history.js';
-import { type RegisterInput, type RegisterOutput, registerModel } from './register-model.js';
 import { judgeWatches, type ObservedWatch, sightingsOf } from './watch-validators.js';
 import { acknowledgedPuts, judgeWrites } from './write-oracle.js';
 

@@ -5,7 +5,7 @@ import { AssertionFailure, assert } from '@robustmq/stdx/assert';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { RaftConfig } from '../core/config.js';
 import type { Entry, Message, NodeId } from '../core/types.js';
-import { type Envelope, RaftPeer, TEST_CONFIG } from './raft-peer.js';
+import { type Envelope, RaftPeer, TEST_CONFIG } from './simulated-raft-node.js';
 
 export interface RaftNetworkOptions {
   readonly voters: readonly NodeId[];

@@ -10,7 +10,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Entry, LogIndex, Message, NodeId, Term } from '../core/types.js';
-import type { RaftPeer } from './raft-peer.js';
+import type { RaftPeer } from './simulated-raft-node.js';
 
 interface CommittedEntry {
   readonly term: Term;

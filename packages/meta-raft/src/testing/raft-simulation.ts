@@ -8,7 +8,7 @@ import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { isVoter } from '../core/membership.js';
 import type { MembershipChange, NodeId } from '../core/types.js';
 import { RaftOracle } from './raft-oracle.js';
-import { type Envelope, RaftPeer, TEST_CONFIG } from './raft-peer.js';
+import { type Envelope, RaftPeer, TEST_CONFIG } from './simulated-raft-node.js';
 
 export interface SimulationOptions {
   readonly seed: number;

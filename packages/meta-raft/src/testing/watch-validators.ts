@@ -7,7 +7,7 @@
 //   resumable     a watch from a revision gets all events from that revision, and none before
 //   bookmarkable  a batch reports the revision of its last event, so that a client can resume after it
 
-import type { WatchBatch, WatchEvent } from '../client/meta-client.js';
+import type { WatchBatch, WatchEvent } from '../client/meta-client-interface.js';
 import type { Sighting } from './write-oracle.js';
 
 export interface ObservedWatch {

@@ -8,9 +8,9 @@
 //   out of order    an operation that started after an acknowledged change has an earlier revision
 //   same revision   two acknowledged changes share a revision
 
-import type { KeyValue } from '../client/meta-client.js';
+import type { KeyValue } from '../client/meta-client-interface.js';
+import type { RegisterInput, RegisterOutput } from './linearizability-key-model.js';
 import type { HistoryRecord } from './operation-history.js';
-import type { RegisterInput, RegisterOutput } from './register-model.js';
 
 type WriteRecord = HistoryRecord<RegisterInput, RegisterOutput>;
 

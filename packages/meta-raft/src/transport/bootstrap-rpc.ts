@@ -2,7 +2,7 @@
 
 import { type ChannelCredentials, Metadata, type ServerUnaryCall, type ServiceError, status } from '@grpc/grpc-js';
 import type { Clock } from '@robustmq/stdx/clock';
-import { CHANNEL_OPTIONS } from '../client/endpoints.js';
+import { CHANNEL_OPTIONS } from '../client/endpoint-connections.js';
 import { fromRpcFailure, toRpcFailure } from '../client/rpc-status.js';
 import type { NodeId } from '../core/types.js';
 import type { Introduce, Introduction, IntroductionHandler } from '../driver/bootstrap-handshake.js';

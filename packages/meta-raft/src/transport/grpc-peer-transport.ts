@@ -2,16 +2,16 @@ import { type ChannelCredentials, type ServiceError, status } from '@grpc/grpc-j
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
-import { CHANNEL_OPTIONS } from '../client/endpoints.js';
+import { CHANNEL_OPTIONS } from '../client/endpoint-connections.js';
 import { channelCredentials } from '../client/first-byte-timeout.js';
 import { fromRpcFailure, toRpcFailure } from '../client/rpc-status.js';
 import type { InstallSnapshot, NodeId } from '../core/types.js';
 import type { GroupId } from '../driver/group-id.js';
 import type { GroupMessage, PeerReceiver, PeerTransport } from '../driver/peer-transport.js';
-import type { StateSnapshot } from '../driver/state-machine.js';
+import type { StateSnapshot } from '../driver/state-machine-interface.js';
 import { MetaError } from '../errors.js';
 import {
   type DeliverRequest,

@@ -1,7 +1,7 @@
 // Converts between Raft core messages and wire messages (raft.proto). Decoding throws RangeError for malformed input.
 
 import { assert, unreachable } from '@robustmq/stdx/assert';
-import { PackedBytes } from '@robustmq/stdx/packed-bytes';
+import { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
 import type {
   AppendResponse,
   Entry,

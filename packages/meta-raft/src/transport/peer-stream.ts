@@ -4,7 +4,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
-import { CHANNEL_OPTIONS } from '../client/endpoints.js';
+import { CHANNEL_OPTIONS } from '../client/endpoint-connections.js';
 import { reasonOf } from '../client/rpc-status.js';
 import type { NodeId } from '../core/types.js';
 import type { GroupMessage } from '../driver/peer-transport.js';

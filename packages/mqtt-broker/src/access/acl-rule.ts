@@ -16,7 +16,7 @@
 // meaning in earlier versions, which read the same metadata during a rolling upgrade.
 
 import { assert } from '@robustmq/stdx/assert';
-import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
+import { oddCharacterIn } from '@robustmq/stdx/lookalike-characters';
 import {
   ambiguousEntry,
   type EntrySyntax,
@@ -26,7 +26,7 @@ import {
 } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import { parseTopicFilter } from '../protocol/topic-filter.js';
-import { levelOf } from './client-placeholder.js';
+import { levelOf } from './topic-placeholders.js';
 
 export interface AclRule {
   readonly line: string;

@@ -17,8 +17,8 @@ import { type AclRule, appliesToUser, type PlainNames, plainNamesOf } from './ac
 import { RuleIndex } from './acl-rule-index.js';
 import type { AclOptions } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
-import { whyNoLevel } from './client-placeholder.js';
 import { isOwnState, isReserved } from './reserved-topics.js';
+import { whyNoLevel } from './topic-placeholders.js';
 
 /** Maximum cached verdicts per client. Most publishers use few topics; the others cause cache misses. */
 const CACHED_VERDICTS_MAX = 64;

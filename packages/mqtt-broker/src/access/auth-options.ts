@@ -1,7 +1,7 @@
 // Authentication and authorization options, resolved by openAccess().
 
 import type { AccessAdvice, AnonymousPolicy } from './authenticator.js';
-import type { CertificateName } from './certificate-users.js';
+import type { CertificateName } from './certificate-authenticator.js';
 import type { HttpAuthOptions } from './http-authenticator.js';
 import type { HttpAuthorizerOptions } from './http-authorizer.js';
 import type { JwtOptions } from './jwt-authenticator.js';

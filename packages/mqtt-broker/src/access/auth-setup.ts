@@ -2,28 +2,28 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { MqttError } from '../protocol/errors.js';
-import { type RuleSets, sortedByName, watchRules } from './access-store.js';
 import { Acl } from './acl.js';
 import { type AclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.js';
+import { ruleWarnings } from './acl-rule-warnings.js';
 import { TIMEOUT_MS_MAX } from './auth-http-client.js';
 import { AUTH_METHODS, type AuthMethod, type AuthOptions } from './auth-options.js';
 import type { Authenticator } from './authenticator.js';
 import { type Authorizer, both } from './authorizer.js';
-import { CertificateUsers } from './certificate-users.js';
+import { CertificateUsers } from './certificate-authenticator.js';
 import type { EnhancedAuthenticator } from './enhanced-authenticator.js';
 import { HttpAuthenticator, type HttpAuthOptions } from './http-authenticator.js';
 import { HttpAuthorizer } from './http-authorizer.js';
 import { JwtAuthenticator } from './jwt-authenticator.js';
+import { configuredUsers, PasswordUsers, type UserSource } from './password-authenticator.js';
 import { PasswordFile } from './password-file.js';
-import { configuredUsers, PasswordUsers, type UserSource } from './password-users.js';
-import { RemovedUsers } from './removed-users.js';
-import { ruleWarnings } from './rule-warnings.js';
+import { RemovedUsers } from './removed-user-tracker.js';
 import { ScramAuthenticator } from './scram-authenticator.js';
-import { StoredUsers } from './stored-users.js';
+import { StoredUsers } from './stored-user-authenticator.js';
+import { type RuleSets, sortedByName, watchRules } from './user-and-acl-store.js';
 
 export interface AccessDeps {
   /** See StartBrokerDeps. */

@@ -3,9 +3,9 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { Changes, ChangesFrom } from '../metadata/watched-prefix.js';
-import { TrustedAddresses } from '../transport/trusted-addresses.js';
-import { type Ban, type BanKind, type BanRecord, banKey, decodeBan } from './ban.js';
+import type { Changes, ChangesFrom } from '../metadata/prefix-watcher.js';
+import { TrustedAddresses } from '../transport/trusted-address-set.js';
+import { type Ban, type BanKind, type BanRecord, banKey, decodeBan } from './ban-record-codec.js';
 
 /** A client that is checked against the bans. */
 export interface BanSubject {

@@ -2,7 +2,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { readPrefix } from '../metadata/read-prefix.js';
 import { MqttError } from '../protocol/errors.js';
-import { type Ban, banKey, bansPrefix, checkBan, decodeBan, encodeBan } from './ban.js';
+import { type Ban, banKey, bansPrefix, checkBan, decodeBan, encodeBan } from './ban-record-codec.js';
 
 /** How long an expired ban stays in the metadata, to allow for clock skew. */
 const RETAIN_EXPIRED_MS = 60_000;

@@ -17,7 +17,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { LimitedLog } from '@robustmq/stdx/limited-log';
+import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { pause } from '@robustmq/stdx/pause';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';

@@ -1,13 +1,13 @@
 // Public API for administering the users, access rules and bans of a running cluster, and for implementing custom
 // enhanced authentication methods.
 
-export type { Loss } from '../losses/loss.js';
-export { LossStore } from '../losses/loss-store.js';
-export { AccessStore, type User } from './access-store.js';
+export type { Loss } from '../losses/data-loss-record.js';
+export { LossStore } from '../losses/data-loss-store.js';
 export { type AclRule, allowRuleFor } from './acl-rule.js';
 export { buildAclRule } from './acl-rule-builder.js';
+export { withoutShadowed } from './acl-rule-warnings.js';
 export type { AclOptions } from './auth-options.js';
-export { BAN_KINDS, type Ban, type BanKind } from './ban.js';
+export { BAN_KINDS, type Ban, type BanKind } from './ban-record-codec.js';
 export { BanStore } from './ban-store.js';
 export type {
   EnhancedAuthenticator,
@@ -19,5 +19,5 @@ export type { HttpAuthOptions } from './http-authenticator.js';
 export type { HttpAuthorizerOptions } from './http-authorizer.js';
 export type { JwtOptions } from './jwt-authenticator.js';
 export { parsePasswordFile, readPasswordFile } from './password-file.js';
-export { withoutShadowed } from './rule-warnings.js';
+export { AccessStore, type User } from './user-and-acl-store.js';
 export { USER_ROLES, type UserRole } from './user-role.js';

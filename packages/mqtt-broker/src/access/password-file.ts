@@ -11,8 +11,8 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { readTextFile, TextError } from '@robustmq/stdx/text-file';
 import { MqttError } from '../protocol/errors.js';
+import type { UserSource } from './password-authenticator.js';
 import { type PasswordHash, parsePasswordHash } from './password-hash.js';
-import type { UserSource } from './password-users.js';
 
 /** The interval at which the file is reread, in milliseconds. */
 const CHECK_INTERVAL_MS = 30_000;

@@ -14,7 +14,7 @@ import { promisify } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { argon2id } from './argon2id.js';
-import { newPasswords } from './hash-queue.js';
+import { newPasswords } from './password-hash-queue.js';
 
 const deriveScrypt = promisify<Buffer, Buffer, number, { N: number; r: number; p: number; maxmem: number }, Buffer>(
   scrypt,

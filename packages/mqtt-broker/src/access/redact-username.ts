@@ -1,4 +1,4 @@
-import { shortText } from '@robustmq/stdx/limited-log';
+import { shortText } from '@robustmq/stdx/rate-limited-log';
 
 /** Formats an unverified user name for the log. A token is redacted, because any reader of the log could use it. */
 export function claimedInLog(name: string): string {

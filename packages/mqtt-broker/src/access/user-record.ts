@@ -4,11 +4,11 @@
 //
 // `role` is the dashboard role. A user without a role can connect only over MQTT. `scram` is "none" if only the slower
 // hash may be stored. It is absent if the password predates SCRAM support, and the next password login then adds it
-// (stored-users.ts).
+// (stored-user-authenticator.ts).
 
 import { randomBytes } from 'node:crypto';
-import { newPasswords } from './hash-queue.js';
 import { hashPassword, type PasswordHash, parsePasswordHash } from './password-hash.js';
+import { newPasswords } from './password-hash-queue.js';
 import { saslPrep } from './sasl-prep.js';
 import { formatScramVerifier, parseScramVerifier, type ScramVerifier, scramVerifierOf } from './scram-verifier.js';
 import { USER_ROLES, type UserRole } from './user-role.js';

@@ -1,17 +1,17 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
 import { type AclRule, parseConfiguredRule } from './acl-rule.js';
+import { ruleWarnings } from './acl-rule-warnings.js';
 import type { AuthOptions } from './auth-options.js';
 import { orderOf, warnOfUncheckedUsers } from './auth-setup.js';
 import { HttpAuthenticator } from './http-authenticator.js';
 import { HttpAuthorizer } from './http-authorizer.js';
 import { JwtAuthenticator } from './jwt-authenticator.js';
+import { configuredUsers } from './password-authenticator.js';
 import { readPasswordFile } from './password-file.js';
-import { configuredUsers } from './password-users.js';
-import { ruleWarnings } from './rule-warnings.js';
 
 /**
  * Validates the options without starting a broker. Returns a message for each error that openAccess() would throw, and

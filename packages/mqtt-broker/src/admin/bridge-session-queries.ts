@@ -2,13 +2,13 @@
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { SharedPortions } from '@robustmq/stdx/portioned-loop';
+import type { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
 import { StorageError } from '@robustmq/storage-adapter';
 import { isBridge } from '../access/bridge-client-id.js';
 import { earliest } from '../delivery/oldest-queued-message.js';
-import { StoredMessage } from '../log/stored-message.js';
+import { StoredMessage } from '../log/stored-message-codec.js';
 import type { StreamShards } from '../log/stream-shards.js';
-import type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-sessions.js';
+import type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-session-interface.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { ActiveSubscription, Session } from '../session/session.js';

@@ -7,10 +7,10 @@ import type { ConnectionDeps } from '../connection/connection-deps.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
 import type { ConnectPacket } from '../protocol/packets.js';
 import { connectReturnCode, ReasonCode, reasonOfReturnCode } from '../protocol/reason-codes.js';
+import { isExempt } from './authorize-hooks.js';
 import type { Client, ClientOwner } from './client.js';
-import { asError, callHandler, unverified } from './handlers.js';
-import { isExempt } from './packet-handlers.js';
-import { asConnect, changedConnect } from './packets.js';
+import { asError, callHandler, unverified } from './default-handlers.js';
+import { asConnect, changedConnect } from './packet-conversion.js';
 
 type Refusal = Extract<Authentication, { kind: 'refused' }>;
 

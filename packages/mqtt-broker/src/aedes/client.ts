@@ -9,13 +9,13 @@ import { systemClock } from '@robustmq/stdx/clock';
 import type { AedesPublishPacket, Subscription } from 'aedes';
 import type { Decision } from '../access/authorizer.js';
 import type { ExtendedConnection } from '../connection/aedes-extension-point.js';
-import type { ClientObserver } from '../delivery/client-observer.js';
-import type { DeliveredMessage } from '../delivery/local-message.js';
+import type { ClientObserver } from '../delivery/client-event-callbacks.js';
+import type { DeliveredMessage } from '../delivery/in-process-message-types.js';
 import { type LinkToSession, NO_PACKET } from '../engine-api/engine-contract.js';
 import type { ConnectPacket, PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
-import { asError, callHandler, type Handlers } from './handlers.js';
-import { asSubscription, fromAedesPublish, fromAedesSubscription, type PublishInput } from './packets.js';
+import { asError, callHandler, type Handlers } from './default-handlers.js';
+import { asSubscription, fromAedesPublish, fromAedesSubscription, type PublishInput } from './packet-conversion.js';
 
 export type Done = (error?: Error) => void;
 

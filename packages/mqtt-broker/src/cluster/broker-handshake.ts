@@ -16,8 +16,8 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { type BrokerFrame, FRAME_BYTES_MAX, FrameType } from './broker-frames.js';
 import { FramedTransport } from './framed-transport.js';
+import { type BrokerFrame, FRAME_BYTES_MAX, FrameType } from './inter-broker-wire-format.js';
 
 /** Version of the inter-broker protocol. Both sides must use the same version. */
 const PROTOCOL = 2;

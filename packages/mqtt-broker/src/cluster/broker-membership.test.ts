@@ -4,7 +4,7 @@ import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { assert } from '@robustmq/stdx/assert';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { KillableMeta } from '../testing/killable-stores.js';
+import { KillableMeta } from '../testing/crash-simulating-stores.js';
 import { BROKER_KEYS, decodeInstance, encodeInstance } from './broker-list.js';
 import { BrokerMembership } from './broker-membership.js';
 

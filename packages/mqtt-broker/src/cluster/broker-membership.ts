@@ -6,7 +6,7 @@
 //   - Every eviction step is idempotent, because all peers run the eviction concurrently.
 //   - The lease is measured on the local clock from the time at which the renewal was sent. Until that deadline, no
 //     peer can have seen the lease expire. After a system suspend, only the wall clock shows that the deadline has
-//     passed (moment.ts).
+//     passed (dual-clock-timestamp.ts).
 
 import {
   type Compare,
@@ -22,10 +22,10 @@ import {
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { isOver, later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
 import type { Logger } from '@robustmq/stdx/logger';
-import { isOver, later, type Moment, momentOf } from '@robustmq/stdx/moment';
 import { type ShardStorage, StorageError } from '@robustmq/storage-adapter';
-import { WatchedPrefix } from '../metadata/watched-prefix.js';
+import { WatchedPrefix } from '../metadata/prefix-watcher.js';
 import {
   BROKER_KEYS,
   type BrokerInstance,

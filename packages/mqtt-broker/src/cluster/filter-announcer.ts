@@ -9,10 +9,10 @@
 import { assert } from '@robustmq/stdx/assert';
 import { MqttError } from '../protocol/errors.js';
 import { TopicTrie } from '../routing/topic-trie.js';
-import { FrameType } from './broker-frames.js';
-import { FILTER_KINDS, type FilterKind } from './filter-table.js';
+import { FrameType } from './inter-broker-wire-format.js';
 import type { PeerConnection } from './peer-connection.js';
-import { SILENCE_MS } from './peer-connections.js';
+import { SILENCE_MS } from './peer-connection-pool.js';
+import { FILTER_KINDS, type FilterKind } from './peer-routing-table.js';
 
 /** `known` marks the end of the initial filter snapshot sent to a new peer. */
 export type FilterChange =

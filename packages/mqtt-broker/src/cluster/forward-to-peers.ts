@@ -3,10 +3,10 @@
 import { assert } from '@robustmq/stdx/assert';
 import { LARGE_BYTES } from '../protocol/frame-reader.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { SubscribedPeers } from './filter-table.js';
+import type { FrameOutcome } from './frame-resend-buffer.js';
 import { encodeMessageFrame, type PeerMessage } from './message-frames.js';
 import type { PayloadTransfer } from './payload-chunking.js';
-import type { FrameOutcome } from './unconfirmed-frames.js';
+import type { SubscribedPeers } from './peer-routing-table.js';
 
 /**
  * Sends a large payload to the receiving peers before its message is published, so that other messages can be

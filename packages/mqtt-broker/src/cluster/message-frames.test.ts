@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
-import { StoredMessage } from '../log/stored-message.js';
+import { StoredMessage } from '../log/stored-message-codec.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
-import { BrokerFrameReader, FrameType } from './broker-frames.js';
+import { BrokerFrameReader, FrameType } from './inter-broker-wire-format.js';
 import { decodeMessageFrame, encodeMessageFrame, isMessageFrame } from './message-frames.js';
 
 const messageOf = (qos: 0 | 1) => {

@@ -1,10 +1,10 @@
 // Encodes and decodes the messages that one broker sends to another.
 
 import type { StoredAt } from '../log/message-position.js';
-import { encodeStoredMessage } from '../log/stored-message.js';
+import { encodeStoredMessage } from '../log/stored-message-codec.js';
 import { MqttError } from '../protocol/errors.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import { type BrokerFrame, encodeFrame, FrameType } from './broker-frames.js';
+import { type BrokerFrame, encodeFrame, FrameType } from './inter-broker-wire-format.js';
 import { decodeOnce, encodeOnce } from './message-deduplication.js';
 
 export interface PeerMessage {
@@ -39,7 +39,7 @@ export function encodeMessageFrame(message: OutgoingMessage, { at, producerId }:
 }
 
 /**
- * Decodes a message frame. `stored` is a view of the frame, in the format of stored-message.ts. Errors: PROTOCOL_ERROR.
+ * Decodes a message frame. `stored` is a view of the frame, in the format of stored-message-codec.ts. Errors: PROTOCOL_ERROR.
  */
 export function decodeMessageFrame({ type, content }: BrokerFrame): PeerMessage & { readonly stored: Buffer } {
   const isStored = type === FrameType.stored || type === FrameType.storedOnce;

@@ -13,7 +13,13 @@ import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
-import { type BrokerFrame, encodeFrame, FRAME_BYTES_MAX, FRAME_LENGTH_BYTES, FrameType } from './broker-frames.js';
+import {
+  type BrokerFrame,
+  encodeFrame,
+  FRAME_BYTES_MAX,
+  FRAME_LENGTH_BYTES,
+  FrameType,
+} from './inter-broker-wire-format.js';
 
 const PIECE_BYTES = 128 * KiB;
 /**

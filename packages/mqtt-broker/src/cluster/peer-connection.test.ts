@@ -2,16 +2,16 @@
 
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { type Clock, ManualClock } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { backlogKinds, type PausablePublisher } from '../limits/publisher-backpressure.js';
 import { transportPair } from '../testing/transport-pair.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { encodeFrame, FrameType } from './broker-frames.js';
 import { acceptHandshake, type HandshakeDeps, initiateHandshake } from './broker-handshake.js';
+import { UnconfirmedFrames } from './frame-resend-buffer.js';
+import { encodeFrame, FrameType } from './inter-broker-wire-format.js';
 import { PeerConnection, type PeerConnectionDeps } from './peer-connection.js';
-import { UnconfirmedFrames } from './unconfirmed-frames.js';
 
 const clock = new ManualClock();
 const opened: PeerConnection[] = [];

@@ -15,23 +15,23 @@ import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { LimitedLog } from '@robustmq/stdx/limited-log';
+import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
-import { later, type Moment, momentOf } from '@robustmq/stdx/moment';
+import { later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
 import { Backlog, type BacklogKinds, NO_LIMITS, type PausablePublisher } from '../limits/publisher-backpressure.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { type BrokerFrame, encodeFrame, FrameType, isNumbered } from './broker-frames.js';
 import {
   type BrokerIdentity,
   type HandshakePeer,
   type HandshakeResult,
   initiateHandshake,
 } from './broker-handshake.js';
+import { type Awaited, type FrameOutcome, UnconfirmedFrames } from './frame-resend-buffer.js';
 import type { FramedTransport, FrameReceiver } from './framed-transport.js';
+import { type BrokerFrame, encodeFrame, FrameType, isNumbered } from './inter-broker-wire-format.js';
 import { ArrivingPayloads, type PayloadTransfer, PayloadTransfers } from './payload-chunking.js';
 import { RemotePublishers } from './remote-backpressure.js';
-import { type Awaited, type FrameOutcome, UnconfirmedFrames } from './unconfirmed-frames.js';
 
 export const HEARTBEAT_MS = 500;
 export const REACHABLE_MS = 2_000;

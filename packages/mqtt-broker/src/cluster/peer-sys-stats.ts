@@ -2,7 +2,7 @@
 // sample follows soon.
 
 import { object } from '../session/json-field-validators.js';
-import { encodeFrame, FrameType } from './broker-frames.js';
+import { encodeFrame, FrameType } from './inter-broker-wire-format.js';
 import type { PeerConnection } from './peer-connection.js';
 
 /** Values by topic, relative to the broker's `$SYS` topic. */

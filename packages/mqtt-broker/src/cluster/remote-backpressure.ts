@@ -6,7 +6,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Backlog, PausablePublisher } from '../limits/publisher-backpressure.js';
-import { FrameType } from './broker-frames.js';
+import { FrameType } from './inter-broker-wire-format.js';
 
 /**
  * Maximum number of publishers whose earlier pauses are tracked. An untracked publisher can be paused for the full time

@@ -1,7 +1,7 @@
 // A barrier that waits until peers have stored their pending retained messages. Without it, a new subscription could
 // miss a message that a peer dispatched before it received the filter, and that is not yet in the retained store.
 
-import { FrameType } from './broker-frames.js';
+import { FrameType } from './inter-broker-wire-format.js';
 import type { PeerConnection } from './peer-connection.js';
 
 export class RetainedWriteBarrier {

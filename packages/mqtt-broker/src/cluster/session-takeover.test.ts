@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { type BrokerFrame, FrameType } from './broker-frames.js';
+import { type BrokerFrame, FrameType } from './inter-broker-wire-format.js';
 import { SessionTakeover } from './session-takeover.js';
 
 /** Creates a fake peer that records the parsed frames it receives. */

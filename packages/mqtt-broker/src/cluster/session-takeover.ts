@@ -26,7 +26,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
-import { type BrokerFrame, FrameType } from './broker-frames.js';
+import { type BrokerFrame, FrameType } from './inter-broker-wire-format.js';
 import type { PeerConnection } from './peer-connection.js';
 import { packSession, type TransferredSession, unpackSession } from './session-transfer-format.js';
 

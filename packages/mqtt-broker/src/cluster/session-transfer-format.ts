@@ -3,7 +3,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { QoS2SnapshotEntry, QoS2Stage } from '../delivery/qos2-snapshot-entry.js';
-import type { UnreadRange } from '../log/log-positions.js';
+import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { list, text, wholeNumber } from '../session/json-field-validators.js';
 import { decodeSessionRecord, encodeSessionRecord, type SessionRecord } from '../session/session-record.js';
 import { decodeSubscription, encodeSubscription, type SubscriptionRecord } from '../session/subscription-record.js';

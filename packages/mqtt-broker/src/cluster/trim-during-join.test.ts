@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { ListedBroker } from './broker-list.js';
-import { LowWatermarks } from './low-watermarks.js';
+import { LowWatermarks } from './log-trim-watermarks.js';
 
 const listed = (...states: readonly (readonly [number, ListedBroker['state']])[]) =>
   states.map(([epoch, state]) => ({ epoch, state }) as ListedBroker); // no other field is read

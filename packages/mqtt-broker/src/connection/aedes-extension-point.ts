@@ -2,7 +2,7 @@
 
 import type { Authentication } from '../access/authenticator.js';
 import type { Decision } from '../access/authorizer.js';
-import type { SessionPort } from '../delivery/client-port.js';
+import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
 import type { ConnectPacket, PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { PeerAddress } from '../transport/transport.js';

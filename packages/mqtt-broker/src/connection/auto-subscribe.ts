@@ -10,7 +10,7 @@
 //   - ${clientid} and ${username} each fill a whole level. If a client cannot fill a placeholder (no user name, or a
 //     client id with `/`, `+` or `#`), the entry is skipped for that client and this is logged.
 
-import { type ClientNames, levelOf } from '../access/client-placeholder.js';
+import { type ClientNames, levelOf } from '../access/topic-placeholders.js';
 import { type EntrySyntax, readEntry, type Warn } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import type { QoS, RetainHandling, SubscriptionRequest } from '../protocol/packets.js';

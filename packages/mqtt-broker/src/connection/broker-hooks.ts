@@ -8,9 +8,9 @@ import type { AedesOptions } from 'aedes';
 import type { Authenticator } from '../access/authenticator.js';
 import type { Authorizer, ClientIdentity, Verdict } from '../access/authorizer.js';
 import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js';
-import type { DeliveredMessage, DeliveryChange } from '../delivery/local-message.js';
+import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
 import type { PublishPacket, SubscriptionRequest, Will } from '../protocol/packets.js';
-import type { RedirectHook } from './redirect.js';
+import type { RedirectHook } from './server-redirect.js';
 
 /** The CONNECT parameters of an authenticated client. */
 export interface ConnectRequest {

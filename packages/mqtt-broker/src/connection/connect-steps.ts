@@ -6,12 +6,12 @@
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { credentialsOf } from '../access/authenticator.js';
-import { type Ban, bannedBecause } from '../access/ban.js';
+import { type Ban, bannedBecause } from '../access/ban-record-codec.js';
 import { isBridge } from '../access/bridge-client-id.js';
-import { USER_REMOVED } from '../access/removed-users.js';
+import { USER_REMOVED } from '../access/removed-user-tracker.js';
 import { isOwnState } from '../access/reserved-topics.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
-import type { Traces } from '../diagnostics/traces.js';
+import type { Traces } from '../diagnostics/packet-traces.js';
 import { CLOSED_BEFORE_CONNACK, type LinkToSession } from '../engine-api/engine-contract.js';
 import type { LimitRefusal } from '../limits/connect-limiter.js';
 import { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-loop-detection.js';
@@ -21,7 +21,7 @@ import type { ConnectPacket, Properties, Will } from '../protocol/packets.js';
 import { quoted } from '../protocol/quote-client-text.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { checkTopicName } from '../protocol/topic-filter.js';
-import { isTransient } from '../session/record-writer.js';
+import { isTransient } from '../session/session-record-writer.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
 import type { PeerAddress } from '../transport/transport.js';
 import type { AuthenticatedIdentity, ExtendedConnection, TrackedClient } from './aedes-extension-point.js';
@@ -29,7 +29,7 @@ import { type NegotiatedConnack, negotiateConnack } from './connack-negotiation.
 import { type ConnectionDeps, countUp } from './connection-deps.js';
 import { maySetWill } from './packet-authorization.js';
 import { qosNotSupported } from './qos-not-supported.js';
-import { type Redirect, reasonOfRedirect } from './redirect.js';
+import { type Redirect, reasonOfRedirect } from './server-redirect.js';
 
 const RESERVED_CLIENT_ID = 'client ids that begin with $bridge/ are reserved for the bridges of this broker';
 

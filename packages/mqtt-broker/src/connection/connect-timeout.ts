@@ -1,5 +1,5 @@
 import type { ClientIdentity } from '../access/authorizer.js';
-import { connectTimedOut } from '../limits/refusal-log.js';
+import { connectTimedOut } from '../limits/refused-connection-log.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { ConnectionDeps } from './connection-deps.js';
 

@@ -10,16 +10,16 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { Ban } from '../access/ban.js';
-import type { SessionPort } from '../delivery/client-port.js';
+import type { Ban } from '../access/ban-record-codec.js';
+import { Outbox } from '../delivery/connection-write-buffer.js';
 import { OutboundAliases } from '../delivery/outbound-aliases.js';
-import { Outbox } from '../delivery/outbox.js';
-import type { OutboxOwner } from '../delivery/outbox-contract.js';
+import type { SessionPort } from '../delivery/session-connection-interface.js';
+import type { OutboxOwner } from '../delivery/write-buffer-types.js';
 import type { DetachReason, LinkToSession } from '../engine-api/engine-contract.js';
 import type { LimitRefusal } from '../limits/connect-limiter.js';
-import { Deadline, DeadlineWheel } from '../limits/deadline-wheel.js';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
-import type { ProtocolCheck } from '../limits/protocol-checks.js';
+import type { ProtocolCheck } from '../limits/protocol-strictness.js';
+import { Deadline, DeadlineWheel } from '../limits/timer-wheel.js';
 import { PLAIN_PROFILE, type WireProfile, wireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { LARGE_BYTES } from '../protocol/frame-reader.js';
@@ -29,16 +29,16 @@ import { reasonText } from '../protocol/reason-text.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
 import type { ClientTransport, PeerAddress, TransportReceiver } from '../transport/transport.js';
 import { type AuthenticatedIdentity, trackConnected } from './aedes-extension-point.js';
-import { type AuthStateOwner, ClientAuthState, noMethod, offered } from './client-auth-state.js';
+import { type AuthStateOwner, ClientAuthState, noMethod, offered } from './auth-expiry-and-reauth.js';
 import { type End, endByDisconnect } from './close-cause.js';
-import { lastPacket } from './closing-packet.js';
 import { type NegotiatedConnack, requestedExpiry } from './connack-negotiation.js';
 import { type ConnectingOwner, ConnectSteps } from './connect-steps.js';
 import { type ConnectPhase, reportConnectTimeout } from './connect-timeout.js';
 import { type ConnectionDeps, countUp } from './connection-deps.js';
 import { AWAITING, CLOSED, CLOSING, type ConnectionState } from './connection-state.js';
+import { lastPacket } from './encode-disconnect-reason.js';
 import { Hold, PacketHandler, type PacketHandlerOwner } from './packet-handler.js';
-import { type Redirect, reasonOfRedirect } from './redirect.js';
+import { type Redirect, reasonOfRedirect } from './server-redirect.js';
 
 /** The CONNECT timeout for a client that will be refused because of a connection limit. */
 const OVER_LIMIT_MS = 2_000;

@@ -1,8 +1,8 @@
 // Disconnects connected clients when they are banned or their user is removed.
 
-import { PortionedLoop } from '@robustmq/stdx/portioned-loop';
-import { bannedBecause } from '../access/ban.js';
-import { USER_REMOVED } from '../access/removed-users.js';
+import { PortionedLoop } from '@robustmq/stdx/time-sliced-loop';
+import { bannedBecause } from '../access/ban-record-codec.js';
+import { USER_REMOVED } from '../access/removed-user-tracker.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Connection } from './connection.js';
 import type { ConnectionDeps } from './connection-deps.js';

@@ -1,6 +1,6 @@
 // Invokes the embedding application's hooks so that a faulty hook never grants access.
 //
-//   - An invalid result (hook-results.ts) is a denial.
+//   - An invalid result (hook-result-validation.ts) is a denial.
 //   - An exception, a rejection or a timeout refuses a CONNECT. It leaves a message or subscription undecided, as for
 //     an authorizer (fail-closed-authorizer.ts), because a bug must not cause a message to be acknowledged and dropped.
 //   - These failures are logged, with rate limiting.
@@ -8,17 +8,17 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { ClientIdentity, Decision, Verdict } from '../access/authorizer.js';
 import { isThenable, notify, settleWithTimeout } from '../access/safe-callbacks.js';
-import type { DeliveryContext, SessionPort } from '../delivery/client-port.js';
-import type { DeliveredAs, DeliveredMessage } from '../delivery/local-message.js';
+import type { DeliveredAs, DeliveredMessage } from '../delivery/in-process-message-types.js';
+import type { DeliveryContext, SessionPort } from '../delivery/session-connection-interface.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { BrokerHooks, ConnectionEnd, ConnectRequest } from './broker-hooks.js';
-import { changedDelivery, changedPacket, changedRequest } from './hook-results.js';
-import { isRedirect, type Redirect } from './redirect.js';
+import { changedDelivery, changedPacket, changedRequest } from './hook-result-validation.js';
+import { isRedirect, type Redirect } from './server-redirect.js';
 
 export interface HookRunnerDeps {
   readonly hooks: BrokerHooks;

@@ -6,7 +6,7 @@ import type { Decision } from '../access/authorizer.js';
 import type { DeniedRequest } from '../access/denial-cause.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
 import type { PolicyPermissions } from '../access/permission-recheck.js';
-import type { SessionPort } from '../delivery/client-port.js';
+import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Checked } from './aedes-extension-point.js';

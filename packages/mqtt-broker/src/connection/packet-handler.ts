@@ -9,11 +9,11 @@
 //   - A subscription is rechecked if permissions change while its authorization is pending.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { SessionPort } from '../delivery/client-port.js';
-import type { LargeReader } from '../delivery/inbound-memory.js';
+import type { LargeReader } from '../delivery/inbound-memory-budget.js';
+import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
 import { NO_PACKET } from '../engine-api/engine-contract.js';
-import { ClientRates, type RatedReader } from '../limits/client-rates.js';
+import { ClientRates, type RatedReader } from '../limits/client-rate-limits.js';
 import { PINGRESP } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { type DecoderPace, FrameDecoder } from '../protocol/frame-decoder.js';

@@ -1,9 +1,9 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { FlushScheduler } from '../delivery/flush-scheduler.js';
-import { InboundMemory } from '../delivery/inbound-memory.js';
-import type { OutboundMemory } from '../delivery/outbound-memory.js';
-import { DeadlineWheel } from '../limits/deadline-wheel.js';
+import { InboundMemory } from '../delivery/inbound-memory-budget.js';
+import type { OutboundMemory } from '../delivery/outbound-memory-pool.js';
 import { TimeSlicedQueue } from '../limits/time-sliced-queue.js';
+import { DeadlineWheel } from '../limits/timer-wheel.js';
 import type { ConnectionDeps } from './connection-deps.js';
 import { ReadScheduler } from './read-scheduler.js';
 

@@ -16,7 +16,7 @@
 //     can become one. If a value cannot fill a level (a client id with `/`, `+` or `#`, or no user name), the request
 //     is rejected. Otherwise a client could evade a rule through its choice of name.
 
-import { type ClientNames, levelOf } from '../access/client-placeholder.js';
+import { type ClientNames, levelOf } from '../access/topic-placeholders.js';
 import { type EntrySyntax, readEntry, type Warn, warnOfShadowed } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import { covers, parseTopicFilter } from '../protocol/topic-filter.js';

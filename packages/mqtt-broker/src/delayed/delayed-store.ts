@@ -1,6 +1,6 @@
 // Stores delayed messages in a compacted shard and indexes them by due time in an in-memory heap.
 //
-//   mqtt/<tenant>/delayed     key: unique per message. payload: stored-message.ts, with the due time as the
+//   mqtt/<tenant>/delayed     key: unique per message. payload: stored-message-codec.ts, with the due time as the
 //                             publish time. An empty payload deletes the message. In a cluster, a mark may
 //                             replace the message before it is deleted (delayed-publish-marker.ts).
 //
@@ -9,7 +9,7 @@
 //     memory.
 //   - Messages with the same due time are returned in the order they were accepted.
 //   - A message counts against the limits from store() until it is deleted or its append fails.
-//   - In a cluster, every broker sees all messages in shard order (mirrored-shard.ts), so any broker can publish the
+//   - In a cluster, every broker sees all messages in shard order (compacted-shard-cache.ts), so any broker can publish the
 //     due ones.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -17,14 +17,14 @@ import { BinaryHeap } from '@robustmq/stdx/binary-heap';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { hash32 } from '@robustmq/stdx/hash32';
 import type { Offset, ShardDescription, ShardId } from '@robustmq/storage-adapter';
-import { DELAYED_SHARD } from '../delivery/session-delivery.js';
-import type { LimitReport } from '../limits/limit-report.js';
+import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
+import type { LimitReport } from '../limits/limit-violation-reporter.js';
 import type { Backlog } from '../limits/publisher-backpressure.js';
+import { type KeyedRecord, MirroredShard, type MirroredShardDeps } from '../log/compacted-shard-cache.js';
 import { encodePublishedMark, offsetOfPublished } from '../log/delayed-publish-marker.js';
 import type { StoredAt } from '../log/message-position.js';
-import { type KeyedRecord, MirroredShard, type MirroredShardDeps } from '../log/mirrored-shard.js';
-import { encodeStoredMessage, type PacketOrigin, StoredMessage } from '../log/stored-message.js';
-import { readRecords } from '../losses/read-records.js';
+import { encodeStoredMessage, type PacketOrigin, StoredMessage } from '../log/stored-message-codec.js';
+import { readRecords } from '../losses/read-skipping-lost-records.js';
 import type { Message } from '../protocol/message.js';
 
 /** The index entry of a pending message. */

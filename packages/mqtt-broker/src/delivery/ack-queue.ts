@@ -9,8 +9,8 @@ import { ackFirstByte, encodeAck } from '../protocol/encode.js';
 import { PacketType } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { reasonText } from '../protocol/reason-text.js';
+import type { DeliveryLink } from './delivery-interfaces.js';
 import type { OrderedAcks, PendingAck } from './pending-ack.js';
-import type { DeliveryLink } from './session-delivery.js';
 
 const PUBACK_FIRST_BYTE = ackFirstByte(PacketType.puback);
 const PUBREC_FIRST_BYTE = ackFirstByte(PacketType.pubrec);

@@ -1,6 +1,6 @@
-import type { Traces } from '../diagnostics/traces.js';
-import type { LimitReport } from '../limits/limit-report.js';
-import type { BurstRefusal } from './burst-allowance.js';
+import type { Traces } from '../diagnostics/packet-traces.js';
+import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { BurstRefusal } from './qos0-burst-limit.js';
 
 /**
  * Why a message was not delivered:

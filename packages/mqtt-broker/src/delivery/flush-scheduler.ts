@@ -10,9 +10,9 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import { Traces } from '../diagnostics/traces.js';
+import { Traces } from '../diagnostics/packet-traces.js';
 import { type FrameLocation, tightCopy } from '../protocol/publish-frame.js';
-import { OutboundMemory } from './outbound-memory.js';
+import { OutboundMemory } from './outbound-memory-pool.js';
 
 export interface Flushable {
   /** Passes the buffered bytes to the transport. Must not throw. */

@@ -1,13 +1,13 @@
 // Applies backpressure to publishers of large QoS 0 messages.
 //
-// A few large messages would exhaust the burst allowance even of a client that reads continuously (burst-allowance.ts).
+// A few large messages would exhaust the burst allowance even of a client that reads continuously (qos0-burst-limit.ts).
 // So their publishers are paused until the client's socket has drained.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import { Backlog } from '../limits/publisher-backpressure.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { SessionPort } from './client-port.js';
-import type { QueueBudget } from './queue-budget.js';
+import type { QueueBudget } from './queue-memory-budget.js';
+import type { SessionPort } from './session-connection-interface.js';
 
 /** Smaller messages never trigger this backpressure. */
 const LARGE_BYTES = 64 * 1024;

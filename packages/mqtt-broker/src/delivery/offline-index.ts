@@ -13,10 +13,10 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
-import type { OfflineIndexView, UnreadRange } from '../log/log-positions.js';
 import type { StoredAt } from '../log/message-position.js';
 import { groupByShard, type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
-import type { FilterOffsets } from './filter-offsets.js';
+import type { OfflineIndexView, UnreadRange } from '../log/unread-offset-tracker.js';
+import type { FilterOffsets } from './queued-offsets-by-filter.js';
 
 /** Maximum number of ranges on the node (64 MiB). Above it, adjacent ranges are merged. */
 const RANGES_MAX = 4_194_304;

@@ -1,7 +1,7 @@
+import type { MessageReader } from '../log/cached-page-reader.js';
 import type { StoredAt } from '../log/message-position.js';
-import type { MessageReader } from '../log/message-reader.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { SubscriptionGrant } from './session-delivery.js';
+import type { SubscriptionGrant } from './delivery-interfaces.js';
 
 /** Maximum number of records read per shard to find a client's oldest queued message. */
 const SCAN_RECORDS_MAX = 256;

@@ -5,10 +5,10 @@ import type { StoredAt } from '../log/message-position.js';
 import type { FrameShape, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
-import type { SessionPort } from './client-port.js';
+import type { Assignment, SubscriptionGrant } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
-import { lowerQoS } from './lower-qos.js';
-import type { Assignment, SubscriptionGrant } from './session-delivery.js';
+import { lowerQoS } from './effective-qos.js';
+import type { SessionPort } from './session-connection-interface.js';
 
 /** A message and its delivery options for one client. */
 export interface Sending {

@@ -12,10 +12,10 @@ import { assert } from '@robustmq/stdx/assert';
 import { ackFirstByte, encodeAck } from '../protocol/encode.js';
 import { PacketType } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
-import type { SessionPort } from './client-port.js';
+import type { DeliveryLink } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import { PacketIdState, PacketIdTable } from './packet-id-table.js';
-import type { DeliveryLink } from './session-delivery.js';
+import type { SessionPort } from './session-connection-interface.js';
 
 const PUBREL_FIRST_BYTE = ackFirstByte(PacketType.pubrel);
 

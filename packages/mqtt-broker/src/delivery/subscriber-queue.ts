@@ -13,7 +13,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { Backlog } from '../limits/publisher-backpressure.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { DeliveryStats, DroppedMessage } from './delivery-stats.js';
-import type { QueueBudget } from './queue-budget.js';
+import type { QueueBudget } from './queue-memory-budget.js';
 
 /**
  * Headroom for messages that publishers on a peer broker send before the pause request reaches them. It covers

@@ -1,5 +1,5 @@
 import { hash32 } from '@robustmq/stdx/hash32';
-import { TopicSample } from './topic-sample.js';
+import { TopicSample } from './distinct-topic-sketch.js';
 
 /** 512 KiB, which is accurate to 1% for up to ten million topics. */
 const BITS = 2 ** 22;

@@ -9,10 +9,10 @@
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
-import { RecordTime } from '@robustmq/stdx/record-time';
+import { RecordTime } from '@robustmq/stdx/non-decreasing-clock';
 import { topicMatches } from '../protocol/topic-filter.js';
+import { Traces } from './packet-traces.js';
 import { TopK } from './top-k.js';
-import { Traces } from './traces.js';
 
 export const EVENT_KINDS = ['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit'] as const;
 export type EventKind = (typeof EVENT_KINDS)[number];

@@ -3,7 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Message } from '../protocol/message.js';
-import { type LastMessage, withoutCorrelationData } from './topic-node.js';
+import { type LastMessage, withoutCorrelationData } from './topic-tree-node.js';
 
 /** Messages stored per second. A person cannot read more. */
 const PER_SECOND_MAX = 100;

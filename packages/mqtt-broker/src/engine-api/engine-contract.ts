@@ -15,8 +15,8 @@
 
 import type { PeerSysStats } from '../cluster/peer-sys-stats.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
-import type { SessionPort } from '../delivery/client-port.js';
-import type { ListenedTo, LocalMessage, MessageListener } from '../delivery/local-message.js';
+import type { ListenedTo, LocalMessage, MessageListener } from '../delivery/in-process-message-types.js';
+import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { BacklogKinds } from '../limits/publisher-backpressure.js';
 import type {
   ConnectPacket,
@@ -27,7 +27,7 @@ import type {
 } from '../protocol/packets.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { AckNumbers } from '../publish/ack-latency.js';
-import type { ConsumeOptions, StreamMessage } from '../streams/stream-consumers.js';
+import type { ConsumeOptions, StreamMessage } from '../streams/in-process-consumers.js';
 
 export interface AttachRequest {
   readonly port: SessionPort;
@@ -214,7 +214,7 @@ export interface SessionEngine {
    * function that unsubscribes.
    */
   subscribe(topicFilter: string, listener: MessageListener, from?: ListenedTo): () => void;
-  /** Yields a stream's stored messages and then new ones. See streams/stream-consumers.ts. */
+  /** Yields a stream's stored messages and then new ones. See streams/in-process-consumers.ts. */
   consume(topicFilter: string, options?: ConsumeOptions): AsyncGenerator<StreamMessage, void, void>;
   /**
    * Removes the subscriptions of connected clients that the policy now denies. Offline clients are rechecked when they

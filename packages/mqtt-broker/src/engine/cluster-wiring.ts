@@ -7,11 +7,11 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import type { ListedBroker } from '../cluster/broker-list.js';
-import type { JoinedCluster } from '../cluster/joined-cluster.js';
+import type { JoinedCluster } from '../cluster/cluster-handle.js';
 import type { PeerSysStats } from '../cluster/peer-sys-stats.js';
 import type { DelayedDuty } from '../delayed/delayed-publisher.js';
 import type { ClusterNumbers, ServingTogether } from '../engine-api/engine-contract.js';
-import type { MessagePipeline } from '../pipeline/message-pipeline.js';
+import type { MessagePipeline } from '../pipeline/message-pipeline-wiring.js';
 import { BEFORE } from '../session/session-record.js';
 import type { EngineSessions } from './engine-sessions.js';
 

@@ -10,13 +10,13 @@ import type { RecoveredLog } from '../session/session-log-recovery.js';
 import { BEFORE } from '../session/session-record.js';
 import type { StoredSession } from '../session/session-store.js';
 import type { LoadedCheckpoint } from '../session-lifecycle/index-checkpoints.js';
-import { MetaTimeout } from '../session-lifecycle/meta-timeout.js';
-import { Adoption } from '../session-lifecycle/migration/adoption.js';
+import { MetaTimeout } from '../session-lifecycle/metadata-write-timeout.js';
+import { Adoption } from '../session-lifecycle/migration/orphan-session-adoption.js';
 import { SessionFetcher } from '../session-lifecycle/migration/session-fetcher.js';
 import { SessionReceiver } from '../session-lifecycle/migration/session-receiver.js';
-import type { OpenedLog } from '../session-lifecycle/session-logs.js';
+import { SessionServices, type SessionServicesDeps } from '../session-lifecycle/session-component-wiring.js';
+import type { OpenedLog } from '../session-lifecycle/session-log-manager.js';
 import { SessionRegistry } from '../session-lifecycle/session-registry.js';
-import { SessionServices, type SessionServicesDeps } from '../session-lifecycle/session-services.js';
 import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 
 /** The number of sessions whose cursors are read per batch at startup. */

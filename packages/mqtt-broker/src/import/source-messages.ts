@@ -11,7 +11,7 @@ import { checkTopicName, type TopicLimits } from '../protocol/topic-filter.js';
 import type { ImportSource, SourceMessage } from './import-source.js';
 
 export const EXPIRED = 'expired';
-/** An upper bound of what stored-message.ts adds to the names and the body. */
+/** An upper bound of what stored-message-codec.ts adds to the names and the body. */
 const HEADER_BYTES = 32;
 
 export interface MessageLimits {

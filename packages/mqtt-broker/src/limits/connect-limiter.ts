@@ -3,7 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import type { LimitName } from './limit-report.js';
+import type { LimitName } from './limit-violation-reporter.js';
 import { TokenBucket } from './token-bucket.js';
 
 export interface ConnectLimits {

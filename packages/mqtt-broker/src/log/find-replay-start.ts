@@ -1,5 +1,5 @@
 import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
-import type { ReplayStart } from '../protocol/replay-start.js';
+import type { ReplayStart } from '../protocol/replay-position-parser.js';
 
 /**
  * Returns the offset at which a replay starts, clamped between the log start and `end`, the offset after the last

@@ -17,8 +17,8 @@
 import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import type { StoredCheckpoint } from './checkpoint-store.js';
-import type { UnreadRange } from './log-positions.js';
 import type { RangesByShard } from './offset-ranges.js';
+import type { UnreadRange } from './unread-offset-tracker.js';
 
 const KINDS = { filter: 1, session: 2, group: 3 } as const;
 type EntryKind = keyof typeof KINDS;

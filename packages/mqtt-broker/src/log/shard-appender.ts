@@ -1,6 +1,6 @@
 // Batches appends to shards and reports their outcomes in order.
 //
-// Each topic maps to a fixed shard (topic-shard.ts), so shard order implies topic order. The publications of one
+// Each topic maps to a fixed shard (topic-partitioner.ts), so shard order implies topic order. The publications of one
 // event-loop iteration form one append per shard, and storage groups appends into fewer fsyncs.
 //
 // Invariants:
@@ -34,6 +34,14 @@ import type {
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import { Backlog, backlogKinds, NO_LIMITS } from '../limits/publisher-backpressure.js';
 import {
+  errorForLaterRecords,
+  findBatch,
+  isResponseLost,
+  notApplied,
+  type SearchedStorage,
+  type SearchOutcome,
+} from './ambiguous-append-resolver.js';
+import {
   type AppenderShard,
   type Batch,
   type BatchEnd,
@@ -44,15 +52,7 @@ import {
   recordFence,
   searchedRange,
 } from './appender-state.js';
-import type { LogFollower } from './log-follower.js';
-import {
-  errorForLaterRecords,
-  findBatch,
-  isResponseLost,
-  notApplied,
-  type SearchedStorage,
-  type SearchOutcome,
-} from './lost-append.js';
+import type { LogFollower } from './ordered-log-dispatcher.js';
 
 /** Batch limits: within the maximum append size, and small enough for a single write. */
 const BATCH_RECORDS_MAX = 8192;

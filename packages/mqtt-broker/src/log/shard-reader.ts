@@ -3,9 +3,9 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { UnreadRange } from './log-positions.js';
+import type { MessageReader } from './cached-page-reader.js';
 import type { StoredAt } from './message-position.js';
-import type { MessageReader } from './message-reader.js';
+import type { UnreadRange } from './unread-offset-tracker.js';
 
 /** A consumer of the log: a session, a share group, a replay, or the broker on behalf of all of them. */
 export interface LogConsumer {

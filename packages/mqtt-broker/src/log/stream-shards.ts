@@ -1,4 +1,4 @@
-// Maps streams to message shards. Each stream has its own shard (shard-slots.ts).
+// Maps streams to message shards. Each stream has its own shard (stream-shard-assignment.ts).
 //
 //   - A message of a stream is appended only to the stream's shard. Sessions and replays both read it there.
 //   - With one shard per stream, messages are totally ordered and a single offset describes a reader's progress.
@@ -8,9 +8,9 @@ import { KiB } from '@robustmq/stdx/byte-size';
 import type { ShardConfig } from '@robustmq/storage-adapter';
 import { MqttError } from '../protocol/errors.js';
 import { covers, overlaps, topicMatches } from '../protocol/topic-filter.js';
-import type { SlotHolder } from './shard-slots.js';
-import { DEFAULT_STORAGE } from './storage-rules.js';
-import { isKindOfStore, type ResolvedStreamPolicy } from './stream-policy.js';
+import { DEFAULT_STORAGE } from './storage-routing-rules.js';
+import { isKindOfStore, type ResolvedStreamPolicy } from './stream-config-parser.js';
+import type { SlotHolder } from './stream-shard-assignment.js';
 
 /** A configured stream. */
 export interface Stream extends ResolvedStreamPolicy {

@@ -1,6 +1,6 @@
 // Control messages between the server and a listener process, sent as JSON in `control` frames.
 
-import type { LimitName } from '../limits/limit-report.js';
+import type { LimitName } from '../limits/limit-violation-reporter.js';
 import type { Listener, OpenListenerDeps } from '../transport/listener.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
 import type { ClientTransport } from '../transport/transport.js';

@@ -9,7 +9,7 @@
 //     The form `#"a b"`, with JSON escapes, is always a quoted topic. Versions without quoting reject that form instead
 //     of misreading it.
 
-import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
+import { oddCharacterIn } from '@robustmq/stdx/lookalike-characters';
 import { covers } from './topic-filter.js';
 
 /** Receives a warning about an entry that is in effect but may not mean what its author intended. */

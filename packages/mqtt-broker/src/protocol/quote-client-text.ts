@@ -1,4 +1,4 @@
-import { shortText } from '@robustmq/stdx/limited-log';
+import { shortText } from '@robustmq/stdx/rate-limited-log';
 
 /**
  * Truncates and quotes client-supplied text for an error message, escaping all invisible characters. The message may be

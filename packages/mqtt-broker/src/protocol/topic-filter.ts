@@ -2,8 +2,8 @@
 // `$exclusive/` and `$replay/` prefixes. The input has already passed UTF-8 validation (protocol/decode-utf8.ts).
 
 import { ReasonCode } from './reason-codes.js';
-import type { ReplayStart } from './replay-start.js';
-import { parseReplayStart } from './replay-start.js';
+import type { ReplayStart } from './replay-position-parser.js';
+import { parseReplayStart } from './replay-position-parser.js';
 
 export interface TopicLimits {
   /** Maximum UTF-8 length of a name or filter. The protocol limit is 65,535 [MQTT-4.7.3-3]. */
@@ -33,7 +33,7 @@ export interface InvalidTopic {
 const SHARE = '$share/';
 const EXCLUSIVE = '$exclusive/';
 const REPLAY = '$replay/';
-/** Shorthand for `$share/$queue/` (connection/topic-resolver.ts). */
+/** Shorthand for `$share/$queue/` (connection/effective-topic-resolver.ts). */
 const QUEUE = '$queue/';
 
 export function parseTopicFilter(text: string, limits: TopicLimits): SubscriptionTarget | InvalidTopic {

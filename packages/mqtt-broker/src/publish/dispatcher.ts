@@ -2,31 +2,31 @@
 // Other messages are dispatched once they are stored.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { ChangedSubscriptions, DeliveryPath } from '../cluster/changed-subscriptions.js';
-import type { SubscribedPeers } from '../cluster/filter-table.js';
+import type { SubscribedPeers } from '../cluster/peer-routing-table.js';
+import type { ChangedSubscriptions, DeliveryPath } from '../cluster/resubscribe-delivery-path.js';
+import type { Outbox } from '../delivery/connection-write-buffer.js';
+import type { SubscriptionGrant } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
-import type { FilterOffsets } from '../delivery/filter-offsets.js';
+import { lowerQoS } from '../delivery/effective-qos.js';
+import { SharedBatch } from '../delivery/fan-out-frame-buffer.js';
+import type { MessageListener } from '../delivery/in-process-message-types.js';
 import type { LargeMessages } from '../delivery/large-message-backpressure.js';
-import type { MessageListener } from '../delivery/local-message.js';
-import { lowerQoS } from '../delivery/lower-qos.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
-import type { Outbox } from '../delivery/outbox.js';
+import type { FilterOffsets } from '../delivery/queued-offsets-by-filter.js';
 import { hasDeliveryChecks, sendOrDrop, sendPublish } from '../delivery/send-publish.js';
-import type { SubscriptionGrant } from '../delivery/session-delivery.js';
-import { SharedBatch } from '../delivery/shared-batch.js';
-import type { CountedTopic } from '../diagnostics/live-topics.js';
+import type { CountedTopic } from '../diagnostics/live-topic-counters.js';
 import type { StoredAt } from '../log/message-position.js';
-import type { MessageShards } from '../log/message-shards.js';
-import { topicShard } from '../log/topic-shard.js';
+import type { MessageShards } from '../log/open-message-shards.js';
+import { topicShard } from '../log/topic-partitioner.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { INLINE_PAYLOAD_BYTES_MAX, type PublishFrame } from '../protocol/publish-frame.js';
 import { MANY } from '../routing/filter-subscribers.js';
 import type { Receiver } from '../routing/subscription-index.js';
 import { queuedOffsetsOf } from '../session/queued-offsets.js';
 import type { Session } from '../session/session.js';
-import type { SessionIndex, SessionMatch } from '../session/session-index.js';
+import type { SessionIndex, SessionMatch } from '../session/subscription-index-types.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
-import type { LocalListeners } from './local-listeners.js';
+import type { LocalListeners } from './in-process-subscribers.js';
 
 /**
  * Number of receivers from which QoS 0 frames are written to a shared batch. The batch is rebuilt whenever a receiver

@@ -30,7 +30,7 @@ export class PendingPublish implements PendingAck {
   acks: AckQueue | undefined;
   onForgottenStored: PendingAck['onForgottenStored'];
   answer: ReasonCode | undefined;
-  /** Number of outstanding dependencies: appends, earlier messages and peers (ack-settlement.ts). */
+  /** Number of outstanding dependencies: appends, earlier messages and peers (publish-ack-tracker.ts). */
   waits = 0;
   at: StoredAt | undefined;
   /** `some`: a peer was unreachable. That peer receives the message later, or never if this broker stops first. */

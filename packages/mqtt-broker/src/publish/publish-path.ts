@@ -3,11 +3,11 @@
 // Invariants:
 //   - A QoS 1 or 2 message is acknowledged with success only after it is stored wherever it is needed: in its message
 //     shard if a persistent session subscribes to it, and in the retained shard if it is retained. While another broker
-//     may have taken over, it is stored even without a persistent subscriber (ownership-check.ts).
+//     may have taken over, it is stored even without a persistent subscriber (replaced-broker-check.ts).
 //   - If storing fails, an MQTT 5 client gets an error reason code and an MQTT 3 client is disconnected without an
 //     acknowledgement. The client then retries. Its later messages are also rejected until it can have seen the
 //     failure, because they would otherwise be stored before the retried message.
-//   - A QoS 2 packet is published only once until PUBREL, however often it is retransmitted (qos2-retransmission.ts).
+//   - A QoS 2 packet is published only once until PUBREL, however often it is retransmitted (duplicate-qos2-publish.ts).
 //     [MQTT-4.3.3-10]
 //   - Messages from one publisher to one topic are delivered in arrival order, so a message that needs no storage waits
 //     for an earlier message that does. The protocol requires no order across QoS levels [MQTT-4.6.0-6], but clients
@@ -22,40 +22,40 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type Producer, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { PeerMessageOrigin } from '../cluster/cluster-facade.js';
-import type { SubscribedPeers } from '../cluster/filter-table.js';
 import { forwardToPeers, sendPayloadAhead } from '../cluster/forward-to-peers.js';
+import type { FrameOutcome } from '../cluster/frame-resend-buffer.js';
 import { idOfPosition, MessageDeduplicator } from '../cluster/message-deduplication.js';
 import type { PayloadTransfer } from '../cluster/payload-chunking.js';
-import type { FrameOutcome } from '../cluster/unconfirmed-frames.js';
+import type { SubscribedPeers } from '../cluster/peer-routing-table.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
-import type { LocalMessage } from '../delivery/local-message.js';
+import type { LocalMessage } from '../delivery/in-process-message-types.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
-import type { QueueBudget } from '../delivery/queue-budget.js';
-import type { LiveTopics } from '../diagnostics/live-topics.js';
-import { CountingLog } from '../limits/counting-log.js';
+import type { QueueBudget } from '../delivery/queue-memory-budget.js';
+import type { LiveTopics } from '../diagnostics/live-topic-counters.js';
 import type { Backlog } from '../limits/publisher-backpressure.js';
+import { CountingLog } from '../limits/rate-limited-event-log.js';
+import { errorForLaterRecords } from '../log/ambiguous-append-resolver.js';
+import type { MessageReader } from '../log/cached-page-reader.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import { FENCE_RECORD } from '../log/fence-record.js';
-import { LogFollower } from '../log/log-follower.js';
-import { errorForLaterRecords } from '../log/lost-append.js';
 import type { StoredAt } from '../log/message-position.js';
-import type { MessageReader } from '../log/message-reader.js';
-import type { MessageShards } from '../log/message-shards.js';
+import type { MessageShards } from '../log/open-message-shards.js';
+import { LogFollower } from '../log/ordered-log-dispatcher.js';
 import { ShardAppender, type ShardAppenderHandler } from '../log/shard-appender.js';
-import { encodeStoredMessage, StoredMessage } from '../log/stored-message.js';
-import type { OwnershipCheck } from '../metadata/ownership-check.js';
+import { encodeStoredMessage, StoredMessage } from '../log/stored-message-codec.js';
+import type { OwnershipCheck } from '../metadata/replaced-broker-check.js';
 import type { Message } from '../protocol/message.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishPacket, QoS } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { LinkToClient } from '../session/session.js';
-import type { SessionMatch } from '../session/session-index.js';
+import type { SessionMatch } from '../session/subscription-index-types.js';
 import { AckLatency } from './ack-latency.js';
-import { Settlement } from './ack-settlement.js';
+import { describeReceivers, reportReceivers } from './dispatch-dry-run.js';
 import type { Audience, Dispatcher } from './dispatcher.js';
 import { PendingPublish } from './pending-publish.js';
-import { describeReceivers, reportReceivers } from './receiver-report.js';
+import { Settlement } from './publish-ack-tracker.js';
 import { birthCertificateOf } from './sparkplug-birth-certificate.js';
 
 export interface PublishPathDeps {

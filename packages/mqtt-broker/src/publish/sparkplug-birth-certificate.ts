@@ -5,7 +5,7 @@
 //   spBv1.0/<group>/NBIRTH/<node>            $sparkplug/certificates/spBv1.0/<group>/NBIRTH/<node>
 //   spBv1.0/<group>/DBIRTH/<node>/<device>   $sparkplug/certificates/spBv1.0/<group>/DBIRTH/<node>/<device>
 
-import type { LocalMessage } from '../delivery/local-message.js';
+import type { LocalMessage } from '../delivery/in-process-message-types.js';
 import type { PublishPacket } from '../protocol/packets.js';
 
 const NAMESPACE = 'spBv1.0/';

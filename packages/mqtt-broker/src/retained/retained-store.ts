@@ -1,10 +1,10 @@
 // Stores retained messages in a compacted shard keyed by topic, and serves lookups from an in-memory trie that mirrors
 // the shard.
 //
-//   mqtt/<tenant>/retained     key: topic name, payload: stored-message.ts; an empty payload is a tombstone
+//   mqtt/<tenant>/retained     key: topic name, payload: stored-message-codec.ts; an empty payload is a tombstone
 //
 // Invariants:
-//   - The trie changes only after the append is stored (mirrored-shard.ts), so subscribers see only state that survives
+//   - The trie changes only after the append is stored (compacted-shard-cache.ts), so subscribers see only state that survives
 //     a restart.
 //   - A subscription made after a publish sees its result. settled() waits for the pending writes; settledSoon() waits
 //     at most one second.
@@ -16,25 +16,30 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { ownCopy } from '@robustmq/stdx/packed-bytes';
+import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
-import type { SharedPortions } from '@robustmq/stdx/portioned-loop';
+import type { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardDescription } from '@robustmq/storage-adapter';
-import type { LimitReport } from '../limits/limit-report.js';
+import type { LimitReport } from '../limits/limit-violation-reporter.js';
 import type { Backlog } from '../limits/publisher-backpressure.js';
-import { type KeyedAppend, type KeyedRecord, MirroredShard, type MirroredShardDeps } from '../log/mirrored-shard.js';
-import { encodeStoredMessage, StoredMessage } from '../log/stored-message.js';
+import {
+  type KeyedAppend,
+  type KeyedRecord,
+  MirroredShard,
+  type MirroredShardDeps,
+} from '../log/compacted-shard-cache.js';
+import { encodeStoredMessage, StoredMessage } from '../log/stored-message-codec.js';
 import type { Message } from '../protocol/message.js';
 import type { QoS } from '../protocol/packets.js';
 import { isTight } from '../protocol/publish-frame.js';
-import { deleteOldest } from './delete-oldest.js';
+import { deleteOldest } from './evict-oldest-map-entry.js';
 import { ExpirySweep } from './expiry-sweep.js';
 import { type ExpiredRemoval, PendingTombstones } from './pending-tombstones.js';
-import { RemovalTimes, removalRecord, timeOfRemoval } from './removal-times.js';
-import { RetainedInTransit } from './retained-in-transit.js';
-import { sizeOf } from './retained-size.js';
+import { sizeOf } from './retained-memory-estimate.js';
 import { type RetainedMatch, RetainedTrie } from './retained-trie.js';
 import { type FirstTopicsQuery, firstTopics } from './sorted-topic-listing.js';
+import { RemovalTimes, removalRecord, timeOfRemoval } from './tombstone-timestamps.js';
+import { RetainedInTransit } from './unapplied-peer-retained.js';
 
 /** Maximum time that a subscriber waits for pending changes. Several hundred times the append latency. */
 const SUBSCRIBERS_WAIT_MS = 1000;
@@ -78,7 +83,7 @@ const AHEAD_MS_MAX = 10_000;
 
 export class RetainedStore {
   readonly #deps: RetainedStoreDeps;
-  /** Holds encoded messages (stored-message.ts). They are decoded for each delivery, and the result is not cached. */
+  /** Holds encoded messages (stored-message-codec.ts). They are decoded for each delivery, and the result is not cached. */
   readonly #trie = new RetainedTrie<Buffer>();
   readonly #shard: MirroredShard<StoreCallbacks>;
   readonly #sweep: ExpirySweep;

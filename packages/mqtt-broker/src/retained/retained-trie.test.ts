@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
-import { SharedPortions } from '@robustmq/stdx/portioned-loop';
+import { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
 import fc from 'fast-check';
 import { topicMatches } from '../protocol/topic-filter.js';
 import { type PageLimits, type RetainedMatch, RetainedTrie } from './retained-trie.js';

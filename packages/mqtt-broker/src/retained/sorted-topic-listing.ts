@@ -2,7 +2,7 @@
 // a node with many children is sorted only as far as needed.
 
 import { at } from '@robustmq/stdx/at';
-import type { SharedPortions } from '@robustmq/stdx/portioned-loop';
+import type { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
 import { TopK } from '../diagnostics/top-k.js';
 import { MULTI, type RetainedNode, SINGLE } from './retained-trie.js';
 

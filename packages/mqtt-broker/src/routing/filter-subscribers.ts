@@ -1,7 +1,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { Presence } from './presence.js';
-import { type Receiver, receiverOf } from './receiver.js';
+import type { Presence } from './connected-subscriber-flags.js';
+import { type Receiver, receiverOf } from './matched-subscriber.js';
 import { NO_SLOT, type Subscriber, type Subscription } from './subscription.js';
 
 /** From this many subscribers, only locally connected ones are listed, so that the others add no per-message cost. */

@@ -15,16 +15,16 @@
 import { assert } from '@robustmq/stdx/assert';
 import { hash32 } from '@robustmq/stdx/hash32';
 import { endOfLevel, hasWildcard } from '../protocol/topic-filter.js';
+import { Presence } from './connected-subscriber-flags.js';
 import { FilterSubscribers } from './filter-subscribers.js';
 import { MatchCache } from './match-cache.js';
-import { Presence } from './presence.js';
-import { mergeReceivers, type Receiver } from './receiver.js';
+import { mergeReceivers, type Receiver } from './matched-subscriber.js';
 import type { ShareMember, ShareStrategy } from './share-strategy.js';
 import { SharedGroup, type SharedSubscription } from './shared-group.js';
 import { NO_SLOT, type Subscriber, type Subscription } from './subscription.js';
 import { TopicTrie } from './topic-trie.js';
 
-export type { Receiver } from './receiver.js';
+export type { Receiver } from './matched-subscriber.js';
 export type { Subscription } from './subscription.js';
 
 export class MatchResult<Session extends Subscriber, Member extends ShareMember = Session> {

@@ -4,7 +4,7 @@ import type { ShareMember } from './share-strategy.js';
 /** A session or in-process listener that can have subscriptions. */
 export interface Subscriber extends ShareMember {
   readonly lifetime: 'transient' | 'durable';
-  /** The subscriber's slot in presence.ts, or NO_SLOT while it has no subscriptions. */
+  /** The subscriber's slot in connected-subscriber-flags.ts, or NO_SLOT while it has no subscriptions. */
   slot: number;
 }
 

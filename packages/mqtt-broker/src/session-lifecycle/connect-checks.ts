@@ -2,7 +2,7 @@
 
 import { overtaken } from '../cluster/session-takeover.js';
 import { type AttachRequest, CLOSED_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
-import type { LimitReport } from '../limits/limit-report.js';
+import type { LimitReport } from '../limits/limit-violation-reporter.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Session } from '../session/session.js';
 import { closedBecause } from '../transport/connection-closed-error.js';

@@ -1,4 +1,4 @@
-import type { LimitedLog } from '@robustmq/stdx/limited-log';
+import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Session } from '../session/session.js';
 import type { WillPublisher } from '../will/will-publisher.js';
 

@@ -9,26 +9,26 @@ import type { ClientIdentity } from '../access/authorizer.js';
 import { isBridge } from '../access/bridge-client-id.js';
 import type { CurrentPermissions } from '../access/permission-recheck.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
-import type { DurableDelivery, DurableDeliveryDeps } from '../delivery/durable-delivery.js';
-import type { DurableInflightDeps } from '../delivery/durable-inflight.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
-import type { QueueBudget } from '../delivery/queue-budget.js';
+import type { DurableDelivery, DurableDeliveryDeps } from '../delivery/persistent-session-delivery.js';
+import type { DurableInflightDeps } from '../delivery/persistent-session-inflight.js';
+import type { QueueBudget } from '../delivery/queue-memory-budget.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import type { MessageReader } from '../log/cached-page-reader.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
-import type { LogPositionsDeps, OfflineIndexView } from '../log/log-positions.js';
 import type { StoredAt } from '../log/message-position.js';
-import type { MessageReader } from '../log/message-reader.js';
-import type { MessageShards } from '../log/message-shards.js';
+import type { MessageShards } from '../log/open-message-shards.js';
+import type { LogPositionsDeps, OfflineIndexView } from '../log/unread-offset-tracker.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { PendingRetained } from '../retained/pending-retained.js';
+import type { PendingRetained } from '../retained/undelivered-retained-tracker.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
+import type { SessionLog } from '../session/qos2-session-log.js';
 import { queuedOffsetsOfSession } from '../session/queued-offsets.js';
-import type { SessionToWrite } from '../session/record-writer.js';
 import type { Session } from '../session/session.js';
-import type { SessionIndex } from '../session/session-index.js';
-import type { SessionLog } from '../session/session-log.js';
+import type { SessionToWrite } from '../session/session-record-writer.js';
 import type { SessionStore } from '../session/session-store.js';
-import type { Qos2Sessions } from './qos2-sessions.js';
+import type { SessionIndex } from '../session/subscription-index-types.js';
+import type { Qos2Sessions } from './qos2-session-tracker.js';
 
 /** The broker components that sessions depend on. */
 export interface SessionFactoryDeps {

@@ -1,13 +1,13 @@
 // Creates sessions with the delivery implementation that matches their lifetime.
 
 import { assert } from '@robustmq/stdx/assert';
-import { DurableDelivery } from '../delivery/durable-delivery.js';
-import { TransientDelivery } from '../delivery/transient-delivery.js';
-import type { UnreadRange } from '../log/log-positions.js';
+import { TransientDelivery } from '../delivery/clean-session-delivery.js';
+import { DurableDelivery } from '../delivery/persistent-session-delivery.js';
+import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { withImportedQueue } from '../session/imported-queue.js';
-import { RecordWriter } from '../session/record-writer.js';
 import { Session } from '../session/session.js';
 import type { RecoveredSession } from '../session/session-log-recovery.js';
+import { RecordWriter } from '../session/session-record-writer.js';
 import type { StoredSession } from '../session/session-store.js';
 import { consumerOf, SessionContext, type SessionFactoryDeps } from './session-context.js';
 

@@ -16,7 +16,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { ChurnMap } from '@robustmq/stdx/churn-map';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { SERVE_GRACE_MS } from '../cluster/broker-membership.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { MigrationKnowledge } from '../cluster/filter-announcer.js';
@@ -26,24 +26,24 @@ import { CLOSED_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
 import { wireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import { ClientLock } from '../session/client-lock.js';
+import { ClientLock } from '../session/client-id-lock.js';
 import { DeferredOfflineWrites, writeDelayFor } from '../session/deferred-offline-writes.js';
 import { ExpiryTimers, remainingMs, setOfflineExpiries, warnIfClockIsBehind } from '../session/expiry-timers.js';
-import { isFenced, isTransient, type SessionToWrite } from '../session/record-writer.js';
+import { isOutcomeUnknown } from '../session/metadata-write-batcher.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import { holderFor, type SessionRecord } from '../session/session-record.js';
-import { isOutcomeUnknown } from '../session/write-batcher.js';
+import { isFenced, isTransient, type SessionToWrite } from '../session/session-record-writer.js';
 import { addressOf } from '../transport/transport.js';
 import type { WillPublisher } from '../will/will-publisher.js';
+import { Takeovers } from './client-id-takeover.js';
 import { checkIsNewest, checkIsWaiting, checkSessionLimit } from './connect-checks.js';
-import { handOverSession, logHandoverFailure } from './migration/session-handover.js';
+import { handOverSession, logHandoverFailure } from './migration/session-sender.js';
 import { resumeOrDiscard } from './resume-or-discard.js';
+import type { SessionServices, SessionServicesDeps } from './session-component-wiring.js';
 import { SessionEpochs } from './session-epochs.js';
 import { SessionFactory } from './session-factory.js';
-import { type LinkOwner, SessionLink, type SessionLinkDeps } from './session-link.js';
-import { deleteRecord, isOver, isSame, lifetimeOf, type NewOwner, saveIfStored } from './session-persistence-rules.js';
-import type { SessionServices, SessionServicesDeps } from './session-services.js';
-import { Takeovers } from './takeovers.js';
+import { deleteRecord, isOver, isSame, lifetimeOf, type NewOwner, saveIfStored } from './session-lifetime-rules.js';
+import { type LinkOwner, SessionLink, type SessionLinkDeps } from './session-packet-handler.js';
 
 /**
  * Sessions taken offline concurrently at startup, each with a metadata write. After a crash this affects all clients.

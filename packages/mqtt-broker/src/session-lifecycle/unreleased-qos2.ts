@@ -9,11 +9,11 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import { inPortions } from '@robustmq/stdx/portioned-loop';
+import { inPortions } from '@robustmq/stdx/time-sliced-loop';
 import type { StoredAt } from '../log/message-position.js';
 import type { IncomingPacket } from '../session/inbound-qos2.js';
+import type { SessionLog } from '../session/qos2-session-log.js';
 import type { Session } from '../session/session.js';
-import type { SessionLog } from '../session/session-log.js';
 import type { SessionState } from '../session/session-log-entry.js';
 
 export interface UnreleasedPacketsDeps {

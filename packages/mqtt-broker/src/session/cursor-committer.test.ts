@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { type Offset, parseShardId, type ShardStorage } from '@robustmq/storage-adapter';
-import type { CursorOwner } from '../log/cursor-owner.js';
+import type { CursorOwner } from '../log/cursor-owner-interface.js';
 import { CursorCommitter } from './cursor-committer.js';
 
 const start = 0 as Offset;

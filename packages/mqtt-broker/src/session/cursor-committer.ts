@@ -9,7 +9,7 @@
 //   - A committed cursor never passes an in-flight message, so a crash may repeat messages but never loses them.
 //   - A message shard is trimmed only below the offsets that all cursor owners still need. Committed cursors may be
 //     lower; startup raises them to the log start. Groups are queried before sessions, because messages pass from
-//     groups to sessions (durable-inflight.ts).
+//     groups to sessions (persistent-session-inflight.ts).
 //   - The first acknowledgement after an idle period is committed immediately, so that a broker in a crash loop still
 //     makes progress. Later ones are batched, with a delay that grows with the previous batch: 250 ms for a few
 //     sessions, at most `cursorCommitIntervalMs` for many.
@@ -21,10 +21,10 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { inPortions } from '@robustmq/stdx/portioned-loop';
+import { inPortions } from '@robustmq/stdx/time-sliced-loop';
 import type { GroupOffset, Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
-import type { CursorOwner, CursorOwners } from '../log/cursor-owner.js';
+import type { CursorOwner, CursorOwners } from '../log/cursor-owner-interface.js';
 import type { SessionRecord } from './session-record.js';
 
 /** A log that peers also read. It is trimmed only below the low watermarks of all brokers. */

@@ -5,8 +5,8 @@
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { PortionedLoop } from '@robustmq/stdx/portioned-loop';
-import { isLate, READING_MS } from '../limits/stall-detection.js';
+import { PortionedLoop } from '@robustmq/stdx/time-sliced-loop';
+import { isLate, READING_MS } from '../limits/process-pause-detection.js';
 import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
 import type { Session } from './session.js';
 

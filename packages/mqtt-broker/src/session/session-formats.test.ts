@@ -3,7 +3,7 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { PacketIdState, PacketIdTable } from '../delivery/packet-id-table.js';
-import { topicShard } from '../log/topic-shard.js';
+import { topicShard } from '../log/topic-partitioner.js';
 import { MqttError } from '../protocol/errors.js';
 import { decodeSessionLogEntry, encodeSnapshotStart, encodeState, encodeStep } from './session-log-entry.js';
 import { decodeSessionRecord, encodeSessionRecord, type SessionRecord } from './session-record.js';

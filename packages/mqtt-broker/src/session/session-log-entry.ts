@@ -5,7 +5,7 @@
 //   1 to 4, one handshake step:
 //     8 bytes      session epoch
 //     2 bytes      packet id
-//     2 + 8 bytes  message shard and offset (see delivery/session-log-position.ts)
+//     2 + 8 bytes  message shard and offset (see delivery/qos2-log-position-codec.ts)
 //     4 + n bytes  client id
 //
 //   5, the start of a snapshot, which supersedes all earlier entries:

@@ -4,16 +4,16 @@ import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
-import type { RestoredDelivery } from '../delivery/durable-inflight.js';
+import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
+import type { RestoredDelivery } from '../delivery/persistent-session-inflight.js';
+import { fromLoggedPosition, NO_POSITION } from '../delivery/qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from '../delivery/qos2-snapshot-entry.js';
-import { DELAYED_SHARD } from '../delivery/session-delivery.js';
-import { fromLoggedPosition, NO_POSITION } from '../delivery/session-log-position.js';
 import { offsetOfPublished } from '../log/delayed-publish-marker.js';
 import type { StoredAt } from '../log/message-position.js';
 import { OffsetSets } from '../log/offset-sets.js';
-import { StoredMessage } from '../log/stored-message.js';
-import type { LossReport } from '../losses/loss-report.js';
-import { readRecords } from '../losses/read-records.js';
+import { StoredMessage } from '../log/stored-message-codec.js';
+import type { LossReport } from '../losses/data-loss-reporter.js';
+import { readRecords } from '../losses/read-skipping-lost-records.js';
 import { contentOf } from './inbound-qos2.js';
 import { isBeyond } from './load-sessions.js';
 import {
@@ -161,7 +161,7 @@ class Recovery {
     return true;
   }
 
-  /** Returns whether the message was deleted with its shard (retired-shards.ts). */
+  /** Returns whether the message was deleted with its shard (remove-legacy-shards.ts). */
   #isRemoved({ shard }: StoredAt): boolean {
     if (shard < this.#deps.messageShards.length || shard >= NO_POSITION.shard) return false;
     this.#places = 'lowered'; // a new stream may reuse the shard number

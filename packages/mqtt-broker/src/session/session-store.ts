@@ -27,10 +27,17 @@ import { at } from '@robustmq/stdx/at';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
-import { shortText } from '@robustmq/stdx/limited-log';
+import { shortText } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
-import { encodeSessionLoss, lossesPrefix, lossKey } from '../losses/loss.js';
+import { encodeSessionLoss, lossesPrefix, lossKey } from '../losses/data-loss-record.js';
 import { MqttError } from '../protocol/errors.js';
+import {
+  bytesOf,
+  OPERATION_BYTES_MAX,
+  OPERATIONS_MAX,
+  type SessionWrite,
+  WriteBatcher,
+} from './metadata-write-batcher.js';
 import { sessionsPrefix } from './session-keys.js';
 import {
   decodeSessionRecord,
@@ -46,7 +53,6 @@ import {
   type SubscriptionRecord,
   type WrittenSubscription,
 } from './subscription-record.js';
-import { bytesOf, OPERATION_BYTES_MAX, OPERATIONS_MAX, type SessionWrite, WriteBatcher } from './write-batcher.js';
 
 /** Keys per range read. */
 const LOAD_PAGE = 1000;

@@ -1,6 +1,6 @@
 import { fail } from 'node:assert/strict';
 import { expect, it } from '@jest/globals';
-import type { SessionDelivery } from '../delivery/session-delivery.js';
+import type { SessionDelivery } from '../delivery/delivery-interfaces.js';
 import { Session } from './session.js';
 import { FROM_NOW_ON, type SubscriptionRecord } from './subscription-record.js';
 

@@ -5,13 +5,13 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { AckQueue } from '../delivery/ack-queue.js';
-import type { SessionPort } from '../delivery/client-port.js';
+import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
-import type { DurableDelivery } from '../delivery/durable-delivery.js';
-import type { GroupMember } from '../delivery/group-member.js';
-import { lowerQoS } from '../delivery/lower-qos.js';
+import { lowerQoS } from '../delivery/effective-qos.js';
+import type { DurableDelivery } from '../delivery/persistent-session-delivery.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
-import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from '../delivery/session-delivery.js';
+import type { SessionPort } from '../delivery/session-connection-interface.js';
+import type { GroupMember } from '../delivery/share-group-member.js';
 import type { PausablePublisher } from '../limits/publisher-backpressure.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
@@ -21,14 +21,14 @@ import type { FilterSubscribers } from '../routing/filter-subscribers.js';
 import { NO_SLOT, type Subscription } from '../routing/subscription.js';
 import { type ImportedQueue, rangeAt } from './imported-queue.js';
 import { IncomingPackets } from './inbound-qos2.js';
-import type { RecordWriter } from './record-writer.js';
 import type { SessionHolder, SessionRecord, WillRecord } from './session-record.js';
+import type { RecordWriter } from './session-record-writer.js';
 import type { SubscriptionChanges } from './session-store.js';
 import { isSameSubscription, type SubscriptionRecord } from './subscription-record.js';
 
 /**
  * A session's current connection, as used by everything that sends to the client. Implemented in
- * session-lifecycle/session-link.ts.
+ * session-lifecycle/session-packet-handler.ts.
  */
 export interface LinkToClient extends DeliveryLink, PausablePublisher {
   readonly session: Session;
@@ -113,7 +113,7 @@ export class Session implements GroupMember {
   readonly #makeWriter: ((session: Session) => RecordWriter) | undefined;
   #writer: RecordWriter | undefined;
   link: LinkToClient | undefined;
-  /** Whether an earlier connection was sent more than its network link could carry (send-pace.ts). */
+  /** Whether an earlier connection was sent more than its network link could carry (inflight-byte-limiter.ts). */
   hasSlowLink = false;
   slot = NO_SLOT;
   state: 'open' | 'ended' = 'open';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { FrameType } from '../cluster/broker-frames.js';
-import { decodeGroupUpdate } from '../cluster/group-frames.js';
+import { FrameType } from '../cluster/inter-broker-wire-format.js';
+import { decodeGroupUpdate } from '../cluster/share-group-frames.js';
 import { GroupCoordinator } from './group-coordinator.js';
 
 it('A member stays that is back before its last session here has withdrawn from the group', async () => {

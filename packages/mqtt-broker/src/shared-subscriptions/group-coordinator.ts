@@ -9,7 +9,7 @@
 //   - A group's cursor outlives its last member for a while, because the member may have migrated to a broker that
 //     reports it later. Members may also return with the sessions of a stopped or unreachable broker. While that is
 //     possible, no group is deleted and the log is not trimmed.
-//   - Groups whose last member was on a failed coordinator are found through their stored names (persisted-groups.ts).
+//   - Groups whose last member was on a failed coordinator are found through their stored names (stored-group-names.ts).
 //   - A group that needs no cursor (ShareDispatcher.needsCursor) queues messages in memory. A group that loses its last
 //     persistent member keeps its cursor until the other members have received the messages in the log.
 
@@ -18,10 +18,12 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
-import { inPortions } from '@robustmq/stdx/portioned-loop';
+import { inPortions } from '@robustmq/stdx/time-sliced-loop';
 import { StorageError } from '@robustmq/storage-adapter';
-import { type BrokerFrame, FrameType } from '../cluster/broker-frames.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
+import { type BrokerFrame, FrameType } from '../cluster/inter-broker-wire-format.js';
+import type { LowWatermarks } from '../cluster/log-trim-watermarks.js';
+import { type PeerConnection, REACHABLE_MS } from '../cluster/peer-connection.js';
 import {
   decodeGroupUpdate,
   decodeMembership,
@@ -30,20 +32,18 @@ import {
   encodeMembership,
   type GroupMembership,
   type GroupUpdate,
-} from '../cluster/group-frames.js';
-import type { LowWatermarks } from '../cluster/low-watermarks.js';
-import { type PeerConnection, REACHABLE_MS } from '../cluster/peer-connection.js';
+} from '../cluster/share-group-frames.js';
 import type { SharedSubscription } from '../routing/shared-group.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
-import type { SessionIndex } from '../session/session-index.js';
-import type { ForwardedMessages } from './forwarded-messages.js';
-import type { HandoverRecord } from './handover-record.js';
-import type { PersistedGroups } from './persisted-groups.js';
+import type { SessionIndex } from '../session/subscription-index-types.js';
+import type { HandoverRecord } from './coordinator-handover-record.js';
+import type { ForwardedMessages } from './forwarded-message-delivery.js';
 import { RemoteMembers } from './remote-members.js';
 import { consumerOfGroup, type ShareBacklog } from './share-backlog.js';
 import type { ShareDispatcher } from './share-dispatcher.js';
 import type { GroupName } from './share-groups.js';
+import type { PersistedGroups } from './stored-group-names.js';
 
 export interface GroupCoordinatorDeps {
   readonly clock: Clock;

@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { FrameType } from '../cluster/broker-frames.js';
+import { FrameType } from '../cluster/inter-broker-wire-format.js';
+import type { PeerConnection } from '../cluster/peer-connection.js';
 import {
   decodeForwarded,
   decodeGroupUpdate,
@@ -9,10 +10,9 @@ import {
   encodeMembership,
   encodeOutcome,
   type GroupUpdate,
-} from '../cluster/group-frames.js';
-import type { PeerConnection } from '../cluster/peer-connection.js';
-import type { Assignment } from '../delivery/session-delivery.js';
-import { StoredMessage } from '../log/stored-message.js';
+} from '../cluster/share-group-frames.js';
+import type { Assignment } from '../delivery/delivery-interfaces.js';
+import { StoredMessage } from '../log/stored-message-codec.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
 import { RemoteMembers } from './remote-members.js';

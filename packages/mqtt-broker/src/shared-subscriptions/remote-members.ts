@@ -7,12 +7,12 @@
 //     space.
 
 import { assert } from '@robustmq/stdx/assert';
-import { encodeFrame, FrameType } from '../cluster/broker-frames.js';
-import { encodeForwarded, type ForwardOutcome, type GroupMembership } from '../cluster/group-frames.js';
+import { encodeFrame, FrameType } from '../cluster/inter-broker-wire-format.js';
 import type { PeerConnection } from '../cluster/peer-connection.js';
-import type { GroupMember } from '../delivery/group-member.js';
-import { lowerQoS } from '../delivery/lower-qos.js';
-import type { Assignment } from '../delivery/session-delivery.js';
+import { encodeForwarded, type ForwardOutcome, type GroupMembership } from '../cluster/share-group-frames.js';
+import type { Assignment } from '../delivery/delivery-interfaces.js';
+import { lowerQoS } from '../delivery/effective-qos.js';
+import type { GroupMember } from '../delivery/share-group-member.js';
 
 interface Forwarding {
   readonly member: RemoteMember;

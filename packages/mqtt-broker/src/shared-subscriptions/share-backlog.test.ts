@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { QueueBudget } from '../delivery/queue-budget.js';
+import { QueueBudget } from '../delivery/queue-memory-budget.js';
 import { backlogKinds } from '../limits/publisher-backpressure.js';
 import { ShareBacklog } from './share-backlog.js';
 

@@ -1,7 +1,7 @@
 // Holds the messages of one share group that have not been dispatched to a member yet, or must be redispatched.
 //
 // While a member has capacity, messages are dispatched immediately and nothing is queued. Otherwise, a group with a
-// persistent member falls back to the log, like a persistent session (durable-delivery.ts). Any other group uses a
+// persistent member falls back to the log, like a persistent session (persistent-session-delivery.ts). Any other group uses a
 // bounded in-memory queue.
 //
 // Invariants:
@@ -11,20 +11,20 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
-import { FilterOffsets } from '../delivery/filter-offsets.js';
-import type { GroupMember } from '../delivery/group-member.js';
+import type { AssignmentOwner } from '../delivery/delivery-interfaces.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
-import type { AssignmentOwner } from '../delivery/session-delivery.js';
+import { FilterOffsets } from '../delivery/queued-offsets-by-filter.js';
+import type { GroupMember } from '../delivery/share-group-member.js';
 import { SubscriberQueue, type SubscriberQueueDeps, shareName } from '../delivery/subscriber-queue.js';
-import type { CursorOwner } from '../log/cursor-owner.js';
-import { LogPositions, type LogPositionsDeps, type UnreadRange } from '../log/log-positions.js';
+import type { CursorOwner } from '../log/cursor-owner-interface.js';
 import type { StoredAt } from '../log/message-position.js';
 import { groupByShard, type RangesByShard } from '../log/offset-ranges.js';
 import { OffsetSets } from '../log/offset-sets.js';
 import type { ShardReader } from '../log/shard-reader.js';
+import { LogPositions, type LogPositionsDeps, type UnreadRange } from '../log/unread-offset-tracker.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SharedGroup } from '../routing/shared-group.js';
-import { type DeliveredOffsetsByShard, NONE_DELIVERED } from './delivered-offsets.js';
+import { type DeliveredOffsetsByShard, NONE_DELIVERED } from './acked-offset-tracker.js';
 
 /** A message that waits for a member. */
 export interface WaitingMessage {

@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
-import type { GroupMember } from '../delivery/group-member.js';
-import { QueueBudget } from '../delivery/queue-budget.js';
+import { QueueBudget } from '../delivery/queue-memory-budget.js';
+import type { GroupMember } from '../delivery/share-group-member.js';
 import { backlogKinds } from '../limits/publisher-backpressure.js';
 import { createShareStrategy } from '../routing/share-strategy.js';
 import { SubscriptionIndex } from '../routing/subscription-index.js';

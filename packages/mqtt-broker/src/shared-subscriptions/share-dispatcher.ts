@@ -8,16 +8,16 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { GroupMember } from '../delivery/group-member.js';
-import { lowerQoS } from '../delivery/lower-qos.js';
+import type { Assignment, AssignmentOwner, SubscriptionGrant } from '../delivery/delivery-interfaces.js';
+import { lowerQoS } from '../delivery/effective-qos.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
-import type { Assignment, AssignmentOwner, SubscriptionGrant } from '../delivery/session-delivery.js';
+import type { GroupMember } from '../delivery/share-group-member.js';
 import { type SubscriberQueueDeps, shareName } from '../delivery/subscriber-queue.js';
-import type { LogPositionsDeps, UnreadRange } from '../log/log-positions.js';
+import type { MessageReader } from '../log/cached-page-reader.js';
 import type { StoredAt } from '../log/message-position.js';
-import type { MessageReader } from '../log/message-reader.js';
 import { ShardReader } from '../log/shard-reader.js';
+import type { LogPositionsDeps, UnreadRange } from '../log/unread-offset-tracker.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { SharedGroup, SharedSubscription } from '../routing/shared-group.js';

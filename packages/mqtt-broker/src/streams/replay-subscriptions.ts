@@ -1,9 +1,9 @@
 // Manages replay subscriptions, which read a stream's history and then continue with new messages.
 //
-//   $replay/<start>/<topic filter>      replay-start.ts defines <start>
+//   $replay/<start>/<topic filter>      replay-position-parser.ts defines <start>
 //
 // Invariants:
-//   - A replay reads its stream's shard (replay.ts). A replay that is caught up receives a message in the event-loop
+//   - A replay reads its stream's shard (replay-cursor.ts). A replay that is caught up receives a message in the event-loop
 //     iteration in which it is stored. If the replay lags or its client has no capacity, the message is read from the
 //     log later.
 //   - Delivery is limited by the client's Receive Maximum and by its socket. Even QoS 0 messages wait in the log
@@ -20,23 +20,23 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { isBridge } from '../access/bridge-client-id.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
-import { lowerQoS } from '../delivery/lower-qos.js';
+import { lowerQoS } from '../delivery/effective-qos.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
 import { earliest, oldestPublishTime } from '../delivery/oldest-queued-message.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
 import { withStreamOffset } from '../delivery/stream-offset-property.js';
+import type { MessageReader } from '../log/cached-page-reader.js';
 import { findReplayStart } from '../log/find-replay-start.js';
-import type { UnreadRange } from '../log/log-positions.js';
 import type { StoredAt } from '../log/message-position.js';
-import type { MessageReader } from '../log/message-reader.js';
 import { ShardReader } from '../log/shard-reader.js';
 import type { StreamShards } from '../log/stream-shards.js';
+import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
-import { type ReplayStart, rangeOf } from '../protocol/replay-start.js';
+import { type ReplayStart, rangeOf } from '../protocol/replay-position-parser.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
-import { Replay, type ReplayFields } from './replay.js';
+import { Replay, type ReplayFields } from './replay-cursor.js';
 
 export interface ReplaySubscriptionsDeps {
   readonly storage: ShardStorage;

@@ -4,13 +4,13 @@
 //   - This broker may not have them all yet, because a peer retained them or storage is slow. It sends what it has
 //     within a second, and sends all of them once it has caught up.
 //   - For a persistent session they are then recorded as pending, which survives a disconnect or broker failure
-//     (pending-retained.ts). If the session migrates earlier, the new broker sends them.
+//     (undelivered-retained-tracker.ts). If the session migrates earlier, the new broker sends them.
 //   - A message retained just after the SUBSCRIBE may arrive twice, live and as a retained message. Timestamps cannot
 //     prevent this, because a topic's timestamps may run ahead of the clock and a slow client may have missed the live
 //     message.
 
 import type { Logger } from '@robustmq/stdx/logger';
-import type { RetainedReader } from '../retained/retained-reader.js';
+import type { RetainedReader } from '../retained/paged-retained-delivery.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';

@@ -1,10 +1,10 @@
 import type { ConnectionCounters } from '../connection/connection-deps.js';
 import type { ReadScheduler } from '../connection/read-scheduler.js';
 import type { FlushScheduler } from '../delivery/flush-scheduler.js';
-import type { InboundMemory } from '../delivery/inbound-memory.js';
+import type { InboundMemory } from '../delivery/inbound-memory-budget.js';
 import type { EngineStats } from '../engine-api/engine-contract.js';
-import type { LimitReport } from '../limits/limit-report.js';
-import type { ProtocolChecks } from '../limits/protocol-checks.js';
+import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { ProtocolChecks } from '../limits/protocol-strictness.js';
 
 export interface BrokerNumbers {
   readonly counters: ConnectionCounters;

@@ -13,8 +13,8 @@ import type { BrokerOptions } from '../options.js';
 import type { ProtocolVersion } from '../protocol/packets.js';
 import { type StartBrokerDeps, startBroker } from '../start-broker.js';
 import type { PeerAddress } from '../transport/transport.js';
-import { KillableMeta, KillableStorage } from './killable-stores.js';
-import { LinkStream } from './link-stream.js';
+import { KillableMeta, KillableStorage } from './crash-simulating-stores.js';
+import { LinkStream } from './memory-link-duplex.js';
 import { type MemoryLink, memoryLink } from './memory-transport.js';
 import { type ConnectFields, type Received, TestClient } from './test-client.js';
 

@@ -10,7 +10,7 @@ import type { Duplex } from 'node:stream';
 import { MqttError } from '../protocol/errors.js';
 import type { Accept, OpenListenerDeps } from './listener.js';
 import { peerOfSocket } from './socket-acceptor.js';
-import { TrustedAddresses } from './trusted-addresses.js';
+import { TrustedAddresses } from './trusted-address-set.js';
 import { messageLimits, notSpokenHere, pathOf, refuse, upgradesTo, withoutSlash } from './websocket-upgrade.js';
 
 /** A node:http or node:https server, such as Fastify's `app.server` or the result of Express's `app.listen()`. */

@@ -4,7 +4,7 @@ import { listenQuic } from './quic-listener.js';
 import { SocketAcceptor } from './socket-acceptor.js';
 import { listenTcp } from './tcp-listener.js';
 import { TlsCredentials } from './tls-credentials.js';
-import { TrustedAddresses } from './trusted-addresses.js';
+import { TrustedAddresses } from './trusted-address-set.js';
 import { listenWebSocket } from './websocket-listener.js';
 import { messageLimits } from './websocket-upgrade.js';
 

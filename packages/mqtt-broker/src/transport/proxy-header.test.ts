@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { parseProxyHeader } from './proxy-header.js';
 import { proxiedPeer } from './socket-acceptor.js';
-import { TrustedAddresses } from './trusted-addresses.js';
+import { TrustedAddresses } from './trusted-address-set.js';
 
 const signature = Buffer.from('\r\n\r\n\0\r\nQUIT\n', 'latin1');
 

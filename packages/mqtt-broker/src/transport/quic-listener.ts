@@ -10,7 +10,7 @@ import type { QUICConnection, QUICServer, QUICStream } from '@matrixai/quic';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { connectTimedOut } from '../limits/refusal-log.js';
+import { connectTimedOut } from '../limits/refused-connection-log.js';
 import { MqttError } from '../protocol/errors.js';
 import { closedBecause } from './connection-closed-error.js';
 import { bindError, type Listener, type OpenListenerDeps } from './listener.js';

@@ -3,11 +3,11 @@ import { createServer, type Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { OpenSockets } from '../limits/open-sockets.js';
+import { OpenSockets } from '../limits/open-socket-limiter.js';
 import { SocketAcceptor } from './socket-acceptor.js';
-import { TrustedAddresses } from './trusted-addresses.js';
+import { TrustedAddresses } from './trusted-address-set.js';
 
 it('knows whom a socket speaks for, also when an older one with its port closes late', async () => {
   const behind = createServer();

@@ -12,13 +12,13 @@ import { createServer, type Server, Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { OpenSockets } from '../limits/open-sockets.js';
-import type { RefusalLog } from '../limits/refusal-log.js';
-import { acceptDirectly } from './direct-tcp.js';
+import type { OpenSockets } from '../limits/open-socket-limiter.js';
+import type { RefusalLog } from '../limits/refused-connection-log.js';
 import { acceptQuickly } from './fast-accept.js';
+import { acceptDirectly } from './libuv-tcp-transport.js';
 import { type ProxyHeader, parseProxyHeader, type Source } from './proxy-header.js';
 import { type ClientTransport, type PeerAddress, plainAddress, scopeOf } from './transport.js';
-import type { TrustedAddresses } from './trusted-addresses.js';
+import type { TrustedAddresses } from './trusted-address-set.js';
 
 type ReadHeader = Extract<ProxyHeader, { readonly kind: 'header' }>;
 

@@ -2,7 +2,7 @@
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { connectTimedOut, type RefusalLog } from '../limits/refusal-log.js';
+import { connectTimedOut, type RefusalLog } from '../limits/refused-connection-log.js';
 import { pskFailureOf } from './pre-shared-keys.js';
 import type { PeerAddress } from './transport.js';
 

@@ -1,7 +1,7 @@
 import { createServer, type Server } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { Socket } from 'node:net';
-import { connectTimedOut } from '../limits/refusal-log.js';
+import { connectTimedOut } from '../limits/refused-connection-log.js';
 import { foreignProtocolOf } from '../protocol/detect-protocol.js';
 import type { Accept, ListenDeps, Listener, OpenListenerDeps } from './listener.js';
 import { boundHost, boundPort, closed, hostOfUrl, listenAt } from './tcp-listener.js';

@@ -3,15 +3,15 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
-import { originForm } from '@robustmq/stdx/origin-form';
+import { originForm } from '@robustmq/stdx/http-request-target';
 import { WebSocketServer } from 'ws';
-import { forwardedClient } from './forwarded-client.js';
 import type { Accept, OpenListenerDeps } from './listener.js';
 import { withCertificate } from './tcp-listener.js';
 import { logUntrusted } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
-import type { TrustedAddresses } from './trusted-addresses.js';
+import type { TrustedAddresses } from './trusted-address-set.js';
 import { type WebSocketCarrier, WebSocketTransport } from './websocket-transport.js';
+import { forwardedClient } from './x-forwarded-for.js';
 
 export interface UpgradeOptions extends Pick<WebSocketCarrier, 'unauthenticatedBytesMax' | 'onTooLarge'> {
   /**

@@ -17,13 +17,13 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
-import { ownCopy } from '@robustmq/stdx/packed-bytes';
+import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
 import type { Producer } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/permission-recheck.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
-import { isLate, READING_MS } from '../limits/stall-detection.js';
+import { isLate, READING_MS } from '../limits/process-pause-detection.js';
 import type { Message } from '../protocol/message.js';
 import type { Will } from '../protocol/packets.js';
 import type { PublishPath } from '../publish/publish-path.js';

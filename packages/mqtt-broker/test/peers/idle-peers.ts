@@ -9,8 +9,8 @@ import { ClusterFacade, type ClusterPlace } from '../../src/cluster/cluster-faca
 import { createEngine } from '../../src/engine/engine.js';
 import type { SessionEngine } from '../../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../../src/engine-api/engine-options.js';
-import { LimitReport } from '../../src/limits/limit-report.js';
-import { OwnershipCheck } from '../../src/metadata/ownership-check.js';
+import { LimitReport } from '../../src/limits/limit-violation-reporter.js';
+import { OwnershipCheck } from '../../src/metadata/replaced-broker-check.js';
 import type { BrokerOptions } from '../../src/options.js';
 import { type StartBrokerDeps, startBroker } from '../../src/start-broker.js';
 import { transportPair } from '../../src/testing/transport-pair.js';
@@ -42,7 +42,7 @@ export async function startBesidePeers<T extends Closable>(
   start: (cluster: ClusterPlace) => Promise<T>,
 ): Promise<T> {
   const { storage, storages = {}, meta, clock } = shared;
-  // Tests bring storages for one writer. No claim is needed: killable-stores.ts stops the writes of a killed broker.
+  // Tests bring storages for one writer. No claim is needed: crash-simulating-stores.ts stops the writes of a killed broker.
   for (const one of [storage, ...Object.values(storages)]) {
     Object.assign(one, { claim: async () => {}, fence: async () => {} });
     Object.assign(one.capabilities, { manyWriters: true });

@@ -2,7 +2,7 @@
 
 import { DURATION } from '@robustmq/stdx/duration';
 import * as z from 'zod';
-import { setting } from './setting.js';
+import { setting } from './setting-declaration.js';
 
 /** A bridge name must be usable in an environment variable, where `__` separates levels. */
 const NAME = /^(?=.{1,32}$)[a-z0-9]+(_[a-z0-9]+)*$/;

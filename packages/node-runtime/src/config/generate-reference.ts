@@ -1,5 +1,5 @@
 import { printToml } from './print-config.js';
-import { allSettings, type Setting } from './setting-tree.js';
+import { allSettings, type Setting } from './schema-key-tree.js';
 
 /** Generates docs/reference/configuration.md from the schema. */
 export function configurationReference(): string {

@@ -5,19 +5,19 @@
 
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { nearestKey } from '@robustmq/stdx/nearest-key';
+import { nearestKey } from '@robustmq/stdx/spelling-suggestion';
 import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import { RuntimeError } from '../errors.js';
 import { isLoopback, isWildcard } from './address.js';
 import { type Environment, readEnvironment, settingOfVariable } from './environment.js';
 import { expandPaths } from './path-expansion.js';
 import { configSchema, ROLES, type Settings } from './schema.js';
+import { allSettings, isTable, namedAs, settingAt, settingsIn, valueAt } from './schema-key-tree.js';
 import type { Assignment } from './setting-assignment.js';
-import { allSettings, isTable, namedAs, settingAt, settingsIn, valueAt } from './setting-tree.js';
 import { environmentAssignments, fileAssignments, flagAssignments, programAssignments } from './sources.js';
 import { oneBrokerBecause } from './storage-settings.js';
+import { literalValueWarning } from './suspicious-value-warnings.js';
 import { explainIssue } from './validation-messages.js';
-import { literalValueWarning } from './value-warnings.js';
 
 /** The validated settings of a node, including machine-dependent defaults. Keys match the configuration file. */
 export interface Config extends Settings {

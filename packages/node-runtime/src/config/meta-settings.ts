@@ -3,7 +3,7 @@
 import { MiB } from '@robustmq/stdx/byte-size';
 import * as z from 'zod';
 import type { Address } from './address.js';
-import { address, setting } from './setting.js';
+import { address, setting } from './setting-declaration.js';
 
 const peers = z
   .record(z.string().regex(/^[1-9]\d{0,9}$/, 'must be node ids: whole numbers from 1 up'), address)

@@ -1,7 +1,7 @@
 // The `mqtt.auth` and `mqtt.acl` settings: client authentication and authorization.
 
 import * as z from 'zod';
-import { HOUR_MS, setting } from './setting.js';
+import { HOUR_MS, setting } from './setting-declaration.js';
 
 const users = z.record(
   z.string().min(1, 'must not be empty').max(1024, 'must have at most 1,024 characters'),

@@ -2,7 +2,7 @@
 
 import { GiB, MiB } from '@robustmq/stdx/byte-size';
 import * as z from 'zod';
-import { address, setting } from './setting.js';
+import { address, setting } from './setting-declaration.js';
 
 export const cluster = z
   .strictObject({

@@ -1,7 +1,7 @@
 // The `mqtt.listeners` settings: the addresses and transports on which clients connect.
 
 import * as z from 'zod';
-import { listenerAddress, setting } from './setting.js';
+import { listenerAddress, setting } from './setting-declaration.js';
 
 const networks = z
   .array(z.string().regex(/^[0-9A-Fa-f.:]+(\/\d{1,3})?$/, 'must be addresses or networks, such as 10.0.0.0/8'))

@@ -7,7 +7,7 @@ import { acl, auth } from './mqtt-access-settings.js';
 import { cluster } from './mqtt-cluster-settings.js';
 import { listeners } from './mqtt-listener-settings.js';
 import { topics } from './mqtt-topic-settings.js';
-import { setting, settingsOf } from './setting.js';
+import { setting, settingsOf } from './setting-declaration.js';
 
 const limits = z.strictObject(settingsOf(BROKER_OPTIONS['mqtt.limits'])).prefault({});
 const checks = z.strictObject(settingsOf(BROKER_OPTIONS['mqtt.checks'])).prefault({});

@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import { BROKER_OPTIONS } from './broker-options.js';
-import { setting, settingsOf } from './setting.js';
+import { setting, settingsOf } from './setting-declaration.js';
 
 export const topics = z
   .strictObject({

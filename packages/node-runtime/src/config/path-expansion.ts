@@ -3,8 +3,8 @@
 
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
+import { settingAt } from './schema-key-tree.js';
 import type { Assignment, Warn } from './setting-assignment.js';
-import { settingAt } from './setting-tree.js';
 
 const PATH_SETTING = /^(?:data_path|data_dirs|cert|key|ca|crl|\w+_file)$/;
 

@@ -1,7 +1,7 @@
 import { maskUrl } from '@robustmq/stdx/url-secrets';
 import { formatAddress } from './address.js';
 import { type LoadedConfig, originOf } from './load-config.js';
-import { type Setting, settingsIn } from './setting-tree.js';
+import { type Setting, settingsIn } from './schema-key-tree.js';
 
 const MASK = '********';
 /** Defaults that are computed at each startup. Written to a file, they would wrongly apply to other machines too. */

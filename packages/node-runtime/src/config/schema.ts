@@ -9,10 +9,10 @@ import { GiB, MiB } from '@robustmq/stdx/byte-size';
 import * as z from 'zod';
 import { bridgeConflicts, bridges } from './bridge-settings.js';
 import { BROKER_OPTIONS } from './broker-options.js';
-import { settingConflicts } from './cross-validation.js';
+import { settingConflicts } from './cross-field-validation.js';
 import { meta } from './meta-settings.js';
 import { mqtt } from './mqtt-settings.js';
-import { address, DAY_MS, HOUR_MS, listenerAddress, objectStore, setting, settingsOf } from './setting.js';
+import { address, DAY_MS, HOUR_MS, listenerAddress, objectStore, setting, settingsOf } from './setting-declaration.js';
 import { storage } from './storage-settings.js';
 import { tier } from './tier-settings.js';
 

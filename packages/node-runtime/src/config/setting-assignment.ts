@@ -1,5 +1,5 @@
 import { parse as parseToml, TomlError } from 'smol-toml';
-import type { Setting } from './setting-tree.js';
+import type { Setting } from './schema-key-tree.js';
 
 /** Receives a warning about a setting that is probably a mistake but does not prevent startup. */
 export type Warn = (warning: string) => void;

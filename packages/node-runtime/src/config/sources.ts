@@ -7,8 +7,8 @@ import { parse as parseToml, TomlError } from 'smol-toml';
 import { RuntimeError } from '../errors.js';
 import { settingOfVariable } from './environment.js';
 import { isPathSetting } from './path-expansion.js';
+import { settingAt } from './schema-key-tree.js';
 import { type Assignment, parseSettingText, type Warn } from './setting-assignment.js';
-import { settingAt } from './setting-tree.js';
 import { findTomlLines, lineOf } from './toml-line-numbers.js';
 import { explainTomlMistake } from './toml-syntax-errors.js';
 

@@ -1,7 +1,7 @@
 // The `storage` settings: the message storage backends and how to connect to them.
 
 import * as z from 'zod';
-import { address, bucketName, objectStore, setting } from './setting.js';
+import { address, bucketName, objectStore, setting } from './setting-declaration.js';
 
 const url = (schemes: readonly string[]) =>
   z.string().refine((text) => schemes.some((scheme) => text.startsWith(`${scheme}://`)), {

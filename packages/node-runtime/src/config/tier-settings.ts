@@ -2,7 +2,7 @@
 
 import { GiB, MiB } from '@robustmq/stdx/byte-size';
 import * as z from 'zod';
-import { bucketName, DAY_MS, HOUR_MS, objectStore, setting } from './setting.js';
+import { bucketName, DAY_MS, HOUR_MS, objectStore, setting } from './setting-declaration.js';
 
 export const tier = z
   .strictObject({

@@ -1,8 +1,8 @@
 // Explains TOML syntax errors and suggests a correction. The parser supplies the position, and the intended value is
 // guessed from the offending line. Each explanation is a single line, because it is also logged.
 
-import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
-import { settingAt } from './setting-tree.js';
+import { oddCharacterIn } from '@robustmq/stdx/lookalike-characters';
+import { settingAt } from './schema-key-tree.js';
 import { findTomlLines, pathAtLine, type TomlLines } from './toml-line-numbers.js';
 import { plainNumber } from './unit-hints.js';
 

@@ -1,6 +1,6 @@
 import { maskUrl } from '@robustmq/stdx/url-secrets';
 import type { z } from 'zod';
-import { settingAt } from './setting-tree.js';
+import { settingAt } from './schema-key-tree.js';
 import { plainNumber } from './unit-hints.js';
 
 type Issue = z.core.$ZodIssue;

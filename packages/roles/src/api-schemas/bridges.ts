@@ -1,7 +1,7 @@
 // GET /bridges.
 
 import * as z from 'zod';
-import { missing } from './fields.js';
+import { missing } from './common-fields.js';
 
 export const BridgeName = z.strictObject({
   name: z.string().max(256).describe('The name in the configuration: `[bridges.NAME]`.'),

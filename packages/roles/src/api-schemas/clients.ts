@@ -1,8 +1,8 @@
 // GET /clients, GET /client, DELETE /client.
 
 import * as z from 'zod';
+import { atMs, missing, next, PAGE, Payload, qos } from './common-fields.js';
 import { ApiEvent } from './events.js';
-import { atMs, missing, next, PAGE, Payload, qos } from './fields.js';
 
 /**
  * Client states:

@@ -2,8 +2,8 @@
 // stream, and reopens it to request other parts. Each event has a name and JSON data.
 
 import * as z from 'zod';
+import { ApiError, topicFilter } from './common-fields.js';
 import { ApiEvent } from './events.js';
-import { ApiError, topicFilter } from './fields.js';
 import { OverviewNow } from './overview.js';
 import { Flow, Seen, Topic, TopicMessage, TopicRow } from './topics.js';
 import { TraceEntry } from './traces.js';

@@ -1,7 +1,7 @@
 // GET /events, and the event `events` of the live stream.
 
 import * as z from 'zod';
-import { atMs, missing, next, PAGE, topicFilter } from './fields.js';
+import { atMs, missing, next, PAGE, topicFilter } from './common-fields.js';
 
 export const EventKind = z.enum(['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit']);
 export type EventKind = z.infer<typeof EventKind>;

@@ -1,5 +1,37 @@
 // The schemas of the HTTP API under /api/v1. They import no Node.js modules, so that apps/dashboard can use them.
 
+export { BridgeName, BridgeRow, Bridges, OrphanedQueue } from './bridges.js';
+export { Why, WhyRequest, WhyStep } from './client-diagnosis.js';
+export {
+  Client,
+  ClientQuery,
+  ClientRow,
+  ClientState,
+  Clients,
+  ClientsQuery,
+  EndClientQuery,
+  EndedClient,
+} from './clients.js';
+export { ApiError, MissingNode, Payload, qos, Role, ToDo } from './common-fields.js';
+export { LiveEvents, LivePart, LivePong, LiveQuery, LiveStream } from './event-stream.js';
+export { ApiEvent, EventKind, Events, EventsQuery } from './events.js';
+export { Login, LoginRequest } from './login.js';
+export { BrokerOrder, Reloaded, Setting, Settings } from './nodes.js';
+export { BackupReport, Figures, NodeRow, Overview, OverviewNow, OverviewQuery, Problem } from './overview.js';
+export { Outcome, Published, PublishRequest } from './publish.js';
+export { RemoveRetainedQuery, RetainedList, RetainedQuery, RetainedRow } from './retained.js';
+export { HistoryPoint, HistoryQuery, TopicHistory } from './topic-value-history.js';
+export { Flow, FlowQuery, Seen, Topic, TopicMessage, TopicQuery, TopicRow, Topics, TopicsQuery } from './topics.js';
+export {
+  BeginTrace,
+  EndTraceQuery,
+  Trace,
+  TraceEntries,
+  TraceEntry,
+  TraceOf,
+  TraceQuery,
+  Traces,
+} from './traces.js';
 export {
   AddBan,
   Ban,
@@ -18,36 +50,4 @@ export {
   TriedRules,
   User,
   Users,
-} from './access.js';
-export { BridgeName, BridgeRow, Bridges, OrphanedQueue } from './bridges.js';
-export {
-  Client,
-  ClientQuery,
-  ClientRow,
-  ClientState,
-  Clients,
-  ClientsQuery,
-  EndClientQuery,
-  EndedClient,
-} from './clients.js';
-export { Why, WhyRequest, WhyStep } from './diagnosis.js';
-export { LiveEvents, LivePart, LivePong, LiveQuery, LiveStream } from './event-stream.js';
-export { ApiEvent, EventKind, Events, EventsQuery } from './events.js';
-export { ApiError, MissingNode, Payload, qos, Role, ToDo } from './fields.js';
-export { HistoryPoint, HistoryQuery, TopicHistory } from './history.js';
-export { Login, LoginRequest } from './login.js';
-export { BrokerOrder, Reloaded, Setting, Settings } from './nodes.js';
-export { BackupReport, Figures, NodeRow, Overview, OverviewNow, OverviewQuery, Problem } from './overview.js';
-export { Outcome, Published, PublishRequest } from './publish.js';
-export { RemoveRetainedQuery, RetainedList, RetainedQuery, RetainedRow } from './retained.js';
-export { Flow, FlowQuery, Seen, Topic, TopicMessage, TopicQuery, TopicRow, Topics, TopicsQuery } from './topics.js';
-export {
-  BeginTrace,
-  EndTraceQuery,
-  Trace,
-  TraceEntries,
-  TraceEntry,
-  TraceOf,
-  TraceQuery,
-  Traces,
-} from './traces.js';
+} from './users-rules-bans.js';

@@ -1,7 +1,7 @@
 // POST /login, GET /login, POST /logout.
 
 import * as z from 'zod';
-import { Role } from './fields.js';
+import { Role } from './common-fields.js';
 
 /** `POST /login`: either the code from a login URL (`/#in=7Q4M-X2KD`), or a user name and password. */
 export const LoginRequest = z.union([

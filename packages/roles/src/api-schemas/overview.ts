@@ -1,7 +1,7 @@
 // GET /overview, and the event `overview` of the live stream.
 
 import * as z from 'zod';
-import { atMs, missing, ToDo } from './fields.js';
+import { atMs, missing, ToDo } from './common-fields.js';
 
 export const Problem = z.object({
   id: z.string().describe('An id that is stable while the problem lasts, such as `node-3-silent`.'),

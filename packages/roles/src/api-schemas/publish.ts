@@ -1,7 +1,7 @@
 // POST /publish. Requires the operate role.
 
 import * as z from 'zod';
-import { missing, qos } from './fields.js';
+import { missing, qos } from './common-fields.js';
 
 /** Accepts both alphabets, optional padding, and the line breaks that the `base64` command writes. */
 function isBase64(text: string): boolean {

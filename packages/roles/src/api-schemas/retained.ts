@@ -1,7 +1,7 @@
 // GET /retained, DELETE /retained.
 
 import * as z from 'zod';
-import { atMs, missing, next, PAGE, Payload, qos, topicFilter } from './fields.js';
+import { atMs, missing, next, PAGE, Payload, qos, topicFilter } from './common-fields.js';
 
 const filter = topicFilter.default('#').describe('A topic, or a filter with + or #.');
 

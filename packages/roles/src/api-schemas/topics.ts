@@ -5,7 +5,7 @@
 
 import * as z from 'zod';
 import { ClientState } from './clients.js';
-import { atMs, missing, next, PAGE, Payload, qos, topicFilter } from './fields.js';
+import { atMs, missing, next, PAGE, Payload, qos, topicFilter } from './common-fields.js';
 
 export const TopicsQuery = z.strictObject({
   under: z

@@ -1,7 +1,7 @@
 // GET, POST and DELETE /traces, and GET /trace. They require the operate role.
 
 import * as z from 'zod';
-import { atMs, missing, next, Payload, topicFilter } from './fields.js';
+import { atMs, missing, next, Payload, topicFilter } from './common-fields.js';
 
 export const TraceOf = z.enum(['client', 'user', 'address', 'topic']);
 export type TraceOf = z.infer<typeof TraceOf>;

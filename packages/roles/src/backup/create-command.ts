@@ -10,8 +10,8 @@ import { type Config, type LoadedConfig, listNodes, printConfig, RuntimeError } 
 import { loadRpcTls } from '@robustmq/node-runtime/tls';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
-import { metaEndpoints } from '../rpc-clients/meta-client.js';
-import { JournalNodeList } from '../start/journal-node-list.js';
+import { metaEndpoints } from '../rpc-clients/create-meta-client.js';
+import { JournalNodeList } from '../start/journal-node-cache.js';
 import { openTarget } from './backup-location.js';
 import { withBackupLock } from './backup-lock.js';
 import {

@@ -5,9 +5,9 @@ import { type MetaService, type RestoredState, type RestoreOptions, restoreSnaps
 import type { LoadedConfig } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
-import { forgetAllHolders } from '../claim/claim-record.js';
+import { forgetAllHolders } from '../broker-election/claim-record.js';
 import { BACKUP_KEYS } from '../node/backup-status.js';
-import { replicationFactorForNewShards } from '../node/replica-count.js';
+import { replicationFactorForNewShards } from '../node/actual-replica-count.js';
 import type { EmptyDirectories } from '../recovery/fill-data-directory.js';
 import { metaDirectoryError } from '../recovery/meta-directory-error.js';
 import { openStandalone } from '../recovery/standalone-metadata.js';

@@ -5,4 +5,4 @@ export {
   type FlagTypes,
   type Program,
   parseCommand,
-} from './program.js';
+} from './command-table-parser.js';

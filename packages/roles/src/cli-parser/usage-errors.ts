@@ -1,7 +1,7 @@
 // Builds usage error messages that suggest the closest command or flag, name a missing argument, and point to the help.
 // Pure.
 
-import { editDistance, nearestKey } from '@robustmq/stdx/nearest-key';
+import { editDistance, nearestKey } from '@robustmq/stdx/spelling-suggestion';
 import { type FlagTable, knownFlag, type SplitArguments, splitArguments } from './split-arguments.js';
 
 /** The parts of a program definition that error messages need. */

@@ -2,7 +2,7 @@
 
 import { BAN_KINDS, USER_ROLES } from '@robustmq/mqtt-broker/access';
 import type { ExitCode } from '@robustmq/node-runtime';
-import { type Command, command } from '../cli-parser/program.js';
+import { type Command, command } from '../cli-parser/command-table-parser.js';
 import type { AccessFlags, AccessHandler } from './access-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 
@@ -171,7 +171,7 @@ function lossCommands(run: Run): Command<Promise<ExitCode>>[] {
       args: {},
       flags: listFlags,
       examples: [{ typed: 'losses list', does: 'show lost messages and sessions' }],
-      run: run(async (...given) => (await import('./losses-commands.js')).listLosses(...given)),
+      run: run(async (...given) => (await import('./data-loss-commands.js')).listLosses(...given)),
     }),
     command({
       typed: 'losses confirm',
@@ -179,7 +179,7 @@ function lossCommands(run: Run): Command<Promise<ExitCode>>[] {
       args: {},
       flags,
       examples: [{ typed: 'losses confirm', does: 'confirm after reviewing the list' }],
-      run: run(async (...given) => (await import('./losses-commands.js')).confirmLosses(...given)),
+      run: run(async (...given) => (await import('./data-loss-commands.js')).confirmLosses(...given)),
     }),
   ];
 }

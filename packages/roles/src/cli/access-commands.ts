@@ -8,8 +8,8 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { decodeText } from '@robustmq/stdx/text-file';
 import { passwordSet, rulesRemoved, rulesSet, userRemoved } from '../node/audit-messages.js';
 import { configuredUserWarning, nameWarning } from '../node/user-name-warnings.js';
-import { changeMetadata, withMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
+import { changeMetadata, withMetadata } from './with-metadata-client.js';
 
 /** The input and output of a command: a terminal or a pipe. */
 export interface AccessTerminal {

@@ -8,7 +8,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { ApiError } from '../api-schemas/index.js';
 import { CLUSTER_RESPONSE_MS_MAX, httpAddress, withRunningAddresses } from '../node/status-and-stop.js';
-import { withMetadata } from './metadata-access.js';
+import { withMetadata } from './with-metadata-client.js';
 
 interface ApiRequest {
   readonly method: 'GET' | 'POST' | 'DELETE';
@@ -36,7 +36,7 @@ export async function logInToApi(loaded: LoadedConfig): Promise<Api> {
   if (loaded.config.http.login === 'off')
     throw new RuntimeError('USAGE', 'http.login is "off", so this server has no dashboard or HTTP API');
   const address = await httpAddress(loaded);
-  const { newCode } = await import('../http-api/logins.js');
+  const { newCode } = await import('../http-api/login-sessions.js');
   const code = await withMetadata(await withRunningAddresses(loaded), newCode);
   const login = await send(address, { method: 'POST', path: '/login', body: { code } });
   return {

@@ -3,13 +3,13 @@
 import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import type { Reloaded } from '../api-schemas/index.js';
-import { type Command, command } from '../cli-parser/program.js';
+import { type Command, command } from '../cli-parser/command-table-parser.js';
 import { AuditLog, type Change } from '../node/audit-log.js';
 import { withRunningAddresses } from '../node/status-and-stop.js';
 import type { AccessTerminal } from './access-commands.js';
 import { callApi } from './api-client.js';
 import { CONFIG_FLAGS, type ConfigFlags } from './config-flags.js';
-import { withMetadata } from './metadata-access.js';
+import { withMetadata } from './with-metadata-client.js';
 
 const LISTED_MAX = 200;
 

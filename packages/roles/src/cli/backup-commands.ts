@@ -3,9 +3,9 @@
 import type { Config, LoadedConfig } from '@robustmq/node-runtime';
 import type { BackupTerminal } from '../backup/backup-output.js';
 import type { BackupCluster } from '../backup/create-command.js';
-import { type Command, command } from '../cli-parser/program.js';
+import { type Command, command } from '../cli-parser/command-table-parser.js';
 import { CONFIG_FLAGS, type ConfigFlags } from './config-flags.js';
-import { changeMetadata } from './metadata-access.js';
+import { changeMetadata } from './with-metadata-client.js';
 
 export const BACKUP_GROUP = { backup: 'create, list and verify backups' };
 

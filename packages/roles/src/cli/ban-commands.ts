@@ -7,8 +7,8 @@ import { parseDuration } from '@robustmq/stdx/duration';
 import { banAdded, banRemoved } from '../node/audit-messages.js';
 import { nameWarning } from '../node/user-name-warnings.js';
 import type { AccessFlags, AccessTerminal } from './access-commands.js';
-import { changeMetadata, withMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
+import { changeMetadata, withMetadata } from './with-metadata-client.js';
 
 export async function addBan(config: Config, flags: AccessFlags, { print, remark }: AccessTerminal): Promise<ExitCode> {
   const ban = { ...banTarget(flags), untilMs: expiryOf(flags.for), reason: flags.reason ?? 'banned by an operator' };

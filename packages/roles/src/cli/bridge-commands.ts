@@ -1,7 +1,7 @@
 // Defines the `bridges` commands.
 
 import type { Config, ExitCode, LoadedConfig } from '@robustmq/node-runtime';
-import { type Command, command } from '../cli-parser/program.js';
+import { type Command, command } from '../cli-parser/command-table-parser.js';
 import type { AccessTerminal } from './access-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 

@@ -3,8 +3,8 @@
 import { type Config, EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { describeBridge } from '../node/bridge-report.js';
-import { clusterOrphans } from '../node/orphaned-queues.js';
+import { describeBridge } from '../node/bridge-status.js';
+import { clusterOrphans } from '../node/orphaned-bridge-queues.js';
 import type { AccessTerminal } from './access-commands.js';
 import { type AllBrokers, queryAllBrokers } from './broker-commands.js';
 import { printList } from './print-list.js';

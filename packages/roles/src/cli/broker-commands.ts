@@ -11,11 +11,11 @@ import {
 } from '@robustmq/node-runtime';
 import type { BrokerOrder, BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
 import { systemClock } from '@robustmq/stdx/clock';
-import { forgetNode, type UnreachableNode } from '../claim/unreachable-node-tracker.js';
-import { type Command, command } from '../cli-parser/program.js';
+import { forgetNode, type UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
+import { type Command, command } from '../cli-parser/command-table-parser.js';
 import { nodeCommandSent } from '../node/audit-messages.js';
 import type { ClusterResponses } from '../node/cluster-fan-out.js';
-import type { NodeBridges } from '../node/orphaned-queues.js';
+import type { NodeBridges } from '../node/orphaned-bridge-queues.js';
 import {
   CLUSTER_RESPONSE_MS_MAX,
   fetchJson,
@@ -25,10 +25,10 @@ import {
 } from '../node/status-and-stop.js';
 import { describeUnreachable } from '../node/status-descriptions.js';
 import type { AccessTerminal } from './access-commands.js';
-import { balanceClients } from './client-balance.js';
 import { warnOfMissingNodes } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
-import { changeMetadata, withMetadata } from './metadata-access.js';
+import { balanceClients } from './rebalance-clients.js';
+import { changeMetadata, withMetadata } from './with-metadata-client.js';
 
 export const BROKER_GROUP = { brokers: 'manage the nodes that serve MQTT clients' };
 

@@ -13,14 +13,14 @@ import {
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
-import { type Command, command } from '../cli-parser/program.js';
+import { type Command, command } from '../cli-parser/command-table-parser.js';
 import type { ClusterClients, MissingNode } from '../node/cluster-fan-out.js';
-import { KICK_MS, kickBan } from '../node/kick-ban.js';
 import { CLUSTER_RESPONSE_MS_MAX, fetchJson, fetchStatus, httpAddress } from '../node/status-and-stop.js';
+import { KICK_MS, kickBan } from '../node/temporary-kick-ban.js';
 import type { AccessTerminal } from './access-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
-import { withMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
+import { withMetadata } from './with-metadata-client.js';
 
 export const CLIENT_GROUP = { clients: 'list, inspect and disconnect clients' };
 

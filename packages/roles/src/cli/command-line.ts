@@ -13,9 +13,9 @@ import {
   runMain,
   withVisibleMarks,
 } from '@robustmq/node-runtime';
-import { type Command, command, type Program, parseCommand } from '../cli-parser/program.js';
-import { commandOf } from '../cli-parser/suggested-command.js';
-import type { App } from '../node/app.js';
+import { type Command, command, type Program, parseCommand } from '../cli-parser/command-table-parser.js';
+import { commandOf } from '../cli-parser/format-shell-command.js';
+import type { App } from '../node/server-app-interface.js';
 import { showStatus, stopNode, withRunningAddresses } from '../node/status-and-stop.js';
 import { ACCESS_GROUPS, accessCommands } from './access-command-definitions.js';
 import { tryRules, tryRulesCommand } from './acl-dry-run.js';
@@ -26,13 +26,13 @@ import { retryCommands } from './bridge-retry-commands.js';
 import { BROKER_GROUP, brokerCommands } from './broker-commands.js';
 import { CLIENT_GROUP, clientCommands, kickClient, listClients } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, START_FLAGS } from './config-flags.js';
-import { dashboardCommand, printLoginUrl } from './dashboard-command.js';
+import { dashboardCommand, printLoginUrl } from './dashboard-login-command.js';
 import { diagnosticCommands } from './diagnostic-commands.js';
-import { loadWithIdentity } from './directory-identity.js';
 import { importCommand } from './import-command-line.js';
 import { JOURNAL_GROUP, journalCommands } from './journal-commands.js';
 import { watchCommands } from './live-traffic-commands.js';
-import { localNode } from './local-cluster.js';
+import { localNode } from './local-cluster-config.js';
+import { loadWithIdentity } from './node-id-from-directory.js';
 import { META_GROUP, recoveryCommands } from './recovery/recovery-commands.js';
 import { RETAINED_GROUP, retainedCommands } from './retained-commands.js';
 import { sessionCommands } from './session-commands.js';
@@ -160,7 +160,7 @@ function serverCommands(
       run: async (flags) => {
         const loaded = loadToFind(app, context, flags);
         const stop = () => stopNode(loaded, print);
-        return flags.whenSafe ? (await import('./safe-stop.js')).whenSafe(loaded, print, stop) : stop();
+        return flags.whenSafe ? (await import('./stop-when-replicated.js')).whenSafe(loaded, print, stop) : stop();
       },
     }),
     command({

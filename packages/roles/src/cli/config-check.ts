@@ -19,17 +19,17 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { checkServerUrl } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
-import { readRunningServer } from '../data-directory/running-server.js';
+import { readRunningServer } from '../data-directory/server-address-file.js';
 import type { AppIdentity } from '../node/node.js';
 import { withRunningAddresses } from '../node/status-and-stop.js';
-import { metaClientFor } from '../rpc-clients/meta-client.js';
+import { metaClientFor } from '../rpc-clients/create-meta-client.js';
 import { checkBridges } from '../start/bridge-role.js';
 import { brokerOptions } from '../start/broker-role.js';
 import { bridgeWarnings, filesInUrl } from '../start/configuration-warnings.js';
 import { explainUnreachable } from '../start/meta-role.js';
+import { withSetting } from '../start/open-storages.js';
 import { checkPlugins } from '../start/plugins.js';
-import { withSetting } from '../start/storage-role.js';
-import { withMetadata } from './metadata-access.js';
+import { withMetadata } from './with-metadata-client.js';
 
 /** Prints warnings. Rejects with a CONFIG_INVALID error that lists all problems. */
 export async function checkConfig(

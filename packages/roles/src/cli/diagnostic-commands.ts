@@ -2,7 +2,7 @@
 
 import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
 import type { Events, Published, PublishRequest, Why, WhyRequest } from '../api-schemas/index.js';
-import { type Command, command } from '../cli-parser/program.js';
+import { type Command, command } from '../cli-parser/command-table-parser.js';
 import type { AccessTerminal } from './access-commands.js';
 import { callApi } from './api-client.js';
 import { warnOfMissingNodes } from './client-commands.js';

@@ -1,7 +1,7 @@
 // Defines the `import` command.
 
 import type { ExitCode } from '@robustmq/node-runtime';
-import { type Command, command } from '../cli-parser/program.js';
+import { type Command, command } from '../cli-parser/command-table-parser.js';
 import type { ImportDeps } from '../import/import-command.js';
 import type { AppIdentity } from '../node/node.js';
 import { CONFIG_FLAGS } from './config-flags.js';

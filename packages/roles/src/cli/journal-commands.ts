@@ -9,12 +9,12 @@ import {
 } from '@robustmq/journal-engine/client';
 import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
-import { forgetNode } from '../claim/unreachable-node-tracker.js';
-import { type Command, command } from '../cli-parser/program.js';
+import { forgetNode } from '../broker-election/unreachable-node-tracker.js';
+import { type Command, command } from '../cli-parser/command-table-parser.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
-import { withMetadata } from './metadata-access.js';
 import { printList } from './print-list.js';
 import { awaitOffline, respondsWith } from './recovery/await-offline.js';
+import { withMetadata } from './with-metadata-client.js';
 
 export interface JournalFlags {
   readonly node?: number | undefined;

@@ -4,7 +4,7 @@ import { EXIT_CODES, type ExitCode, type LoadedConfig, limitedSignal } from '@ro
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import type { LiveEvents, Payload, Topics, Trace, TraceEntry, TraceOf } from '../api-schemas/index.js';
-import { type Command, command } from '../cli-parser/program.js';
+import { type Command, command } from '../cli-parser/command-table-parser.js';
 import type { AccessTerminal } from './access-commands.js';
 import { logInToApi } from './api-client.js';
 import { warnOfMissingNodes } from './client-commands.js';

@@ -1,12 +1,12 @@
 // `bridges deliver` and `bridges discard`, which resolve the queue of a renamed or removed bridge.
 
 import { type Config, EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
-import { BridgeRecords } from '../node/bridge-records.js';
-import { clusterOrphans, type NodeBridges } from '../node/orphaned-queues.js';
+import { BridgeRecords } from '../node/bridge-metadata-store.js';
+import { clusterOrphans, type NodeBridges } from '../node/orphaned-bridge-queues.js';
 import type { AccessTerminal } from './access-commands.js';
 import { callApi } from './api-client.js';
 import { queryAllBrokers } from './broker-commands.js';
-import { changeMetadata, withMetadata } from './metadata-access.js';
+import { changeMetadata, withMetadata } from './with-metadata-client.js';
 
 interface Server {
   readonly loaded: LoadedConfig;

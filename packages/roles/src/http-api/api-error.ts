@@ -1,7 +1,7 @@
 // API errors. Each is sent as an application/problem+json response.
 
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
-import { shortText } from '@robustmq/stdx/limited-log';
+import { shortText } from '@robustmq/stdx/rate-limited-log';
 import type { z } from 'zod';
 import type { ApiError } from '../api-schemas/index.js';
 

@@ -11,10 +11,10 @@ import { nextTurn } from '@robustmq/stdx/pause';
 import type { z } from 'zod';
 import { Role } from '../api-schemas/index.js';
 import { ApiFailure, asFailure, invalidInput } from './api-error.js';
-import type { Identity } from './logins.js';
+import type { Identity } from './login-sessions.js';
 import { RateLimiter } from './rate-limiter.js';
-import { checkHost, checkOrigin, jsonBody, queryOf } from './request-checks.js';
-import { jsonText } from './response-json.js';
+import { checkHost, checkOrigin, jsonBody, queryOf } from './request-validation.js';
+import { jsonText } from './sanitize-json-response.js';
 
 export const API = '/api/v1';
 

@@ -9,10 +9,10 @@ import { type Events, type ToDo, Why, WhyRequest, type WhyStep } from '../api-sc
 import type { MissingNode } from '../node/cluster-fan-out.js';
 import { ApiFailure } from './api-error.js';
 import { type ApiRoute, route } from './api-server.js';
-import type { ClusterQueries } from './cluster-queries.js';
-import { DROP_ADVICE, int, OUTCOMES, plural, sentence, withProgramName } from './display-text.js';
-import type { DeliveryOutcome, QueryResult } from './query-schemas.js';
+import type { ClusterQueries } from './peer-query-fan-out.js';
+import type { DeliveryOutcome, QueryResult } from './peer-query-schemas.js';
 import { findClient, findEvents } from './routes/client-routes.js';
+import { DROP_ADVICE, int, OUTCOMES, plural, sentence, withProgramName } from './status-descriptions.js';
 
 const HOUR_MS = 3_600_000;
 const EVENTS_MAX = 10;

@@ -1,4 +1,4 @@
-import { editDistance } from '@robustmq/stdx/nearest-key';
+import { editDistance } from '@robustmq/stdx/spelling-suggestion';
 
 /** The maximum edit distance of a suggestion, as a fraction of the length. */
 const DIFFERENCE_MAX = 0.25;

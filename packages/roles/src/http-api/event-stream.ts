@@ -10,7 +10,7 @@ import { nextTurn, pause } from '@robustmq/stdx/pause';
 import { type LiveEvents, LivePart, type LiveQuery, type Role } from '../api-schemas/index.js';
 import { ApiFailure, asFailure } from './api-error.js';
 import { type Caller, checkRole } from './api-server.js';
-import { jsonText } from './response-json.js';
+import { jsonText } from './sanitize-json-response.js';
 
 /** The maximum number of streams on this node. */
 const STREAMS_MAX = 32;

@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import type { LoginRequest } from '../api-schemas/index.js';
 import { ApiFailure } from './api-error.js';
-import type { Identity } from './logins.js';
+import type { Identity } from './login-sessions.js';
 import { RateLimiter } from './rate-limiter.js';
 
 /** The limit of failed logins from one address, per user name and for login codes. */

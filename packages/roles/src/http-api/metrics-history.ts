@@ -1,9 +1,9 @@
 // Records one day of this node's metrics, and of the topic values that users have viewed.
 
 import type { EngineStats } from '@robustmq/mqtt-broker';
-import { RecordTime } from '@robustmq/stdx/record-time';
+import { RecordTime } from '@robustmq/stdx/non-decreasing-clock';
 import type { Node } from '../node/node.js';
-import type { Input, QueryResult } from './query-schemas.js';
+import type { Input, QueryResult } from './peer-query-schemas.js';
 import { SPANS, TimeSeries, wholeSteps } from './time-series.js';
 import { TopicValueRecorder } from './topic-value-recorder.js';
 

@@ -6,7 +6,7 @@ import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
 import { healthProblems } from '../node/health-problems.js';
 import type { Node } from '../node/node.js';
 import type { History } from './metrics-history.js';
-import type { QueryResult } from './query-schemas.js';
+import type { QueryResult } from './peer-query-schemas.js';
 
 export interface NodeWithHistory extends Pick<Node, 'app' | 'clock' | 'config' | 'facts' | 'health'> {
   readonly history: History;

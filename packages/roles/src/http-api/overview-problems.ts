@@ -1,8 +1,8 @@
 // Builds the problem list at the top of the overview. Each problem has a cause, a consequence and a remedy.
 
 import type { BackupReport, NodeRow, Problem } from '../api-schemas/index.js';
-import { DROP_ADVICE, DROPS, sentence } from './display-text.js';
-import type { QueryResult } from './query-schemas.js';
+import type { QueryResult } from './peer-query-schemas.js';
+import { DROP_ADVICE, DROPS, sentence } from './status-descriptions.js';
 
 /** The fields of a node's report that problems are derived from. */
 type NodeReport = Pick<QueryResult<'node'>, 'remarks' | 'problems' | 'losing'> & { readonly node: number };

@@ -2,16 +2,16 @@
 
 import type { Config } from '@robustmq/node-runtime';
 import type { BackupReport, Figures, NodeRow, Overview, OverviewNow, Problem } from '../api-schemas/index.js';
-import type { UnreachableNode } from '../claim/unreachable-node-tracker.js';
+import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
 import type { MissingNode } from '../node/cluster-fan-out.js';
-import { listenersOf } from '../node/listeners.js';
+import { listenersOf } from '../node/describe-listeners.js';
 import { describeClients } from '../node/status-descriptions.js';
-import { localAddress } from '../rpc-clients/local-address.js';
-import type { ClusterQueries } from './cluster-queries.js';
-import { withProgramName } from './display-text.js';
-import type { MassDisconnects } from './mass-disconnect.js';
+import { localAddress } from '../rpc-clients/bind-to-connect-address.js';
+import type { ClusterQueries } from './peer-query-fan-out.js';
+import { withProgramName } from './status-descriptions.js';
+import type { MassDisconnects } from './mass-disconnect-detector.js';
 import { backupProblems, problemsOf } from './overview-problems.js';
-import type { Input, QueryResult } from './query-schemas.js';
+import type { Input, QueryResult } from './peer-query-schemas.js';
 import { SPANS, wholeSteps } from './time-series.js';
 
 export interface OverviewDeps {

@@ -5,8 +5,8 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { type HistoryPoint, HistoryQuery, TopicHistory } from '../api-schemas/index.js';
 import { ApiFailure } from './api-error.js';
 import { type ApiRoute, route } from './api-server.js';
-import type { ClusterQueries } from './cluster-queries.js';
-import { numberIn } from './payload-number.js';
+import { numberIn } from './extract-payload-number.js';
+import type { ClusterQueries } from './peer-query-fan-out.js';
 import { SPANS, type TimeSeriesStep, wholeSteps } from './time-series.js';
 
 const POINTS_MAX = 500;

@@ -2,9 +2,9 @@
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { RecordTime } from '@robustmq/stdx/record-time';
-import { numberIn } from './payload-number.js';
-import type { QueryResult } from './query-schemas.js';
+import type { RecordTime } from '@robustmq/stdx/non-decreasing-clock';
+import { numberIn } from './extract-payload-number.js';
+import type { QueryResult } from './peer-query-schemas.js';
 import { TimeSeries } from './time-series.js';
 
 /** With the node's own four metrics this makes 40 series, or 1 MB. */

@@ -28,20 +28,20 @@ import { watchExpiry } from '@robustmq/stdx/expiry-report';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { type Disk, nodeDisk } from '@robustmq/wal';
-import type { UnreachableNodes } from '../claim/unreachable-node-tracker.js';
-import { removeStaleServerFile, writeServerFile } from '../data-directory/running-server.js';
+import type { UnreachableNodes } from '../broker-election/unreachable-node-tracker.js';
+import { removeStaleServerFile, writeServerFile } from '../data-directory/server-address-file.js';
 import { applyRecovery } from '../recovery/apply-recovery.js';
 import { repairWithoutLoss } from '../recovery/lossless-repair.js';
 import { RecoveryRequestWatch } from '../recovery/recovery-request.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
 import type { BackupMonitor } from './backup-monitor.js';
-import type { BridgeReport } from './bridge-report.js';
+import type { BridgeReport } from './bridge-status.js';
 import type { ClusterFanOut } from './cluster-fan-out.js';
 import { registerBackupMetric, registerHealthMetric } from './metrics.js';
-import type { OrphanReport } from './orphaned-queues.js';
-import { preloadPlugins } from './plugin-modules.js';
-import { type Reload, type Reloadable, reloadOnSighup } from './reload.js';
-import type { ReplicaStatus } from './replica-count.js';
+import type { OrphanReport } from './orphaned-bridge-queues.js';
+import { preloadPlugins } from './plugin-loader.js';
+import { type Reload, type Reloadable, reloadOnSighup } from './config-reload.js';
+import type { ReplicaStatus } from './actual-replica-count.js';
 
 /** A dashboard file, as bundled by scripts/pages.mjs. */
 export interface Page {

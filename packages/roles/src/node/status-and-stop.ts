@@ -24,8 +24,8 @@ import {
   isOnlyFromDirectory,
   type RunningServer,
   readRunningServer,
-} from '../data-directory/running-server.js';
-import { reachable } from '../rpc-clients/local-address.js';
+} from '../data-directory/server-address-file.js';
+import { reachable } from '../rpc-clients/bind-to-connect-address.js';
 import { formatStatus, type ServerStatus } from './status-output.js';
 
 export interface StatusOptions {

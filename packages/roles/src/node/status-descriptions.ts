@@ -5,8 +5,8 @@ import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import type { Config } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
 import type { BackupReport } from '../api-schemas/index.js';
-import type { UnreachableNode } from '../claim/unreachable-node-tracker.js';
-import type { ReplicaCount, ReplicaStatus } from './replica-count.js';
+import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
+import type { ReplicaCount, ReplicaStatus } from './actual-replica-count.js';
 
 /** `replicas` is undefined if the journal has a single node. */
 export function describeStorage(config: Config, replicas: ReplicaStatus | undefined): string {

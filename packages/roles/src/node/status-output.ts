@@ -3,10 +3,10 @@
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import { type HealthReport, isWildcard, parseAddress } from '@robustmq/node-runtime';
 import type { BackupReport } from '../api-schemas/index.js';
-import type { UnreachableNode } from '../claim/unreachable-node-tracker.js';
-import { localAddress } from '../rpc-clients/local-address.js';
+import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
+import { localAddress } from '../rpc-clients/bind-to-connect-address.js';
 import { healthProblems, NOT_STARTED } from './health-problems.js';
-import { AWAITING_READINESS } from './startup-steps.js';
+import { AWAITING_READINESS } from './startup-step-names.js';
 import {
   describeBackup,
   describeBackupProblem,

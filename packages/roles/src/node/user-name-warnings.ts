@@ -2,7 +2,7 @@
 
 import { readPasswordFile } from '@robustmq/mqtt-broker/access';
 import type { Config } from '@robustmq/node-runtime';
-import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
+import { oddCharacterIn } from '@robustmq/stdx/lookalike-characters';
 
 const MISTAKES: readonly (readonly [pattern: RegExp, what: string])[] = [
   [/^ | $/, 'a leading or trailing space'],

@@ -13,8 +13,8 @@ import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { Disk } from '@robustmq/wal';
-import { forgetHolders } from '../claim/claim-record.js';
-import { reachableNodes } from '../rpc-clients/node-probe.js';
+import { forgetHolders } from '../broker-election/claim-record.js';
+import { reachableNodes } from '../rpc-clients/node-reachability-probe.js';
 import { type RecoveryRequest, readRequest, removeRequest, requestPath } from './recovery-request.js';
 import { openStandalone } from './standalone-metadata.js';
 

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Disk } from '@robustmq/wal';
-import { writeJsonFile } from '../data-directory/json-file.js';
+import { writeJsonFile } from '../data-directory/atomic-json-write.js';
 
 const FORMAT = 1;
 const FILE = 'recover.json';

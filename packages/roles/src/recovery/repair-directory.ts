@@ -21,7 +21,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { copyFiles, type Disk } from '@robustmq/wal';
-import { metaClientFor } from '../rpc-clients/meta-client.js';
+import { metaClientFor } from '../rpc-clients/create-meta-client.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
 import { openStandalone } from './standalone-metadata.js';
 

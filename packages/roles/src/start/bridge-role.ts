@@ -4,12 +4,12 @@ import type { StartBridgesDeps } from '@robustmq/bridges';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { type Config, RuntimeError } from '@robustmq/node-runtime';
-import { chosenFor } from '@robustmq/stdx/chosen-for';
+import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { BridgeRecords } from '../node/bridge-records.js';
-import { bridgeReports, lagMsOf } from '../node/bridge-report.js';
+import { BridgeRecords } from '../node/bridge-metadata-store.js';
+import { bridgeReports, lagMsOf } from '../node/bridge-status.js';
 import type { Node } from '../node/node.js';
-import { describeOrphan, orphansAmong, sessionNamesAt } from '../node/orphaned-queues.js';
+import { describeOrphan, orphansAmong, sessionNamesAt } from '../node/orphaned-bridge-queues.js';
 
 const hasBridges = ({ bridges }: Config): boolean => Object.keys(bridges).length > 0;
 

@@ -25,30 +25,30 @@ import {
 } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import type { HolderAddress } from '../claim/active-broker-monitor.js';
-import { BrokerClaim } from '../claim/broker-claim.js';
-import { allowsManyBrokers, isMultiNode } from '../claim/broker-mode.js';
-import type { StandbyReason } from '../claim/claim-attempt.js';
-import { ClusterJoin } from '../claim/cluster-join.js';
-import { suggestedCommand } from '../cli-parser/suggested-command.js';
-import { IMPAIRING_CHECKS, impairmentOf } from '../health/broker-impairment.js';
+import { BrokerClaim } from '../broker-election/active-broker-election.js';
+import type { HolderAddress } from '../broker-election/active-broker-monitor.js';
+import { allowsManyBrokers, isMultiNode } from '../broker-election/broker-mode.js';
+import { ClusterJoin } from '../broker-election/cluster-join.js';
+import type { StandbyReason } from '../broker-election/election-attempt.js';
+import { suggestedCommand } from '../cli-parser/format-shell-command.js';
 import { checkClocks } from '../health/clock-health.js';
+import { IMPAIRING_CHECKS, impairmentOf } from '../health/degraded-broker-check.js';
+import { cachedReplicaCounter } from '../node/actual-replica-count.js';
 import type { Node } from '../node/node.js';
-import { cachedReplicaCounter } from '../node/replica-count.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
+import { exampleCommands } from './banner-example-commands.js';
 import { bridgeStreams, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
 import { BrokerDrain } from './broker-drain.js';
+import { processCount, thisMachine } from './choose-process-count.js';
 import { reportWarnings } from './configuration-warnings.js';
-import { connectedClients } from './connected-clients.js';
-import { exampleCommands } from './example-commands.js';
 import { startClaimedBroker } from './fenced-broker-start.js';
+import { connectedClients } from './list-connected-clients.js';
 import { startListenerProcesses } from './listener-processes.js';
 import type { MetaRole } from './meta-role.js';
+import type { StorageRole } from './open-storages.js';
 import { startPlugins } from './plugins.js';
 import { withAllTakenPorts } from './port-conflicts.js';
-import { processCount, thisMachine } from './process-count.js';
 import { StandbyStatus } from './standby-status.js';
-import type { StorageRole } from './storage-role.js';
 
 export interface BrokerRoleDeps {
   readonly claim: BrokerClaim;
@@ -335,7 +335,7 @@ function listenersOf({ mqtt }: Config): ListenerOptions[] {
     listeners.push({ kind: 'wss', ...wss.bind, ...commonOf(wss), ...webOf(wss), tls: tlsOf(wss) });
   }
   if (quic.bind !== 'off') {
-    const certificates = [{ cert: quic.cert ?? '', key: quic.key ?? '' }]; // cross-validation.ts requires both
+    const certificates = [{ cert: quic.cert ?? '', key: quic.key ?? '' }]; // cross-field-validation.ts requires both
     const { max_connections: connectionsMax } = quic;
     const bound = connectionsMax === undefined ? {} : { connectionsMax };
     listeners.push({ kind: 'quic', ...quic.bind, ...bound, tls: { certificates } });
@@ -365,7 +365,7 @@ function tlsOf({
   min_version,
 }: Config['mqtt']['listeners']['tls']): Extract<ListenerOptions, { kind: 'tls' }>['tls'] {
   return {
-    certificates: cert.map((file, index) => ({ cert: file, key: key[index] ?? '' })), // as many keys: cross-validation.ts
+    certificates: cert.map((file, index) => ({ cert: file, key: key[index] ?? '' })), // as many keys: cross-field-validation.ts
     ca,
     crl,
     pskFile: psk_file,

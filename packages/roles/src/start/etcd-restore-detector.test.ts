@@ -4,7 +4,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { LossStore } from '@robustmq/mqtt-broker/access';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { WRITE_PROBE } from '../health/metadata-writes.js';
+import { WRITE_PROBE } from '../health/metadata-write-health.js';
 import { EtcdRestoreDetector } from './etcd-restore-detector.js';
 
 async function write(meta: MetaClient, times: number): Promise<void> {

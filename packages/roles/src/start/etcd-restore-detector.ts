@@ -8,8 +8,8 @@ import { LossStore } from '@robustmq/mqtt-broker/access';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { Rounds } from '@robustmq/stdx/rounds';
-import { WRITE_PROBE } from '../health/metadata-writes.js';
+import { Rounds } from '@robustmq/stdx/periodic-task';
+import { WRITE_PROBE } from '../health/metadata-write-health.js';
 
 const MARKER_KEY = 'restore-marker';
 const CHECK_EVERY_MS = 1_000;

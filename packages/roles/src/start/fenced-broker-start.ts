@@ -4,7 +4,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { type BrokerOptions, type RunningBroker, type StartBrokerDeps, startBroker } from '@robustmq/mqtt-broker';
 import type { Logger } from '@robustmq/stdx/logger';
 import { onAbort } from '@robustmq/stdx/on-abort';
-import type { BrokerClaim } from '../claim/broker-claim.js';
+import type { BrokerClaim } from '../broker-election/active-broker-election.js';
 import { retryUntilReady, type WaitingNode } from '../rpc-clients/retry-until-ready.js';
 
 export interface ClaimedBrokerDeps

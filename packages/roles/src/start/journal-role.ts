@@ -6,12 +6,12 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { RpcServer } from '@robustmq/node-runtime';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { checkJournal } from '../health/journal-health.js';
+import { replicationFactorForNewShards } from '../node/actual-replica-count.js';
 import { type Node, pathOf } from '../node/node.js';
-import { replicationFactorForNewShards } from '../node/replica-count.js';
-import { JournalNodeList } from './journal-node-list.js';
-import { LostRecords } from './lost-records.js';
+import { JournalNodeList } from './journal-node-cache.js';
+import { LostRecords } from './lost-message-report.js';
 import type { MetaRole } from './meta-role.js';
-import { openTier } from './tiered-storage.js';
+import { openTier } from './open-tiered-storage.js';
 
 export interface JournalRole extends AsyncDisposable {
   readonly storage: ShardStorage;

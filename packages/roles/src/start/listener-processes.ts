@@ -5,8 +5,8 @@ import type { Config } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
-import { socketsWithin } from '@robustmq/stdx/open-files';
-import { processCount, thisMachine } from './process-count.js';
+import { socketsWithin } from '@robustmq/stdx/file-descriptor-limit';
+import { processCount, thisMachine } from './choose-process-count.js';
 
 /** Returns undefined for a single-process server, without loading the multi-process code. Errors: CONFIG_INVALID. */
 export async function startListenerProcesses(
@@ -17,7 +17,7 @@ export async function startListenerProcesses(
   if (why !== undefined) deps.logger.warn(why);
   if (processes === 1) return undefined;
   const { ListenerProcesses: Processes, registerProcessMetrics } = await import('@robustmq/mqtt-broker/processes');
-  const { startProcess: start } = await import('./spawn-listener.js');
+  const { startProcess: start } = await import('./spawn-listener-process.js');
   const started = new Processes({ ...deps, count: processes - 1, socketsMax: socketsWithin(), here, start });
   registerProcessMetrics(deps.metrics, () => started.numbers);
   return started;

@@ -12,12 +12,12 @@ import {
 } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
-import { writeKnownMembers } from '../data-directory/known-members.js';
+import { writeKnownMembers } from '../data-directory/member-address-cache.js';
 import { cachedProbe } from '../health/cached-probe.js';
-import { ETCD_ALARMS, MetadataWrites } from '../health/metadata-writes.js';
-import { watchMissingPeers } from '../health/missing-peers.js';
+import { ETCD_ALARMS, MetadataWrites } from '../health/metadata-write-health.js';
+import { watchMissingPeers } from '../health/unreachable-peer-report.js';
 import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
-import { metaClientFor } from '../rpc-clients/meta-client.js';
+import { metaClientFor } from '../rpc-clients/create-meta-client.js';
 import { EtcdRestoreDetector } from './etcd-restore-detector.js';
 import { assertNotCopiedDirectory } from './identity-conflicts.js';
 

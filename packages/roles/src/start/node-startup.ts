@@ -18,29 +18,29 @@ import {
 } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
-import { UnreachableNodes } from '../claim/unreachable-node-tracker.js';
+import { UnreachableNodes } from '../broker-election/unreachable-node-tracker.js';
 import { writeAdminToken } from '../data-directory/admin-token.js';
-import { writeServerFile } from '../data-directory/running-server.js';
+import { writeServerFile } from '../data-directory/server-address-file.js';
 import { serveDashboard } from '../http-api/dashboard.js';
 import { History } from '../http-api/metrics-history.js';
-import { createQueryHandler } from '../http-api/query-handlers.js';
+import { createQueryHandler } from '../http-api/peer-query-handlers.js';
 import { protectedRoutes } from '../http-api/routes/protected-routes.js';
 import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
 import { releaseIdleMemory } from '../memory/idle-memory-release.js';
-import { AddressConflicts } from '../node/address-conflicts.js';
+import { AddressConflicts } from '../node/unreachable-address-warnings.js';
 import { BackupMonitor } from '../node/backup-monitor.js';
 import { ClusterFanOut } from '../node/cluster-fan-out.js';
 import { type Node, runsRole } from '../node/node.js';
 import { describeClients, describeStorage } from '../node/status-descriptions.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
-import { watchCpuSaturation } from './cpu-saturation.js';
+import { watchCpuSaturation } from './cpu-saturation-warning.js';
 import { assertNotCopiedDirectory, describeNode } from './identity-conflicts.js';
 import type { JournalRole } from './journal-role.js';
 import { explainUnreachable } from './meta-role.js';
 import { localHandlers, summaryOf } from './peer-request-handlers.js';
 import { withAllTakenPorts } from './port-conflicts.js';
-import { adviceFor, thisMachine } from './process-count.js';
-import { followRemovedNodes } from './removed-nodes.js';
+import { adviceFor, thisMachine } from './choose-process-count.js';
+import { followRemovedNodes } from './exclude-removed-nodes.js';
 import {
   bannerLogLines,
   dashboardUrl,

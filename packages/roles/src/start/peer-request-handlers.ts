@@ -4,7 +4,7 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerOrder, BrokerSummary, ConnectedClients } from '@robustmq/node-runtime/rpc-nodes';
 import type { LocalHandlers } from '../node/cluster-fan-out.js';
 import type { Node } from '../node/node.js';
-import { AWAITING_READINESS } from '../node/startup-steps.js';
+import { AWAITING_READINESS } from '../node/startup-step-names.js';
 
 const NO_CLIENTS: ConnectedClients = { total: 0, clients: [] };
 

@@ -5,7 +5,7 @@ import type { LoadedConfig } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { Node } from '../node/node.js';
-import { importPlugins } from '../node/plugin-modules.js';
+import { importPlugins } from '../node/plugin-loader.js';
 
 /** The number of parameters, the callback included. */
 const PARAMETERS = {

@@ -2,7 +2,7 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { formatAddress, isWildcard, listNodes, type NodeRecord, parseAddress } from '@robustmq/node-runtime';
-import type { StandbyReason } from '../claim/claim-attempt.js';
+import type { StandbyReason } from '../broker-election/election-attempt.js';
 import type { Node } from '../node/node.js';
 import { showBanner, standbyBanner } from './startup-banner.js';
 

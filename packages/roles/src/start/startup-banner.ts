@@ -2,14 +2,14 @@
 // one screen; otherwise each item is a log line.
 
 import { relative } from 'node:path';
-import { suggestedCommand } from '../cli-parser/suggested-command.js';
-import { loginUrl, newCode } from '../http-api/logins.js';
-import { listenersOf } from '../node/listeners.js';
+import { suggestedCommand } from '../cli-parser/format-shell-command.js';
+import { loginUrl, newCode } from '../http-api/login-sessions.js';
+import type { ReplicaStatus } from '../node/actual-replica-count.js';
+import { listenersOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
-import type { ReplicaStatus } from '../node/replica-count.js';
 import { describeBrokers, describeClients, describeStorage } from '../node/status-descriptions.js';
 import { type Row, rows } from '../node/text-table.js';
-import { localAddress } from '../rpc-clients/local-address.js';
+import { localAddress } from '../rpc-clients/bind-to-connect-address.js';
 
 export type ShownNode = Pick<Node, 'app' | 'loaded' | 'config' | 'addresses' | 'exampleCommands' | 'facts'>;
 
@@ -59,10 +59,7 @@ export interface BannerOptions {
 }
 
 /** Returns the compact banner for a terminal. */
-export function terminalBanner(
-  node: ShownNode,
-  { state, replicas, dashboard = '', columns }: BannerOptions,
-): string[] {
+export function terminalBanner(node: ShownNode, { state, replicas, dashboard = '', columns }: BannerOptions): string[] {
   const { app, config, addresses, exampleCommands } = node;
   const title = `${app.name} ${app.version} ${state}`;
   const http = addresses.get('http');

@@ -9,7 +9,7 @@ import { limitedSignal } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { Rounds } from '@robustmq/stdx/rounds';
+import { Rounds } from '@robustmq/stdx/periodic-task';
 import type { ShardId } from '@robustmq/storage-adapter';
 import { type ExternalShardStorage, ROLLBACK_MARGIN, type Rollback } from '@robustmq/storage-adapter/external';
 

@@ -32,8 +32,8 @@ import { StorageError } from './errors.js';
 import type { EndListener, ReadOptions, ReadResult } from './read-types.js';
 import type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './record.js';
 import { assertConfig, type ShardConfig } from './shard-config.js';
-import { type FollowListener, ShardFollower } from './shard-follower.js';
-import type { WriterClaim } from './writer-claim.js';
+import { type FollowListener, ShardFollower } from './shard-tailer.js';
+import type { WriterClaim } from './writer-fencing-rules.js';
 
 export { STORAGE_LIMITS } from './argument-validation.js';
 export type { EndListener, ReadOptions, ReadResult } from './read-types.js';

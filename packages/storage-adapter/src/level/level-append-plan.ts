@@ -1,11 +1,11 @@
 import { appendResult } from '../contract/append-result.js';
 import { StorageError } from '../contract/errors.js';
-import { admitBatch, type ProducerState } from '../contract/producer-table.js';
+import { admitBatch, type ProducerState } from '../contract/idempotent-producer-table.js';
 import type { Producer } from '../contract/record.js';
 import type { AppendResult } from '../contract/shard-storage.js';
 import type { LevelDatabase, LevelOperation } from './level-database.js';
 import { headKey, newestKey, producerKey, recordKey, tagKey, tombstoneKey } from './level-keys.js';
-import type { LevelShard } from './level-shard.js';
+import type { LevelShard } from './level-shard-state.js';
 import {
   decodeNewest,
   decodeProducer,

@@ -14,7 +14,7 @@ import {
   shardRanges,
   VERSION_KEY,
 } from './level-keys.js';
-import { EMPTY_HEAD, type LevelShard } from './level-shard.js';
+import { EMPTY_HEAD, type LevelShard } from './level-shard-state.js';
 import { decodeHead, decodeNumber, decodeShard, encodeHead, encodeNumber, encodeShard } from './level-values.js';
 
 const VERSION = 1;

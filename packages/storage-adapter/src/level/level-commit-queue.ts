@@ -5,7 +5,7 @@ import type { AppendResult } from '../contract/shard-storage.js';
 import { type Append, type AppendPlan, planAppends } from './level-append-plan.js';
 import { type LevelDatabase, type LevelOperation, REOPEN_EVERY_MS, storageErrorOf } from './level-database.js';
 import { headKey } from './level-keys.js';
-import { type LevelShard, moveHead } from './level-shard.js';
+import { type LevelShard, moveHead } from './level-shard-state.js';
 import { decodeHead } from './level-values.js';
 
 interface Settle<T> {

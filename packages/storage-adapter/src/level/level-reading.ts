@@ -6,7 +6,7 @@ import type { Offset, StoredRecord } from '../contract/record.js';
 import type { ReadOptions, ReadResult, TagQuery } from '../contract/shard-storage.js';
 import type { LevelDatabase } from './level-database.js';
 import { offsetOfRecordKey, offsetOfTagKey, recordKey, recordRange, tagRange } from './level-keys.js';
-import type { LevelShard } from './level-shard.js';
+import type { LevelShard } from './level-shard-state.js';
 import { decodeRecord } from './level-values.js';
 
 /** The batch size for fetching tagged records. */

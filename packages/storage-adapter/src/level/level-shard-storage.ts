@@ -6,7 +6,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { Rounds } from '@robustmq/stdx/rounds';
+import { Rounds } from '@robustmq/stdx/periodic-task';
 import type { Level } from 'level';
 import type { Capabilities } from '../contract/capabilities.js';
 import { StorageError, shardNotFound } from '../contract/errors.js';
@@ -35,7 +35,7 @@ import {
   resolveLevelStorageOptions,
 } from './level-options.js';
 import { findOffsetAtTime, readRecord, readRecords, readTagged } from './level-reading.js';
-import type { LevelShard } from './level-shard.js';
+import type { LevelShard } from './level-shard-state.js';
 import { LevelTrimming } from './level-trimming.js';
 import { decodeNewest, encodeRecord } from './level-values.js';
 

@@ -12,7 +12,7 @@ import {
   tagKey,
   tombstoneRange,
 } from './level-keys.js';
-import { type LevelShard, moveHead } from './level-shard.js';
+import { type LevelShard, moveHead } from './level-shard-state.js';
 import { decodeNewest, decodeRecord, encodeHead, type ShardHead } from './level-values.js';
 
 /** The deletion limit per step. The queue runs other work between steps, so an append waits for at most one. */

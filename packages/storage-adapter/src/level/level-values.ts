@@ -11,7 +11,7 @@
 import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { writeU64 } from '@robustmq/stdx/u64';
-import type { ProducerState } from '../contract/producer-table.js';
+import type { ProducerState } from '../contract/idempotent-producer-table.js';
 import type { AppendRecord, Offset, StoredRecord } from '../contract/record.js';
 import { boundsOf, SHARD_BOUNDS, type ShardConfig } from '../contract/shard-config.js';
 

@@ -2,13 +2,13 @@
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
-import { firstWhere } from '@robustmq/stdx/first-where';
-import { ownCopy, PackedBytes } from '@robustmq/stdx/packed-bytes';
+import { firstWhere } from '@robustmq/stdx/binary-search';
+import { ownCopy, PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
 import { appendResult } from '../contract/append-result.js';
 import type { Capabilities } from '../contract/capabilities.js';
 import { assertEnd, assertGeneration } from '../contract/conflict-errors.js';
 import { StorageError, shardNotFound } from '../contract/errors.js';
-import { ProducerTable } from '../contract/producer-table.js';
+import { ProducerTable } from '../contract/idempotent-producer-table.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
 import { configChange } from '../contract/shard-config.js';
 import {
@@ -25,7 +25,7 @@ import {
   type TagQuery,
   TOMBSTONE_MS,
 } from '../contract/shard-storage.js';
-import { type Claim, claimRefusal, type WriterClaim, withClaim } from '../contract/writer-claim.js';
+import { type Claim, claimRefusal, type WriterClaim, withClaim } from '../contract/writer-fencing-rules.js';
 import { type MemoryGroup, type MemoryShard, MemoryShards } from './memory-shards.js';
 
 export interface MemoryShardStorageDeps {

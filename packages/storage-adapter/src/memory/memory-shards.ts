@@ -1,8 +1,8 @@
-import type { PackedBytes } from '@robustmq/stdx/packed-bytes';
-import type { ProducerTable } from '../contract/producer-table.js';
+import type { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
+import type { ProducerTable } from '../contract/idempotent-producer-table.js';
 import type { Offset, ShardId, StoredRecord } from '../contract/record.js';
 import type { EndListener, ShardConfig } from '../contract/shard-storage.js';
-import type { ClaimedEpochs } from '../contract/writer-claim.js';
+import type { ClaimedEpochs } from '../contract/writer-fencing-rules.js';
 
 export interface MemoryShard {
   config: ShardConfig;

@@ -7,7 +7,7 @@ import { appendResult } from '../contract/append-result.js';
 import { parseOffset } from '../contract/argument-validation.js';
 import { assertEnd } from '../contract/conflict-errors.js';
 import { StorageError, type StorageErrorCode, shardNotFound } from '../contract/errors.js';
-import { admitBatch, type ProducerState } from '../contract/producer-table.js';
+import { admitBatch, type ProducerState } from '../contract/idempotent-producer-table.js';
 import type { AppendRecord, ShardId } from '../contract/record.js';
 import type { AppendResult, ShardConfig } from '../contract/shard-storage.js';
 import {
@@ -17,9 +17,9 @@ import {
   type GroupedAppend,
   lateAttempt,
   type ShardProgress,
-} from '../engine/external-engine.js';
-import { compareClaim, type OwnClaim } from './postgres-claim.js';
-import type { Query, Row } from './postgres-connections.js';
+} from '../external-backend/backend-interface.js';
+import type { Query, Row } from './postgres-connection-pool.js';
+import { compareClaim, type OwnClaim } from './postgres-writer-fencing.js';
 
 export interface ShardRow {
   readonly id: number;

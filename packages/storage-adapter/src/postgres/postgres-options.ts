@@ -4,8 +4,8 @@ import {
   type ExternalStorageOptions,
   type ResolvedExternalStorageOptions,
   resolveExternalStorageOptions,
-} from '../engine/external-options.js';
-import { checkServerUrl } from '../engine/server-url.js';
+} from '../external-backend/external-options.js';
+import { checkServerUrl } from '../external-backend/server-url.js';
 
 export interface PostgresStorageOptions extends ExternalStorageOptions {
   /**

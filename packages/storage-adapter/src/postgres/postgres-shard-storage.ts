@@ -26,14 +26,24 @@ import type {
   ManyWriters,
   RollbackSupport,
   ShardProgress,
-} from '../engine/external-engine.js';
-import { ExternalShardStorage, type ExternalStorageDeps, SYSTEM_DEPS } from '../engine/external-shard-storage.js';
+} from '../external-backend/backend-interface.js';
+import {
+  ExternalShardStorage,
+  type ExternalStorageDeps,
+  SYSTEM_DEPS,
+} from '../external-backend/external-shard-storage.js';
 import { appendInTransaction, hashOf, lockShard, type ShardRow, shardOf } from './postgres-append.js';
-import { claimAll, claimAs, fenceWriter, holdClaim, type OwnClaim } from './postgres-claim.js';
-import { isMissingTable, PostgresConnections, type Query, type Row, type TimeLimit } from './postgres-connections.js';
-import { diagnosePostgres } from './postgres-diagnosis.js';
+import {
+  isMissingTable,
+  PostgresConnections,
+  type Query,
+  type Row,
+  type TimeLimit,
+} from './postgres-connection-pool.js';
 import { type PostgresStorageOptions, resolvePostgresStorageOptions } from './postgres-options.js';
+import { diagnosePostgres } from './postgres-stall-diagnosis.js';
 import { checkServer, createTables, createWriterClaim } from './postgres-tables.js';
+import { claimAll, claimAs, fenceWriter, holdClaim, type OwnClaim } from './postgres-writer-fencing.js';
 
 /** The number of records deleted per transaction. Appends to the shard wait for at most one such step. */
 const STEP_RECORDS = 1000;

@@ -14,7 +14,7 @@
 
 import type { Durability } from '../contract/capabilities.js';
 import { StorageError } from '../contract/errors.js';
-import { type PostgresConnections, type Query, READ_ONLY_TEXT } from './postgres-connections.js';
+import { type PostgresConnections, type Query, READ_ONLY_TEXT } from './postgres-connection-pool.js';
 
 /** Versions before 13 no longer receive fixes. */
 const VERSION_MIN = 130_000;

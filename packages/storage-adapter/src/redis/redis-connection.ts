@@ -6,7 +6,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Redis, RedisOptions } from 'ioredis';
 import { StorageError } from '../contract/errors.js';
-import { loadClient } from '../engine/load-client-library.js';
+import { loadClient } from '../external-backend/load-client-library.js';
 import type { ResolvedRedisStorageOptions } from './redis-options.js';
 
 /** A reply is a string or a list of replies. */

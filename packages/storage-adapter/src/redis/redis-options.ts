@@ -3,8 +3,8 @@ import {
   type ExternalStorageOptions,
   type ResolvedExternalStorageOptions,
   resolveExternalStorageOptions,
-} from '../engine/external-options.js';
-import { checkServerUrl } from '../engine/server-url.js';
+} from '../external-backend/external-options.js';
+import { checkServerUrl } from '../external-backend/server-url.js';
 
 export interface RedisSentinelOptions {
   /** At least one address. Connections use TLS if the URL starts with `rediss://`. */

@@ -18,7 +18,7 @@ import {
   type TagQuery,
   TOMBSTONE_MS,
 } from '../contract/shard-storage.js';
-import type { Claim } from '../contract/writer-claim.js';
+import type { Claim } from '../contract/writer-fencing-rules.js';
 import {
   type AppendOutcome,
   type Attempt,
@@ -29,8 +29,12 @@ import {
   type ManyWriters,
   type RollbackSupport,
   type ShardProgress,
-} from '../engine/external-engine.js';
-import { ExternalShardStorage, type ExternalStorageDeps, SYSTEM_DEPS } from '../engine/external-shard-storage.js';
+} from '../external-backend/backend-interface.js';
+import {
+  ExternalShardStorage,
+  type ExternalStorageDeps,
+  SYSTEM_DEPS,
+} from '../external-backend/external-shard-storage.js';
 import { RedisConnection, type RedisReply } from './redis-connection.js';
 import { diagnoseRedis } from './redis-diagnosis.js';
 import {

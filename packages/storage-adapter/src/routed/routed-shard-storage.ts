@@ -5,7 +5,6 @@
 import type { Capabilities } from '../contract/capabilities.js';
 import { StorageError } from '../contract/errors.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
-import type { FollowListener } from '../contract/shard-follower.js';
 import {
   type AppendOptions,
   type AppendResult,
@@ -19,7 +18,8 @@ import {
   ShardStorage,
   type TagQuery,
 } from '../contract/shard-storage.js';
-import type { WriterClaim } from '../contract/writer-claim.js';
+import type { FollowListener } from '../contract/shard-tailer.js';
+import type { WriterClaim } from '../contract/writer-fencing-rules.js';
 
 export interface StorageRoute {
   /** The shard name prefix for this route. The first matching route wins. */

@@ -1,8 +1,13 @@
 import { appendResult } from '../contract/append-result.js';
 import { StorageError } from '../contract/errors.js';
-import { admitBatch, type ProducerBatch, type ProducerState, type ProducerTable } from '../contract/producer-table.js';
+import {
+  admitBatch,
+  type ProducerBatch,
+  type ProducerState,
+  type ProducerTable,
+} from '../contract/idempotent-producer-table.js';
 import type { Offset, StoredRecord } from '../contract/record.js';
-import type { AppendOutcome, Attempt, GroupedAppend } from '../engine/external-engine.js';
+import type { AppendOutcome, Attempt, GroupedAppend } from '../external-backend/backend-interface.js';
 import type { LogObject } from './s3-log-object.js';
 import { CLAIMANT } from './s3-producer-snapshot.js';
 

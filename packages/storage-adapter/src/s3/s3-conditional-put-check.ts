@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { StorageError } from '../contract/errors.js';
-import type { S3Bucket } from './s3-bucket.js';
+import type { S3Bucket } from './s3-bucket-client.js';
 
 /**
  * Verifies that the store supports conditional writes: an object created with `If-None-Match: *` must not be

@@ -7,7 +7,7 @@
 //   groups/{group}/{shard}/{epoch}         a committed offset in decimal; the highest epoch wins
 //   long-groups/{group}/{shard}/{epoch}    used if the key above is too long: group and shard are SHA-256 in hexadecimal,
 //                                          and the value is followed by a space and the shard name
-//   claims/{epoch}                         see s3-claim.ts
+//   claims/{epoch}                         see s3-writer-fencing.ts
 //
 // Numbers are encoded in descending order. The first key of a listing is thus the latest, and the first key at or after
 // an offset's key is the object that contains the offset.

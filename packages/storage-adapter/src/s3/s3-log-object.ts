@@ -20,9 +20,9 @@ import { ByteReader, UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { crc32 } from '@robustmq/stdx/crc32';
 import { STORAGE_ERRORS, StorageError, type StorageErrorCode } from '../contract/errors.js';
-import type { ProducerBatch } from '../contract/producer-table.js';
+import type { ProducerBatch } from '../contract/idempotent-producer-table.js';
 import type { Offset, StoredRecord } from '../contract/record.js';
-import type { AppendOutcome, Attempt } from '../engine/external-engine.js';
+import type { AppendOutcome, Attempt } from '../external-backend/backend-interface.js';
 
 const MAGIC = Buffer.from('RMS3');
 const VERSION = 1;

@@ -1,4 +1,4 @@
-import type { S3Bucket } from './s3-bucket.js';
+import type { S3Bucket } from './s3-bucket-client.js';
 import { decodeLogObject, type LogObject } from './s3-log-object.js';
 
 /** Enough for the latest objects of a few busy shards, so that tailing readers fetch each object once. */

@@ -4,7 +4,7 @@ import {
   type ExternalStorageOptions,
   type ResolvedExternalStorageOptions,
   resolveExternalStorageOptions,
-} from '../engine/external-options.js';
+} from '../external-backend/external-options.js';
 
 export interface S3StorageOptions extends ExternalStorageOptions {
   /** The bucket, which must exist. */

@@ -7,7 +7,7 @@ import { ByteReader, UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { crc32 } from '@robustmq/stdx/crc32';
 import { StorageError } from '../contract/errors.js';
-import type { ProducerState, ProducerTable } from '../contract/producer-table.js';
+import type { ProducerState, ProducerTable } from '../contract/idempotent-producer-table.js';
 
 const MAGIC = Buffer.from('RMSP');
 const VERSION = 1;

@@ -7,14 +7,13 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import { isOver, LONG_AGO, later, momentOf } from '@robustmq/stdx/moment';
+import { isOver, LONG_AGO, later, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
 import { StorageError } from '../contract/errors.js';
-import { PRODUCERS_KEPT, ProducerTable } from '../contract/producer-table.js';
+import { PRODUCERS_KEPT, ProducerTable } from '../contract/idempotent-producer-table.js';
 import type { Offset, ShardId } from '../contract/record.js';
-import type { AppendOutcome, Attempt, GroupedAppend } from '../engine/external-engine.js';
+import type { AppendOutcome, Attempt, GroupedAppend } from '../external-backend/backend-interface.js';
 import { type GroupToPlan, type LogEnd, planClaim, planGroup } from './s3-append-plan.js';
-import type { ListedObject, S3Bucket } from './s3-bucket.js';
-import type { S3Claim } from './s3-claim.js';
+import type { ListedObject, S3Bucket } from './s3-bucket-client.js';
 import { descending, numberOf, type S3Keys } from './s3-keys.js';
 import {
   decodeLogObject,
@@ -28,6 +27,7 @@ import {
 import type { S3ObjectCache } from './s3-object-cache.js';
 import { CLAIMANT, decodeProducers, encodeProducers } from './s3-producer-snapshot.js';
 import { TRUST_MS } from './s3-shard-meta.js';
+import type { S3Claim } from './s3-writer-fencing.js';
 
 /** A read may miss other processes' appends from this long ago. Polling would not find them sooner. */
 const RECENT_MS = 1_000;

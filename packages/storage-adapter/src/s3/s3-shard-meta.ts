@@ -3,13 +3,13 @@
 // is its incarnation, and names its log.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import { isOver, LONG_AGO, later, type Moment, momentOf } from '@robustmq/stdx/moment';
+import { isOver, LONG_AGO, later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
 import { shardNotFound } from '../contract/errors.js';
 import type { Offset, ShardId } from '../contract/record.js';
 import type { ShardConfig } from '../contract/shard-storage.js';
-import type { S3Bucket } from './s3-bucket.js';
-import type { S3Claim } from './s3-claim.js';
+import type { S3Bucket } from './s3-bucket-client.js';
 import { descending, numberOf, type S3Keys } from './s3-keys.js';
+import type { S3Claim } from './s3-writer-fencing.js';
 
 /** The JSON content of a version. */
 export interface ShardMeta {

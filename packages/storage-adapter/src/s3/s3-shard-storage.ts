@@ -14,10 +14,13 @@ import type {
   ShardDescription,
   TagQuery,
 } from '../contract/shard-storage.js';
-import type { AppendOutcome, Attempt, ExternalEngine, GroupedAppend } from '../engine/external-engine.js';
-import { ExternalShardStorage, type ExternalStorageDeps, SYSTEM_DEPS } from '../engine/external-shard-storage.js';
-import { S3Bucket } from './s3-bucket.js';
-import { S3Claim } from './s3-claim.js';
+import type { AppendOutcome, Attempt, ExternalEngine, GroupedAppend } from '../external-backend/backend-interface.js';
+import {
+  ExternalShardStorage,
+  type ExternalStorageDeps,
+  SYSTEM_DEPS,
+} from '../external-backend/external-shard-storage.js';
+import { S3Bucket } from './s3-bucket-client.js';
 import { probeConditionalPut } from './s3-conditional-put-check.js';
 import { type CompactionMark, housekeepShard } from './s3-housekeeping.js';
 import { groupOffsetOf, keysBelow, nameOf, type S3Keys } from './s3-keys.js';
@@ -26,6 +29,7 @@ import { S3ObjectCache } from './s3-object-cache.js';
 import { resolveS3StorageOptions, type S3StorageOptions } from './s3-options.js';
 import { S3ShardLog } from './s3-shard-log.js';
 import { ShardMetaChain } from './s3-shard-meta.js';
+import { S3Claim } from './s3-writer-fencing.js';
 
 /**
  * Opens storage in a bucket. Rejects with CLIENT_MISSING, UNAVAILABLE, or ENGINE_UNFIT if the bucket is not writable or

@@ -1,13 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import { ShardStorage } from '../contract/shard-storage.js';
 import { appendSuite } from './append-suite.js';
-import { claimSuite } from './claim-suite.js';
-import { findSuite } from './find-suite.js';
+import { claimSuite } from './fencing-suite.js';
 import { followSuite } from './follow-suite.js';
+import { findSuite } from './key-tag-lookup-suite.js';
 import { lifecycleSuite } from './lifecycle-suite.js';
 import { manyWritersSuite } from './many-writers-suite.js';
+import { rangeSuite } from './numeric-limits-suite.js';
 import { producerSuite } from './producer-suite.js';
-import { rangeSuite } from './range-suite.js';
 import { SuiteContext, type SuiteOptions } from './suite-context.js';
 
 const HALVES = {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { ShardId } from '../contract/record.js';
-import type { FollowListener } from '../contract/shard-follower.js';
+import type { FollowListener } from '../contract/shard-tailer.js';
 import { offset, record, type SuiteContext, texts } from './suite-context.js';
 
 /** Tests follow(). */

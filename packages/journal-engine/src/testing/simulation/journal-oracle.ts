@@ -11,7 +11,7 @@
 //   - Memory budgets are respected.
 //   - A compacted segment is on a quorum of disks when it replaces its sources.
 //
-// shard-history.ts checks the responses to clients.
+// shard-history-checker.ts checks the responses to clients.
 
 import type { KeyValue } from '@robustmq/meta-raft/client';
 import type { MemoryMeta } from '@robustmq/meta-raft/testing';

@@ -1,7 +1,7 @@
 // The clients of the simulated journal. They append with and without a producer, read (sim-reader.ts) and occasionally
 // trim. Each response is checked against the shard's history immediately, and all responses together at the end
-// (record-history.ts). In compacted shards, they repeatedly overwrite and delete a few keys while reading the whole
-// shard (compacted-history.ts).
+// (history-anomaly-checker.ts). In compacted shards, they repeatedly overwrite and delete a few keys while reading the whole
+// shard (compacted-shard-checker.ts).
 
 import type { SimWorld } from '@robustmq/meta-raft/testing';
 import { assert } from '@robustmq/stdx/assert';
@@ -14,12 +14,12 @@ import {
   StorageError,
   type StoredRecord,
 } from '@robustmq/storage-adapter';
-import { findAnomalies, type HistoryRecorder, type SendEvent } from '../record-history.js';
-import { CompactedHistory } from './compacted-history.js';
-import { type SeenRecord, ShardHistory, type WholeShard } from './shard-history.js';
-import { callNode, writerOf } from './sim-call.js';
+import { findAnomalies, type HistoryRecorder, type SendEvent } from '../history-anomaly-checker.js';
+import { CompactedHistory } from './compacted-shard-checker.js';
+import { type SeenRecord, ShardHistory, type WholeShard } from './shard-history-checker.js';
 import type { SimJournalNode } from './sim-journal-node.js';
 import { SimReader, textOf } from './sim-reader.js';
+import { callNode, writerOf } from './sim-rpc-call.js';
 
 export interface SimShard {
   readonly name: ShardId;

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { type SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import { createPrng } from '@robustmq/stdx/prng';
-import { KeyWatch } from '../../cluster/key-watch.js';
+import { KeyWatch } from '../../cluster/metadata-prefix-watch.js';
 import { SimMeta } from './sim-meta.js';
 
 it('hears and does nothing for a process that died, whatever happens in the next life of its node', async () => {

@@ -17,11 +17,11 @@ import type {
   WriterClaim,
 } from '@robustmq/storage-adapter';
 import { JournalShardStorage } from '../../journal-shard-storage.js';
-import type { HistoryRecorder, SendEvent } from '../record-history.js';
-import type { WholeShard } from './shard-history.js';
-import { callNode, type SimAnswer, writerOf } from './sim-call.js';
+import type { HistoryRecorder, SendEvent } from '../history-anomaly-checker.js';
+import type { WholeShard } from './shard-history-checker.js';
 import type { JournalInstance, SimJournalNode } from './sim-journal-node.js';
 import { textOf } from './sim-reader.js';
+import { callNode, type SimAnswer, writerOf } from './sim-rpc-call.js';
 
 export interface SimWritersDeps {
   readonly world: SimWorld;

@@ -3,7 +3,7 @@
 //   - As long as a record lists a location, all its objects exist and match the segment.
 //   - After a day, the store holds no other objects.
 //
-// shard-history.ts checks the reads from the object store.
+// shard-history-checker.ts checks the reads from the object store.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { SegmentRecord } from '../../model/meta-records.js';

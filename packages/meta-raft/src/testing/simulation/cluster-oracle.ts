@@ -19,7 +19,7 @@ import { crc32 } from '@robustmq/stdx/crc32';
 import { isVoter } from '../../core/membership.js';
 import type { Raft } from '../../core/raft.js';
 import type { Entry, LogPosition, Membership, Message, NodeId, Term } from '../../core/types.js';
-import type { MetaStateMachine } from '../../storage/meta-state-machine.js';
+import type { MetaStateMachine } from '../../storage/persistent-state-machine.js';
 
 interface CommittedEntry {
   readonly term: Term;

@@ -1,8 +1,8 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { KeyValue } from '../../client/meta-client.js';
-import type { MetaStateMachine } from '../../storage/meta-state-machine.js';
+import type { KeyValue } from '../../client/meta-client-interface.js';
+import type { MetaStateMachine } from '../../storage/persistent-state-machine.js';
 import { checkLinearizability } from '../linearizability.js';
-import { registerModel } from '../register-model.js';
+import { registerModel } from '../linearizability-key-model.js';
 import { judgeWatches, sightingsOf } from '../watch-validators.js';
 import { acknowledgedPuts, judgeWrites } from '../write-oracle.js';
 import { KEY_PREFIX, type SimClients } from './sim-clients.js';

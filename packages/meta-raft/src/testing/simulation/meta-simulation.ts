@@ -7,7 +7,7 @@
 
 import { AssertionFailure, assert } from '@robustmq/stdx/assert';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
-import type { KeyValue } from '../../client/meta-client.js';
+import type { KeyValue } from '../../client/meta-client-interface.js';
 import { isJoint, isMember, NO_MEMBERSHIP } from '../../core/membership.js';
 import type { Message, NodeId } from '../../core/types.js';
 import { type GroupId, type GroupName, groupNameOf } from '../../driver/group-id.js';
@@ -17,7 +17,7 @@ import { isDamage, isDiskFault, isRejectedNode } from './expected-failures.js';
 import { describe, describeCluster, judge } from './final-checks.js';
 import { Nemesis } from './nemesis.js';
 import { randomGroups, randomSettings } from './random-settings.js';
-import { SimBackground } from './sim-background.js';
+import { SimBackground } from './sim-background-writes.js';
 import { KEY_PREFIX, SimClients } from './sim-clients.js';
 import { type SimHost, SimWorld } from './sim-event-loop.js';
 import { SimNetwork } from './sim-network.js';

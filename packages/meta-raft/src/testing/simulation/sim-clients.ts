@@ -3,11 +3,11 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Prng } from '@robustmq/stdx/prng';
-import type { WatchBatch } from '../../client/meta-client.js';
+import type { WatchBatch } from '../../client/meta-client-interface.js';
 import { MetaError } from '../../errors.js';
 import type { CommandResult } from '../../state/command.js';
+import type { RegisterInput } from '../linearizability-key-model.js';
 import { History, type RegisterHistory, recordOperation } from '../operation-history.js';
-import type { RegisterInput } from '../register-model.js';
 import type { ObservedWatch } from '../watch-validators.js';
 import type { SimWorld } from './sim-event-loop.js';
 import type { NodeInstance, SimNode } from './sim-node.js';

@@ -7,7 +7,7 @@ import type { Introduce, Introduction, IntroductionHandler } from '../../driver/
 import type { GroupId } from '../../driver/group-id.js';
 import type { PeerIncarnations } from '../../driver/peer-incarnations.js';
 import type { GroupMessage, PeerReceiver, PeerTransport } from '../../driver/peer-transport.js';
-import type { StateSnapshot } from '../../driver/state-machine.js';
+import type { StateSnapshot } from '../../driver/state-machine-interface.js';
 import { MetaError } from '../../errors.js';
 import { decodeFrame, encodeFrame, throughTheWire } from './sim-codec.js';
 import type { SimHost, SimWorld } from './sim-event-loop.js';

@@ -2,7 +2,7 @@
 // and compacts the history while watchers are active.
 
 import type { Prng } from '@robustmq/stdx/prng';
-import type { StateAccess } from '../../client/state-access.js';
+import type { StateAccess } from '../../client/state-access-interface.js';
 import { MetaError } from '../../errors.js';
 import type { CommandResult, PutOperation, StateTransaction } from '../../state/command.js';
 import { keyFromText, SINGLE } from '../../state/key-range.js';

@@ -10,14 +10,14 @@ import type { AttachOutcome, AttachRequest } from '../../engine-api/engine-contr
 import { CONNECTION_OPTIONS } from '../../limits/option-tables.js';
 import type { DispatchedOffsets } from '../../log/dispatched-offsets.js';
 import { MqttError } from '../../protocol/errors.js';
-import { isFenced } from '../../session/record-writer.js';
 import type { Session } from '../../session/session.js';
 import { BEFORE } from '../../session/session-record.js';
+import { isFenced } from '../../session/session-record-writer.js';
 import { NO_REVISION, type SessionStore } from '../../session/session-store.js';
-import type { MetaTimeout } from '../meta-timeout.js';
-import { isOver, needsRecord } from '../session-persistence-rules.js';
+import type { MetaTimeout } from '../metadata-write-timeout.js';
+import { isOver, needsRecord } from '../session-lifetime-rules.js';
 import type { RemoteSessions, SessionRegistry } from '../session-registry.js';
-import type { Adoption } from './adoption.js';
+import type { Adoption } from './orphan-session-adoption.js';
 import type { SessionReceiver } from './session-receiver.js';
 
 export interface SessionFetcherDeps {

@@ -11,25 +11,25 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import type { LowWatermarks } from '../../cluster/low-watermarks.js';
+import type { LowWatermarks } from '../../cluster/log-trim-watermarks.js';
 import { REPLY_MS_MAX, type TakeoverResult } from '../../cluster/session-takeover.js';
 import type { TransferredSession } from '../../cluster/session-transfer-format.js';
-import type { MessagePipeline } from '../../pipeline/message-pipeline.js';
-import { pending } from '../../retained/pending-retained.js';
+import type { MessagePipeline } from '../../pipeline/message-pipeline-wiring.js';
+import { pending } from '../../retained/undelivered-retained-tracker.js';
 import type { CursorCommitter } from '../../session/cursor-committer.js';
-import { isFenced, isTransient } from '../../session/record-writer.js';
+import type { SessionLog } from '../../session/qos2-session-log.js';
 import type { Session } from '../../session/session.js';
-import type { SessionLog } from '../../session/session-log.js';
 import { type RecoveredSession, recoveredFrom } from '../../session/session-log-recovery.js';
+import { isFenced, isTransient } from '../../session/session-record-writer.js';
 import type { StoredSession } from '../../session/session-store.js';
-import type { Subscriptions } from '../../subscribe/subscriptions.js';
+import type { Subscriptions } from '../../subscribe/subscribe-handler.js';
 import type { IndexCheckpoints, LoadedCheckpoint } from '../index-checkpoints.js';
-import type { MetaTimeout } from '../meta-timeout.js';
+import type { MetaTimeout } from '../metadata-write-timeout.js';
 import type { PersistedSession, RestoredPositions, SessionFactory } from '../session-factory.js';
 import type { SessionRegistry } from '../session-registry.js';
 import { stateOf } from '../unreleased-qos2.js';
-import { type CatchUp, SETTLED_MS_MAX } from './catch-up.js';
-import { PENDING_WRITES_MS_MAX } from './pending-writes.js';
+import { PENDING_WRITES_MS_MAX } from './await-pending-writes.js';
+import { type CatchUp, SETTLED_MS_MAX } from './log-end-catch-up.js';
 
 export interface SessionReceiverDeps {
   readonly clock: Clock;

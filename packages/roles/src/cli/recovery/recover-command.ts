@@ -25,16 +25,16 @@ import {
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { type Disk, directoryHolder, isHeldElsewhere, nodeDisk } from '@robustmq/wal';
-import { forgetHolders } from '../../claim/claim-record.js';
+import { forgetHolders } from '../../broker-election/claim-record.js';
 import { withRunningAddresses } from '../../node/status-and-stop.js';
 import { applyRecovery } from '../../recovery/apply-recovery.js';
-import { findLostNodes, nothingToRecover, type Survey } from '../../recovery/lost-nodes.js';
+import { alreadyRecoveredNodes } from '../../recovery/detect-recovered-peers.js';
 import { metaDirectoryError } from '../../recovery/meta-directory-error.js';
-import { alreadyRecoveredNodes } from '../../recovery/recovered-nodes.js';
 import { type RecoveryRequest, requestPath, writeRequest } from '../../recovery/recovery-request.js';
+import { findLostNodes, nothingToRecover, type Survey } from '../../recovery/select-lost-nodes.js';
 import { openStandalone, type StandaloneMetadata } from '../../recovery/standalone-metadata.js';
-import { reachableNodes } from '../../rpc-clients/node-probe.js';
-import { withMetadata } from '../metadata-access.js';
+import { reachableNodes } from '../../rpc-clients/node-reachability-probe.js';
+import { withMetadata } from '../with-metadata-client.js';
 import type { RecoverFlags } from './recovery-flags.js';
 
 export interface RecoverTerminal {

@@ -1,7 +1,7 @@
 // Defines the disaster recovery commands.
 
 import type { ExitCode } from '@robustmq/node-runtime';
-import { type Command, command } from '../../cli-parser/program.js';
+import { type Command, command } from '../../cli-parser/command-table-parser.js';
 import type { ConfigFlags } from '../config-flags.js';
 import {
   CLUSTER_RESTORE_FLAGS,

@@ -7,9 +7,9 @@ import { type Config, EXIT_CODES, type ExitCode, formatAddress, RuntimeError } f
 import { loadRpcTls } from '@robustmq/node-runtime/tls';
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import { forgetNode } from '../../claim/unreachable-node-tracker.js';
-import { reachable } from '../../rpc-clients/local-address.js';
-import { changeMetadata } from '../metadata-access.js';
+import { forgetNode } from '../../broker-election/unreachable-node-tracker.js';
+import { reachable } from '../../rpc-clients/bind-to-connect-address.js';
+import { changeMetadata } from '../with-metadata-client.js';
 import { awaitOffline, respondsWith } from './await-offline.js';
 
 /** The command fails if re-replication makes no progress for this long. */

@@ -32,8 +32,8 @@ import {
 import { configuredUserWarning, nameWarning } from '../../node/user-name-warnings.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { ClusterQueries } from '../cluster-queries.js';
-import { describePermission, describePermissionChanges, plural } from '../display-text.js';
+import type { ClusterQueries } from '../peer-query-fan-out.js';
+import { describePermission, describePermissionChanges, plural } from '../status-descriptions.js';
 
 const CHANGES_SHOWN = 200;
 

@@ -3,9 +3,9 @@
 import { BridgeName, Done } from '../../api-schemas/index.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { ClusterQueries } from '../cluster-queries.js';
-import { plural } from '../display-text.js';
-import type { Input, QueryResult } from '../query-schemas.js';
+import type { ClusterQueries } from '../peer-query-fan-out.js';
+import type { Input, QueryResult } from '../peer-query-schemas.js';
+import { plural } from '../status-descriptions.js';
 
 export function bridgeRetryRoutes(cluster: ClusterQueries): ApiRoute[] {
   return [

@@ -1,8 +1,8 @@
 import * as z from 'zod';
 import { Bridges } from '../../api-schemas/index.js';
-import { clusterOrphans } from '../../node/orphaned-queues.js';
+import { clusterOrphans } from '../../node/orphaned-bridge-queues.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { ClusterQueries } from '../cluster-queries.js';
+import type { ClusterQueries } from '../peer-query-fan-out.js';
 
 export function bridgeRoute(cluster: ClusterQueries): ApiRoute {
   return route({

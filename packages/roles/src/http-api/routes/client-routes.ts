@@ -14,15 +14,15 @@ import {
   Events,
   EventsQuery,
 } from '../../api-schemas/index.js';
-import type { UnreachableNode } from '../../claim/unreachable-node-tracker.js';
+import type { UnreachableNode } from '../../broker-election/unreachable-node-tracker.js';
 import { clientDisconnected } from '../../node/audit-messages.js';
 import type { MissingNode } from '../../node/cluster-fan-out.js';
-import { addKickBan, KICK_MS } from '../../node/kick-ban.js';
+import { addKickBan, KICK_MS } from '../../node/temporary-kick-ban.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { ClusterQueries } from '../cluster-queries.js';
-import { describeState, eventOf } from '../display-text.js';
-import type { Input, QueryResult } from '../query-schemas.js';
+import type { ClusterQueries } from '../peer-query-fan-out.js';
+import type { Input, QueryResult } from '../peer-query-schemas.js';
+import { describeState, eventOf } from '../status-descriptions.js';
 
 const EVENTS_OF_CLIENT_MAX = 20;
 /** The MQTT session expiry interval that means "never". */

@@ -8,9 +8,9 @@ import * as z from 'zod';
 import { Login, LoginRequest } from '../../api-schemas/index.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
+import type { Identity, Logins } from '../login-sessions.js';
 import { LoginThrottle } from '../login-throttle.js';
-import type { Identity, Logins } from '../logins.js';
-import { basicLogin, cookieIn } from '../request-checks.js';
+import { basicLogin, cookieIn } from '../request-validation.js';
 
 export interface LoginDeps {
   readonly config: Pick<Config, 'cluster_name' | 'http'>;

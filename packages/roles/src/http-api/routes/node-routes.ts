@@ -5,7 +5,7 @@ import * as z from 'zod';
 import { BrokerOrder, Done, Reloaded, Settings } from '../../api-schemas/index.js';
 import { nodeCommandSent } from '../../node/audit-messages.js';
 import type { ClusterFanOut } from '../../node/cluster-fan-out.js';
-import type { Reload } from '../../node/reload.js';
+import type { Reload } from '../../node/config-reload.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
 

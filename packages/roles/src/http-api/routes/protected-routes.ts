@@ -5,7 +5,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Config, HttpHandler } from '@robustmq/node-runtime';
 import { ApiFailure, asFailure } from '../api-error.js';
 import { errorResponse } from '../api-server.js';
-import type { Identity } from '../logins.js';
+import type { Identity } from '../login-sessions.js';
 
 interface ProtectedRoutesDeps {
   readonly config: Pick<Config, 'http'>;

@@ -5,8 +5,8 @@ import { Done, RemoveRetainedQuery, RetainedList, RetainedQuery } from '../../ap
 import { retainedRemoved } from '../../node/audit-messages.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import { plural } from '../display-text.js';
-import { payloadOf } from '../message-json.js';
+import { payloadOf } from '../message-to-json.js';
+import { plural } from '../status-descriptions.js';
 
 const VALUE_BYTES_MAX = 1024;
 

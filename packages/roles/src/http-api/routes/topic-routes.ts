@@ -14,9 +14,9 @@ import {
 } from '../../api-schemas/index.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { ClusterQueries } from '../cluster-queries.js';
-import { describePublish, OUTCOMES, plural } from '../display-text.js';
-import type { QueryResult } from '../query-schemas.js';
+import type { ClusterQueries } from '../peer-query-fan-out.js';
+import type { QueryResult } from '../peer-query-schemas.js';
+import { describePublish, OUTCOMES, plural } from '../status-descriptions.js';
 
 /** The number of receivers listed in a publish response. All receivers are counted. */
 const RECEIVERS_MAX = 100;

@@ -7,7 +7,7 @@ import { BeginTrace, Done, EndTraceQuery, Trace, TraceEntries, TraceQuery, Trace
 import { traceStarted } from '../../node/audit-messages.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { ClusterQueries } from '../cluster-queries.js';
+import type { ClusterQueries } from '../peer-query-fan-out.js';
 
 /** The maximum entries per node in one response. */
 const ENTRIES_MAX = 1_000;

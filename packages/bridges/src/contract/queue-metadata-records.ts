@@ -1,0 +1,45 @@
+// The metadata that a cluster stores for each bridge queue, in addition to its MQTT session.
+
+import type { Checkpoint } from './stream-checkpoint.js';
+
+export interface QueueRecord {
+  /** The `out` routes that the session was last subscribed for. */
+  readonly out: readonly string[];
+  /** A hash of the target settings at that time. */
+  readonly target?: number | undefined;
+  /** Routes of earlier configurations that still have queued messages, newest first. */
+  readonly previous: readonly string[];
+  /** Oldest first. */
+  readonly filters: readonly QueuedFilter[];
+  /** The last dead letter that was resent. */
+  readonly resent?: Checkpoint | undefined;
+  /** The number of dead letters that had not been resent when the queue of a removed bridge was closed. */
+  readonly deadLetters?: number | undefined;
+}
+
+export interface QueuedFilter {
+  readonly filter: string;
+  /** The message shard of the filter's stream; undefined if no stream covers the whole filter. */
+  readonly shard?: number | undefined;
+  /** The offset at which the filter was added; earlier messages are not sent. Earlier versions do not record it. */
+  readonly since?: number | undefined;
+}
+
+export interface RetainedRecord {
+  /** The remote broker has all changes to retained messages up to this time, in Unix milliseconds. */
+  readonly syncedMs: number;
+  /** The filters to which `syncedMs` applies. */
+  readonly filters: readonly string[];
+}
+
+/** The store for these records. All methods may throw MetaError. */
+export interface QueueRecords {
+  get(name: string): Promise<QueueRecord | undefined>;
+  put(name: string, record: QueueRecord): Promise<void>;
+  /** Deletes the record and any assignment of the queue to another bridge. */
+  delete(name: string): Promise<void>;
+  getRetained(name: string): Promise<RetainedRecord | undefined>;
+  putRetained(name: string, record: RetainedRecord): Promise<void>;
+  /** Returns the removed bridges whose queues an operator has assigned to this bridge. */
+  assignedTo(name: string): Promise<readonly string[]>;
+}

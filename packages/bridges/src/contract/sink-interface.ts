@@ -1,0 +1,90 @@
+// The interface of a sink: a target that is not an MQTT broker, such as PostgreSQL, Kafka or a webhook. The bridge
+// reads messages from the local broker, passes them to the sink in batches, and acknowledges them once they are
+// written.
+
+import type { Properties } from '@robustmq/mqtt-broker/client';
+import type { ReadStream } from './stream-reader-interface.js';
+
+export interface SinkMessage {
+  /** A unique id that stays the same when the message is resent. */
+  readonly id: string;
+  /** The filter of the subscription that delivered the message. */
+  readonly filter: string;
+  /** The destination topic, after routing. */
+  readonly topic: string;
+  /** The original topic. */
+  readonly source: string;
+  /** The values of the route's wildcards, from left to right; undefined for a `#` that matches no level. */
+  readonly wildcards: readonly (string | undefined)[];
+  readonly payload: Buffer;
+  readonly retain: boolean;
+  /** The MQTT properties set by the publisher, such as content type and user properties. */
+  readonly properties: Properties;
+  /** When the broker accepted the message, in Unix milliseconds. */
+  readonly publishedAtMs: number;
+  /** The offset in the stream; undefined if the topic is not in a stream. */
+  readonly offset: number | undefined;
+  /** The shard to which `offset` refers. Each stream has its own shard. */
+  readonly shard?: number | undefined;
+  /** When the message was appended to the stream. Set only for a resent dead letter. */
+  readonly storedAtMs?: number | undefined;
+  /** Whether the message may have been sent to the target before. */
+  readonly isRepeated?: boolean;
+}
+
+export interface SinkWork {
+  readonly signal: AbortSignal;
+  /**
+   * Stores rejected messages as dead letters, given their batch indexes and reasons. A sink with checkpoints calls this
+   * before it commits them. If it throws, the batch fails and no message counts as rejected.
+   */
+  readonly storeRejected: (refused: ReadonlyMap<number, string>) => Promise<void>;
+}
+
+/** A temporary failure: the target has neither accepted nor rejected the message. */
+export interface Deferral {
+  readonly why: string;
+  /** The minimum delay before the next attempt, in milliseconds. */
+  readonly afterMs?: number | undefined;
+  /**
+   * The message itself may be the cause. It is rejected if it keeps failing while a later one on its topic succeeds.
+   */
+  readonly isSuspect?: boolean;
+}
+
+/** Deferrals by batch index. */
+export type Deferrals = ReadonlyMap<number, Deferral>;
+
+export interface Sink {
+  /** The maximum number of messages per batch. */
+  readonly batchMax: number;
+  /**
+   * The maximum number of batches in flight. If set, concurrent batches never share a topic, and a deferred message
+   * delays only its own topic. If absent, all messages are sent in a single order, one batch at a time.
+   */
+  readonly concurrency?: number | undefined;
+  /** The maximum number of unacknowledged messages. If all of them are deferred, nothing else is sent. */
+  readonly window?: number;
+  /** Connects without writing and returns its findings. A sink without this method first connects in write(). */
+  check?(): Promise<string[]>;
+  /**
+   * Replaces check() at the start of a session, if check() would fail for a problem that affects only some messages.
+   */
+  connect?(): Promise<void>;
+  /**
+   * Resolves when each message is stored, rejected or deferred. Deferred messages are passed again as the same objects.
+   * A sink that defers a message must also defer the later messages of the batch that depend on its order. An exception
+   * ends the session, and the next session resends the whole batch, after `afterMs` if a BridgeError has one.
+   */
+  // biome-ignore lint/suspicious/noConfusingVoidType: a sink that never defers need not return anything
+  write(batch: readonly SinkMessage[], work: SinkWork): Promise<Deferrals | void>;
+  /**
+   * For a sink that commits checkpoints atomically with its writes: returns the offset of the first message that the
+   * target does not have. The bridge reads the stream of `filter` from there, which gives exactly-once delivery. For
+   * `since`, see QueuedFilter.
+   */
+  resumeOffset?(filter: string, read?: ReadStream, since?: number): Promise<number | undefined>;
+  /** Called periodically while there is nothing to write. An exception ends the session. */
+  probe?(signal: AbortSignal): Promise<void>;
+  close(): Promise<void>;
+}

@@ -1,0 +1,55 @@
+// A checkpoint identifies the last message of a stream that a reader has processed. An offset alone is not enough,
+// because offsets restart in a renamed stream and are reused after storage has lost its tail.
+
+import type { SinkMessage } from './sink-interface.js';
+import type { ReadStream, StreamEntry } from './stream-reader-interface.js';
+
+export interface Checkpoint {
+  /** The offset after the last committed message. */
+  readonly next: number;
+  /** Undefined if the checkpoint was written by a version that stored only the offset. */
+  readonly last?: { readonly shard: number; readonly publishedAtMs: number } | undefined;
+}
+
+/** Storage indexes records by its own clock, which may lag the broker's clock. */
+const CLOCK_SKEW_MS = 10_000;
+
+export const checkpointAfter = ({ offset = 0, shard = 0, ...message }: SinkMessage): Checkpoint => ({
+  next: offset + 1,
+  last: { shard, publishedAtMs: message.storedAtMs ?? message.publishedAtMs },
+});
+
+/** Whether the checkpoint covers the message. The checkpoint must belong to the message's shard. */
+export function isCommitted(
+  { offset, publishedAtMs, storedAtMs = publishedAtMs }: SinkMessage,
+  { next, last }: Checkpoint,
+): boolean {
+  if (offset === undefined || offset >= next) return false;
+  return last === undefined || storedAtMs <= last.publishedAtMs;
+}
+
+/**
+ * Returns the offset at which the reader resumes in the filter's current stream. Returns undefined if the checkpoint
+ * belongs to another stream and this stream has nothing newer; the cursor of the bridge's session applies then.
+ */
+export async function resumeOffset(
+  { next, last }: Checkpoint,
+  { filter, read }: { readonly filter: string; readonly read: ReadStream },
+): Promise<number | undefined> {
+  if (next === 0) return next;
+  const found = await first(read(filter, { position: next - 1 }), () => true);
+  if (last === undefined) return found && next;
+  if (found?.position === next - 1 && found.publishedAtMs === last.publishedAtMs) return next;
+  const recent = read(filter, new Date(Math.max(0, last.publishedAtMs - CLOCK_SKEW_MS)));
+  const newer = await first(recent, ({ publishedAtMs }) => publishedAtMs >= last.publishedAtMs);
+  const mayHaveExpired = found !== undefined && found.position >= next;
+  return mayHaveExpired ? Math.min(next, newer?.position ?? next) : newer?.position;
+}
+
+async function first(
+  entries: AsyncIterable<StreamEntry>,
+  matches: (entry: StreamEntry) => boolean,
+): Promise<StreamEntry | undefined> {
+  for await (const entry of entries) if (matches(entry)) return entry;
+  return undefined;
+}

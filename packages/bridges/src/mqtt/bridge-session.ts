@@ -1,0 +1,238 @@
+// One session between the local and a remote MQTT broker. It connects to the remote broker, then to the local broker,
+// sets up the configured subscriptions on both, and relays messages until either connection closes.
+
+import { clusterNamedIn, type PublishPacket } from '@robustmq/mqtt-broker/client';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { ClientConnection } from '../client/client-connection.js';
+import { presetViolation } from '../contract/cloud-broker-limits.js';
+import type { QueueRecords } from '../contract/queue-metadata-records.js';
+import { BridgeError } from '../errors.js';
+import { clientIdOf, connectLocal, type LocalBroker } from '../queue/local-session.js';
+import { isStray, type Queue } from '../queue/queue-preparation.js';
+import { connectRemote, type RemoteConnection, type RemoteOptions } from './connect-remote.js';
+import { publishConnected, publishDisconnected } from './connection-state-topic.js';
+import type { Dial } from './dial-socket.js';
+import { needsPublishedAt, Relay, type RelayDeps, type RelayOptions } from './message-relay.js';
+import { RemoteSubscriptions } from './remote-subscriptions.js';
+import { NOTHING_SYNCED, type RetainedHistory, RetainedSync } from './retained-sync.js';
+
+export type MqttSessionOptions = RemoteOptions & RelayOptions & { readonly queue: Queue };
+
+export interface MqttSessionDeps extends Omit<RelayDeps, 'onMisconfigured'> {
+  readonly broker: LocalBroker;
+  readonly records: QueueRecords;
+  readonly history: RelayDeps['history'] & { readonly retained: RetainedHistory };
+  readonly dial: Dial;
+}
+
+/** The session reconnects if messages are in flight and none is acknowledged for this long. */
+const STALL_MS = 60_000;
+
+export class MqttSession {
+  readonly #options: MqttSessionOptions;
+  readonly #deps: MqttSessionDeps;
+  readonly #connections: ClientConnection[] = [];
+  readonly #stop = new AbortController();
+  #relay: Relay | undefined;
+  #subscriptions: RemoteSubscriptions | undefined;
+  #sync: RetainedSync | undefined;
+  /** Events that arrive before both sides are subscribed, bounded by the in-flight windows. */
+  #early: ((relay: Relay) => void)[] = [];
+  #closedBecause: BridgeError | undefined;
+  #beforeEnd: () => void = () => {};
+  #onEnd: ((why: BridgeError) => void) | undefined;
+
+  private constructor(options: MqttSessionOptions, deps: MqttSessionDeps) {
+    this.#options = options;
+    this.#deps = deps;
+  }
+
+  /** Resolves when messages are being relayed. Errors: UNREACHED, REFUSED, INVALID_URL. */
+  static async open(options: MqttSessionOptions, deps: MqttSessionDeps, signal: AbortSignal): Promise<MqttSession> {
+    const session = new MqttSession(options, deps);
+    const onAbort = () => session.close('the bridge is stopping');
+    signal.addEventListener('abort', onAbort, { once: true });
+    try {
+      await session.#open();
+    } catch (error) {
+      session.close(errorMessage(error));
+      throw error;
+    } finally {
+      signal.removeEventListener('abort', onAbort);
+    }
+    if (signal.aborted) onAbort();
+    return session;
+  }
+
+  /** Resolves with the reason when the session has ended. */
+  get ended(): Promise<BridgeError> {
+    return new Promise((resolve) => {
+      if (this.#closedBecause === undefined) this.#onEnd = resolve;
+      else resolve(this.#closedBecause);
+    });
+  }
+
+  get hasPending(): boolean {
+    return this.#relay?.oldest !== undefined;
+  }
+
+  close(why: string): void {
+    this.#end(new BridgeError('UNREACHED', why));
+  }
+
+  async #open(): Promise<void> {
+    const { queue, preset, username, in: wanted } = this.#options;
+    const violation = presetViolation(preset, { username, filters: wanted.filters });
+    if (violation !== undefined) throw new BridgeError('REFUSED', violation);
+    const remote = await this.#connectRemote();
+    const { properties: { receiveMaximum = preset.window } = {} } = remote.connack;
+    const window = Math.min(receiveMaximum, preset.window);
+    const local = await connectLocal(
+      { name: queue.name, window, publishedAt: needsPublishedAt(this.#options) },
+      {
+        ...this.#deps,
+        events: {
+          onPublish: (packet) => {
+            if (!isStray(queue, packet)) this.#withRelay((relay) => this.#send(relay, packet));
+          },
+          onPuback: (packetId, reasonCode) => this.#withRelay((relay) => relay.onLocalAck(packetId, reasonCode)),
+          onClosed: (why) => this.#end(why),
+        },
+      },
+    );
+    this.#add(local);
+    const existing = (await this.#deps.broker.insight.bridges.subscriptionsOf(clientIdOf(queue.name))) ?? [];
+    const filters = existing.map(({ filter }) => filter);
+    const subscriptions = new RemoteSubscriptions({ local, remote: remote.connection }, wanted.filters, filters);
+    this.#subscriptions = subscriptions;
+    await subscriptions.open(remote.connack);
+    await (clusterNamedIn(remote.connack.properties) === undefined
+      ? subscriptions.unsubscribe()
+      : subscriptions.retire());
+    const relay = this.#newRelay(local, remote);
+    this.#followUp(relay, subscriptions, remote).catch((error: unknown) =>
+      this.#end(error instanceof BridgeError ? error : new BridgeError('UNREACHED', errorMessage(error))),
+    );
+    this.#start(relay, remote);
+  }
+
+  /** Sends local retained messages before resubscribing, so that the retained messages sent back are up to date. */
+  async #followUp(
+    relay: Relay,
+    subscriptions: RemoteSubscriptions,
+    { connection: remote, connack }: RemoteConnection,
+  ): Promise<void> {
+    const { name, queue } = this.#options;
+    const { clock, broker, records, history } = this.#deps;
+    const { signal } = this.#stop;
+    if (queue.name !== name)
+      history.retained.record = NOTHING_SYNCED; // an assigned queue has stale states
+    else if (queue.active.length > 0) {
+      const deps = {
+        clock,
+        records,
+        remote,
+        signal,
+        sessions: broker.insight.bridges,
+        history: history.retained,
+      };
+      this.#sync = new RetainedSync(
+        name,
+        queue.active.map(({ filter }) => filter),
+        deps,
+      );
+      await this.#sync.catchUp(relay, connack);
+      void this.#sync.follow();
+    }
+    await subscriptions.refresh();
+    await subscriptions.untilDrained(clock, signal);
+    await subscriptions.end();
+  }
+
+  async #connectRemote(): Promise<RemoteConnection> {
+    const remote = await connectRemote(this.#options, {
+      ...this.#deps,
+      events: {
+        onPublish: (packet) => this.#withRelay((relay) => this.#receive(relay, packet)),
+        onUnreadable: (packet) => this.#withRelay((relay) => relay.skip(packet)),
+        onPuback: (packetId, reasonCode) => this.#withRelay((relay) => relay.onRemoteAck(packetId, reasonCode)),
+        onClosed: (why) => {
+          if (this.#closedBecause === undefined) this.#relay?.onRemoteClosed();
+          this.#end(why);
+        },
+      },
+    });
+    this.#add(remote.connection);
+    return remote;
+  }
+
+  #send(relay: Relay, packet: PublishPacket): void {
+    if (packet.retain) this.#sync?.record(packet, 'out');
+    relay.send(packet);
+  }
+
+  #receive(relay: Relay, packet: PublishPacket): void {
+    if (packet.retain) this.#sync?.record(packet, 'in');
+    relay.receive(packet, { isBacklog: this.#subscriptions?.isBacklog(packet) === true });
+  }
+
+  #add(connection: ClientConnection): void {
+    this.#connections.push(connection);
+    if (this.#closedBecause === undefined) return;
+    connection.close(this.#closedBecause.message);
+    throw this.#closedBecause;
+  }
+
+  #newRelay(local: ClientConnection, { connection: remote, connack: { properties = {} } }: RemoteConnection): Relay {
+    const limits = {
+      maximumPacketSize: Math.min(
+        properties.maximumPacketSize ?? Number.POSITIVE_INFINITY,
+        this.#options.preset.messageBytesMax,
+      ),
+      maximumQoS: properties.maximumQoS ?? 2,
+      acceptsRetained: properties.retainAvailable !== 0,
+      clusterId: clusterNamedIn(properties),
+    } as const;
+    const onMisconfigured = (why: string) => this.#end(new BridgeError('REFUSED', why));
+    return new Relay(this.#options, { local, remote, limits }, { ...this.#deps, onMisconfigured });
+  }
+
+  #start(relay: Relay, { connection: remote, connack: { properties = {} } }: RemoteConnection): void {
+    this.#relay = relay;
+    const { clientId, keepAliveSeconds, notify } = this.#options;
+    remote.keepAlive(properties.serverKeepAlive ?? keepAliveSeconds);
+    if (notify) {
+      publishConnected(remote, clientId, this.#deps.clock);
+      this.#beforeEnd = () => publishDisconnected(remote, clientId);
+    }
+    const early = this.#early;
+    this.#early = [];
+    for (const work of early) work(relay);
+    this.#watch(relay);
+  }
+
+  #withRelay(work: (relay: Relay) => void): void {
+    if (this.#relay === undefined) this.#early.push(work);
+    else if (this.#closedBecause === undefined) work(this.#relay);
+  }
+
+  #watch(relay: Relay): void {
+    const { oldest } = relay;
+    this.#deps.clock.setTimer(STALL_MS, () => {
+      if (this.#closedBecause !== undefined) return;
+      if (oldest !== undefined && relay.oldest === oldest)
+        this.close(`the remote broker has not acknowledged a message for ${STALL_MS / 1000} seconds`);
+      else this.#watch(relay);
+    });
+  }
+
+  #end(why: BridgeError): void {
+    if (this.#closedBecause !== undefined) return;
+    this.#closedBecause = why;
+    this.#stop.abort();
+    this.#relay?.finish();
+    this.#beforeEnd();
+    for (const connection of this.#connections) connection.close(why.message);
+    this.#onEnd?.(why);
+  }
+}

@@ -1,0 +1,473 @@
+// Relays messages between the connections to the local broker and the remote broker.
+//
+//   - A message is acknowledged to its source after the destination has acknowledged it, or after the destination has
+//     rejected it and the local broker has stored it as a dead letter.
+//   - An outbound message keeps the packet id that the local broker assigned, so acknowledgements cannot be confused.
+//     After a reconnect, the local session redelivers in-flight messages with the same ids, before any new message.
+//   - An error is not a rejection. Both connections close, and the messages are resent after the reconnect.
+
+import {
+  BRIDGE_PATH,
+  PROPERTY_COUNT_MAX,
+  type PublishPacket,
+  ReasonCode,
+  type RetainedState,
+  type UnreadablePublish,
+} from '@robustmq/mqtt-broker/client';
+import { assert } from '@robustmq/stdx/assert';
+import { ChurnMap } from '@robustmq/stdx/churn-map';
+import type { Clock } from '@robustmq/stdx/clock';
+import { AckPacer } from '../client/ack-pacer.js';
+import { type ClientConnection, describeReason } from '../client/client-connection.js';
+import type { BridgeStats } from '../contract/bridge-stats.js';
+import { type Preset, topicViolation } from '../contract/cloud-broker-limits.js';
+import { type DeadLetter, INBOUND_REASON_PREFIX, refusedAtMsOf, toDeadLetter } from '../contract/dead-letter-format.js';
+import { INVALID_DESTINATION, type Routes } from '../contract/topic-routes.js';
+import type { PoisonDetector } from './poison-messages.js';
+import {
+  hasPassed,
+  propertyCountOf,
+  type StrippedMessage,
+  stripBrokerProperties,
+  withAddedTime,
+  withoutIdentifiers,
+  withProperty,
+  withPublishedAt,
+} from './user-properties.js';
+
+export interface RelayOptions {
+  readonly name: string;
+  readonly out: Routes;
+  readonly in: Routes;
+  /** The id of this cluster for loop detection; undefined if loop detection is disabled. */
+  readonly pathId: string | undefined;
+  readonly maxAgeMs: number | undefined;
+  /** Whether outbound messages carry their publish time. */
+  readonly sendsPublishedAt: boolean;
+  readonly preset: Preset;
+}
+
+/** Whether the local broker must add the publish time to messages. */
+export const needsPublishedAt = ({ maxAgeMs, sendsPublishedAt }: RelayOptions): boolean =>
+  maxAgeMs !== undefined || sendsPublishedAt;
+
+/** The limits that the remote broker announced. */
+export interface RemoteLimits {
+  readonly maximumPacketSize: number;
+  readonly maximumQoS: 0 | 1 | 2;
+  readonly acceptsRetained: boolean;
+  /** The id of the remote cluster; undefined if it did not send one. */
+  readonly clusterId: string | undefined;
+}
+
+export interface RelayHistory {
+  /** The number of error responses to each message, by packet id. */
+  readonly errors: Map<number, number>;
+  readonly poison: PoisonDetector;
+  /** The number of consecutive messages that the remote broker has rejected. */
+  consecutiveRejections: number;
+}
+
+export interface RelayDeps {
+  readonly clock: Clock;
+  readonly stats: BridgeStats;
+  /** State that persists across reconnects. */
+  readonly history: RelayHistory;
+  /** Called for each rejected message. */
+  readonly onRejected: (topicName: string, why: string) => void;
+  /** Called if the remote broker rejects everything. This indicates a configuration error, so messages stay queued. */
+  readonly onMisconfigured: (why: string) => void;
+}
+
+/** The number of error responses after which a message counts as rejected. */
+const ERRORS_MAX = 5;
+/** The number of consecutive rejections after which the configuration is assumed to be wrong. */
+const REJECTIONS_MAX = 20;
+/** The highest packet id is reserved for SUBSCRIBE. */
+const PACKET_IDS = 65_534;
+/** A skipped message is retried after this much idle time. */
+const RETRY_MS = 10_000;
+const TOPIC_BYTES_MAX = 65_535;
+/** The size that a bridge may add to a message, within the allowance of the broker's in-process-bridge-connection.ts. */
+const ADDED_BYTES_MAX = 1024;
+const ADDED_PROPERTIES_MAX = 4;
+
+const TOO_LARGE = 'it is too large for the remote broker';
+const REJECTIONS = new Map<ReasonCode, string>([
+  [ReasonCode.notAuthorized, 'the remote broker does not authorize it'],
+  [ReasonCode.topicNameInvalid, 'the remote broker rejects its topic name'],
+  [ReasonCode.packetTooLarge, TOO_LARGE],
+  [ReasonCode.payloadFormatInvalid, 'the remote broker rejects its payload format'],
+]);
+const ERRORS: ReadonlySet<ReasonCode> = new Set([ReasonCode.unspecifiedError, ReasonCode.implementationSpecificError]);
+
+/** An outbound message with its destination topic. */
+interface Outbound {
+  readonly packet: PublishPacket;
+  readonly topicName: string;
+}
+
+export class Relay {
+  readonly #options: RelayOptions;
+  readonly #deps: RelayDeps;
+  readonly #local: ClientConnection;
+  readonly #acks: AckPacer;
+  readonly #remote: ClientConnection;
+  readonly #limits: RemoteLimits;
+  /** Messages that the remote broker has not acknowledged, by packet id. */
+  readonly #inFlight = new ChurnMap<number, PublishPacket>();
+  /** Messages that wait for a preset's rate or window limit, or for poison message detection. */
+  readonly #blocked: Outbound[] = [];
+  /** The number of messages sent in the current second, if the preset has a rate limit. */
+  #inSecond = 0;
+  /** Messages that are skipped because they caused earlier disconnects. */
+  readonly #skipped: Outbound[] = [];
+  #bytesInFlight = 0;
+  /** The number of poison messages that are being stored as dead letters. */
+  #rejecting = 0;
+  /** The shared properties object for the common case of a message without properties. */
+  readonly #pathOnly: PublishPacket['properties'];
+  /** Callbacks for acknowledgements from the local broker, by packet id. */
+  readonly #localAcks = new ChurnMap<number, (reasonCode: ReasonCode) => void>();
+  #lastId = 0;
+  #hasClosed = false;
+
+  constructor(
+    options: RelayOptions,
+    sides: { readonly local: ClientConnection; readonly remote: ClientConnection; readonly limits: RemoteLimits },
+    deps: RelayDeps,
+  ) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#local = sides.local;
+    this.#acks = new AckPacer(sides.local, deps.clock);
+    this.#remote = sides.remote;
+    this.#limits = sides.limits;
+    const { pathId } = options;
+    this.#pathOnly = pathId === undefined ? undefined : { userProperties: [[BRIDGE_PATH, pathId]] };
+    sides.local.onDrain = () => sides.remote.resume();
+    sides.remote.onDrain = () => sides.local.resume();
+  }
+
+  /** The oldest message that the remote broker has not acknowledged. */
+  get oldest(): PublishPacket | undefined {
+    const [first] = this.#inFlight.values();
+    return first;
+  }
+
+  /** Handles a message from the local broker. */
+  send(packet: PublishPacket): void {
+    const { maxAgeMs, out } = this.#options;
+    const { clock, stats } = this.#deps;
+    const routed = out.find(packet.topicName);
+    if (routed === undefined) this.#handleUnrouted(packet);
+    else if (this.#hasLooped(packet)) {
+      stats.looped++;
+      this.#done(packet);
+    } else if (maxAgeMs !== undefined && clock.wallTime() - stripBrokerProperties(packet).publishedAtMs > maxAgeMs) {
+      stats.tooOld++;
+      this.#done(packet);
+    } else if (this.#blocked.length === 0 && this.#mayForward(packet)) this.#forward(packet, routed.topic);
+    else this.#blocked.push({ packet, topicName: routed.topic });
+  }
+
+  #handleUnrouted(packet: PublishPacket): void {
+    const why = this.#options.out.rejectionReason(packet);
+    if (why === undefined) this.#done(packet);
+    else {
+      const { message, publishedAtMs } = this.#withoutTime(packet);
+      this.#storeDeadLetter({ packet: message, why, publishedAtMs }, () => this.#done(packet));
+    }
+  }
+
+  /** Whether another message would be sent immediately. */
+  get hasCapacity(): boolean {
+    return this.#blocked.length === 0 && !this.#remote.isFull;
+  }
+
+  /** Sends a retained message that the remote broker has missed. It has no local packet id, so it is sent at QoS 0. */
+  sendRetained({ topicName, payload, properties, publishedAtMs }: RetainedState): void {
+    const packet = { topicName, payload, properties, qos: 0, retain: true, dup: false, packetId: 0 } as const;
+    this.send(needsPublishedAt(this.#options) ? withAddedTime(packet, publishedAtMs) : packet);
+  }
+
+  /** Whether the message has already passed through this cluster or the remote cluster. */
+  #hasLooped(packet: PublishPacket): boolean {
+    const { pathId } = this.#options;
+    const { clusterId } = this.#limits;
+    if (pathId === undefined || packet.properties === undefined) return false;
+    // Inbound messages that arrived while the bridge drained an assigned queue were published with that queue's client
+    // id.
+    if (hasPassed(packet, `${pathId}-${this.#options.name}`)) return true;
+    return hasPassed(packet, pathId) || (clusterId !== undefined && hasPassed(packet, clusterId));
+  }
+
+  #mayForward({ payload }: PublishPacket): boolean {
+    const { messagesPerSecondMax, windowBytes } = this.#options.preset;
+    if (this.#inSecond >= messagesPerSecondMax) return false;
+    if (this.#inFlight.size > 0 && this.#bytesInFlight + payload.length > windowBytes) return false;
+    return this.#inFlight.size + this.#rejecting === 0 || !this.#deps.history.poison.isSuspected;
+  }
+
+  /** Counts a message against the preset's rate limit. The first message starts the one-second window. */
+  #count(): void {
+    if (this.#options.preset.messagesPerSecondMax === Number.POSITIVE_INFINITY || this.#inSecond++ > 0) return;
+    this.#deps.clock.setTimer(1000, () => {
+      this.#inSecond = 0;
+      if (this.#remote.isOpen) this.#sendBlocked();
+    });
+  }
+
+  #sendBlocked(): void {
+    for (let [next] = this.#blocked; next !== undefined && this.#mayForward(next.packet); [next] = this.#blocked) {
+      this.#blocked.shift();
+      this.#forward(next.packet, next.topicName);
+    }
+  }
+
+  #forward(packet: PublishPacket, topicName: string): void {
+    const { poison } = this.#deps.history;
+    const why = topicViolation(this.#options.preset, topicName);
+    if (why !== undefined) this.#reject(packet, why);
+    else if (poison.isRemoteAtFault) {
+      poison.reset();
+      this.#deps.onMisconfigured('the remote broker closes the connection on every message');
+    } else {
+      const verdict = poison.verdictOn(packet.packetId);
+      if (verdict === 'send') this.#write(packet, topicName);
+      else if (verdict === 'refused') this.#rejectPoison(packet);
+      else if (this.#skipped.push({ packet, topicName }) === 1)
+        this.#deps.clock.setTimer(RETRY_MS, () => this.#retrySkipped());
+    }
+  }
+
+  #retrySkipped(): void {
+    const next = this.#remote.isOpen && this.#inFlight.size === 0 ? this.#skipped.shift() : undefined;
+    if (next === undefined) return;
+    const { packet, topicName } = next;
+    const isSuperseded = this.#deps.history.poison.isSuperseded(packet.packetId);
+    this.#write(isSuperseded ? { ...packet, retain: false } : packet, topicName);
+  }
+
+  #write(packet: PublishPacket, topicName: string): void {
+    const { maximumPacketSize, maximumQoS, acceptsRetained } = this.#limits;
+    const { payload, dup } = packet;
+    const qos = maximumQoS === 0 ? 0 : packet.qos;
+    const retain = packet.retain && acceptsRetained;
+    const packetId = qos === 0 ? 0 : packet.packetId;
+    const outbound = { topicName, payload, qos, retain, dup, packetId, properties: this.#remoteProperties(packet) };
+    if (this.#remote.publish(outbound, maximumPacketSize) === 'too large') {
+      this.#reject(packet, TOO_LARGE);
+      return;
+    }
+    this.#count();
+    if (dup) this.#deps.stats.repeated++;
+    if (qos === 0) {
+      this.#deps.stats.sent++;
+      this.#done(packet);
+    } else this.#inFlight.set(packet.packetId, packet);
+    if (qos > 0) this.#bytesInFlight += payload.length;
+    if (this.#remote.isFull) this.#local.pause();
+  }
+
+  /** Returns the properties with which a message is sent to the remote broker. */
+  #remoteProperties(packet: PublishPacket): PublishPacket['properties'] {
+    const { pathId, sendsPublishedAt } = this.#options;
+    if (packet.properties === undefined) return this.#pathOnly;
+    const { message, publishedAtMs } = this.#withoutTime(packet);
+    const plain = withoutIdentifiers(message);
+    const dated = sendsPublishedAt ? withPublishedAt(plain, publishedAtMs) : plain;
+    return (pathId === undefined ? dated : withProperty(dated, BRIDGE_PATH, pathId)).properties;
+  }
+
+  /** Removes the properties that the local broker added. */
+  #withoutTime(packet: PublishPacket): Pick<StrippedMessage, 'message' | 'publishedAtMs'> {
+    return needsPublishedAt(this.#options)
+      ? stripBrokerProperties(packet)
+      : { message: packet, publishedAtMs: Number.NaN };
+  }
+
+  /** Handles a PUBACK from the remote broker. */
+  onRemoteAck(packetId: number, reasonCode: ReasonCode): void {
+    const packet = this.#inFlight.get(packetId);
+    if (packet === undefined) {
+      this.#close(`the remote broker acknowledged packet id ${packetId}, which is not in flight`);
+      return;
+    }
+    const { clock, history, stats } = this.#deps;
+    const outcome = this.#outcomeOf(packetId, reasonCode);
+    if (outcome === 'failed') {
+      this.#close(`the remote broker failed to accept a message: ${describeReason(reasonCode)}; it will be resent`);
+      return;
+    }
+    this.#inFlight.delete(packetId);
+    this.#bytesInFlight -= packet.payload.length;
+    history.errors.delete(packetId);
+    history.poison.onAcknowledged(packet);
+    stats.acknowledgedAtMs = clock.now();
+    if (outcome === 'accepted') {
+      history.consecutiveRejections = 0;
+      stats.sent++;
+      this.#done(packet);
+    } else this.#reject(packet, outcome.rejection);
+    this.#retrySkipped();
+    this.#sendBlocked();
+  }
+
+  #rejectPoison(packet: PublishPacket): void {
+    this.#rejecting++;
+    this.#reject(packet, 'the remote broker closes the connection when it is sent', () => {
+      this.#rejecting--;
+      this.#deps.history.poison.forget(packet.packetId);
+      this.#sendBlocked();
+    });
+  }
+
+  /** Flushes pending acknowledgements. Called before the local connection closes. */
+  finish(): void {
+    this.#acks.finish();
+  }
+
+  /** Handles the loss of the remote connection. */
+  onRemoteClosed(): void {
+    const { oldest } = this;
+    if (oldest !== undefined && !this.#hasClosed) this.#deps.history.poison.onDisconnect(oldest);
+  }
+
+  #close(why: string): void {
+    this.#hasClosed = true;
+    this.#remote.close(why);
+  }
+
+  #outcomeOf(packetId: number, reasonCode: ReasonCode): 'accepted' | 'failed' | { readonly rejection: string } {
+    if (reasonCode < ReasonCode.unspecifiedError) return 'accepted';
+    const rejection = REJECTIONS.get(reasonCode);
+    if (rejection !== undefined) return { rejection };
+    if (!ERRORS.has(reasonCode)) return 'failed'; // a quota, or a code unrelated to the message
+    const { errors } = this.#deps.history;
+    const count = (errors.get(packetId) ?? 0) + 1;
+    errors.set(packetId, count);
+    return count < ERRORS_MAX ? 'failed' : { rejection: `the remote broker returned an error ${count} times` };
+  }
+
+  /** Handles a message from the remote broker. `isBacklog` means that it was queued there for a removed filter. */
+  receive(packet: PublishPacket, { isBacklog }: { readonly isBacklog: boolean }): void {
+    const routed = this.#options.in.find(packet.topicName);
+    const { pathId, name } = this.#options;
+    const { stats } = this.#deps;
+    // Other bridges of this cluster must forward inbound messages, so the loop marker is specific to this bridge.
+    const mark = `${pathId}-${name}`;
+    const acknowledge = () => {
+      if (packet.qos > 0) this.#remote.acknowledge(packet.packetId);
+    };
+    const reject = (why: string) =>
+      this.#storeDeadLetter(
+        { packet, why: `${INBOUND_REASON_PREFIX}: ${why}`, publishedAtMs: Number.NaN },
+        acknowledge,
+      );
+    if (routed === undefined) {
+      if (isBacklog) reject('it was queued at the remote broker for a route that was removed');
+      else if (this.#options.in.hasInvalidDestination(packet.topicName)) reject(INVALID_DESTINATION);
+      else acknowledge();
+    } else if (pathId !== undefined && (hasPassed(packet, pathId) || hasPassed(packet, mark))) {
+      stats.looped++;
+      acknowledge();
+    } else {
+      const { clusterId } = this.#limits;
+      const from = clusterId === undefined ? packet : withProperty(packet, BRIDGE_PATH, clusterId);
+      const passed = pathId === undefined ? packet : withProperty(from, BRIDGE_PATH, mark);
+      this.#publishLocal({ ...passed, topicName: routed.topic }, (rejection) => {
+        if (rejection === undefined) {
+          stats.received++;
+          acknowledge();
+        } else reject(rejection);
+      });
+    }
+    if (this.#local.isFull) this.#remote.pause();
+  }
+
+  /** Discards an inbound message that is too malformed to be delivered, even as a dead letter. */
+  skip({ topicName, qos, packetId, why }: UnreadablePublish): void {
+    this.#deps.stats.refused++;
+    this.#deps.onRejected(topicName, `${why}: it is discarded`);
+    if (qos > 0) this.#remote.acknowledge(packetId);
+  }
+
+  /** Handles a PUBACK from the local broker for an inbound message or a dead letter. */
+  onLocalAck(packetId: number, reasonCode: ReasonCode): void {
+    const onAck = this.#localAcks.get(packetId);
+    assert(onAck !== undefined, 'the local broker acknowledges only messages in flight', packetId);
+    this.#localAcks.delete(packetId);
+    onAck(reasonCode);
+  }
+
+  /** Publishes to the local broker. `then` receives the rejection reason, or undefined on success. */
+  #publishLocal(packet: PublishPacket, then: (rejection: string | undefined) => void): void {
+    const packetId = packet.qos === 0 ? 0 : this.#newId();
+    const message = { ...withoutIdentifiers(packet), dup: false, qos: packetId === 0 ? 0 : 1, packetId } as const;
+    const unfit = this.#writeLocal(message);
+    if (unfit !== undefined || packetId === 0) {
+      then(unfit);
+      return;
+    }
+    this.#localAcks.set(packetId, (reasonCode) => {
+      if (reasonCode < ReasonCode.unspecifiedError) return then(undefined);
+      const reason = describeReason(reasonCode);
+      // For a retained message, a quota error means the retained limit. If the disk is full, the dead letter fails too.
+      const isOfMessage = REJECTIONS.has(reasonCode) || (packet.retain && reasonCode === ReasonCode.quotaExceeded);
+      if (isOfMessage) then(reason);
+      else this.#local.close(`the local broker could not store a message: ${reason}; it will be redelivered`);
+    });
+  }
+
+  /** Publishes the message, or returns the reason why the local broker would close the connection on it. */
+  #writeLocal(message: PublishPacket): string | undefined {
+    const { packetBytesMax } = this.#local;
+    if (3 * message.topicName.length > TOPIC_BYTES_MAX && Buffer.byteLength(message.topicName) > TOPIC_BYTES_MAX)
+      return 'its topic is too long';
+    if (message.properties?.topicAlias !== undefined) return 'it has a topic alias, which the bridge does not allow';
+    if (propertyCountOf(message) > PROPERTY_COUNT_MAX + ADDED_PROPERTIES_MAX)
+      return `it has more than ${PROPERTY_COUNT_MAX} properties`;
+    if (this.#local.publish(message, packetBytesMax + ADDED_BYTES_MAX) === 'written') return undefined;
+    return `it is larger than mqtt.limits.max_packet_bytes (${packetBytesMax})`;
+  }
+
+  #newId(): number {
+    assert(this.#localAcks.size < PACKET_IDS, 'a packet id is free');
+    do this.#lastId = (this.#lastId % PACKET_IDS) + 1;
+    while (this.#localAcks.has(this.#lastId));
+    return this.#lastId;
+  }
+
+  /** Rejects an outbound message. Calls `then` when it is stored as a dead letter. */
+  #reject(packet: PublishPacket, why: string, then: () => void = () => {}): void {
+    const { history, onMisconfigured } = this.#deps;
+    if (refusedAtMsOf(packet) === undefined && ++history.consecutiveRejections > REJECTIONS_MAX) {
+      onMisconfigured(`the remote broker rejects every message: ${why}`);
+      return;
+    }
+    const { message, publishedAtMs } = this.#withoutTime(packet);
+    this.#storeDeadLetter({ packet: message, why, publishedAtMs }, () => {
+      this.#done(packet);
+      then();
+    });
+  }
+
+  /** Stores a dead letter, and then calls `done`. */
+  #storeDeadLetter(letter: DeadLetter, done: () => void): void {
+    const { stats, onRejected } = this.#deps;
+    const { packet, why } = letter;
+    this.#publishLocal(toDeadLetter(this.#options.name, letter), (rejection) => {
+      stats.refused++;
+      onRejected(
+        packet.topicName,
+        rejection === undefined ? why : `${why}; it cannot be stored as a dead letter either, and is lost`,
+      );
+      done();
+    });
+  }
+
+  #done({ qos, packetId }: PublishPacket): void {
+    if (qos > 0) this.#acks.add(packetId);
+  }
+}

@@ -1,0 +1,196 @@
+// Prepares and selects the queue that a bridge reads. Queues of removed bridges that an operator has assigned to it are
+// drained before its own.
+
+import { isDeepStrictEqual } from 'node:util';
+import { type BridgeSubscription, covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
+import type { QueuedFilter, QueueRecord } from '../contract/queue-metadata-records.js';
+import { ROUTES_MAX, Routes } from '../contract/topic-routes.js';
+import { clientIdOf, connectLocal, IGNORED } from './local-session.js';
+import { activeFor, applyChanges, changesOf } from './reconcile-subscriptions.js';
+import { countDeadLetters, queueDeadLetters, type ResendDeps } from './resend-dead-letters.js';
+
+export interface QueueDeps extends ResendDeps {
+  /** Whether other nodes are active too. Their configuration may be newer. */
+  readonly isShared?: boolean;
+}
+
+export interface QueueOptions {
+  readonly name: string;
+  /** The routes for which messages are queued from now on. */
+  readonly out: readonly string[];
+  /** A hash of the target settings. */
+  readonly target?: number;
+  /** Whether messages carry subscription identifiers. */
+  readonly isIdentified: boolean;
+}
+
+/** A local session whose subscriptions match the configuration. */
+export interface Queue {
+  /** The name of the bridge for which the queue was created. */
+  readonly name: string;
+  /** Oldest first. */
+  readonly active: readonly (QueuedFilter & { readonly topicFilter: string })[];
+  /** Subscriptions of earlier configurations that still have a backlog. */
+  readonly retired: readonly BridgeSubscription[];
+  /** Fallback routes for messages that this node's routes do not match. */
+  readonly previous: readonly string[];
+}
+
+/**
+ * The first round retires subscriptions, the second removes drained ones, and the third those that drained meanwhile.
+ */
+const ROUNDS_MAX = 3;
+
+/** Whether some node has prepared the queue for these routes and the current streams. Errors: MetaError. */
+export async function isPrepared(
+  { name, out, target }: QueueOptions,
+  { broker, records }: QueueDeps,
+): Promise<boolean> {
+  const record = await records.get(name);
+  const isCurrent = ({ filter, shard }: QueuedFilter) => broker.insight.bridges.shardOf(filter) === shard;
+  return (
+    record !== undefined &&
+    record.target === target &&
+    isDeepStrictEqual(record.out, out) &&
+    record.filters.every(isCurrent)
+  );
+}
+
+/** Migrates the session to this broker and subscribes it to `out`. Errors: UNREACHED, MetaError, StorageError. */
+export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Promise<Queue> {
+  const { name, out, target } = options;
+  const { broker, records } = deps;
+  let before = await records.get(name);
+  const wanted = Routes.of(out).filters.map((filter) => ({ filter, shard: broker.insight.bridges.shardOf(filter) }));
+  // A session created by an earlier version has no record. Its filters must sort before the ones added now.
+  const beforeChanges = async (found: readonly BridgeSubscription[]) => {
+    if (before !== undefined || found.length === 0) return;
+    before = await records.get(name); // another node may have created both meanwhile
+    if (before !== undefined) return;
+    before = { out: [], previous: [], filters: wanted.filter((one) => activeFor(found, one) !== undefined) };
+    await records.put(name, before);
+  };
+  const all = await subscribeTo(wanted, options, { ...deps, beforeChanges });
+  const isAlike = (one: QueuedFilter) => (other: QueuedFilter) =>
+    one.filter === other.filter && one.shard === other.shard;
+  // The cursor is below `since` only if the stream was truncated, for example because storage lost its tail.
+  const older = (before?.filters ?? [])
+    .filter((one) => wanted.some(isAlike(one)))
+    .map((one) => ({
+      ...one,
+      since: one.since && Math.min(one.since, activeFor(all, one)?.replay?.cursor ?? one.since),
+    }));
+  const newer = wanted
+    .filter((one) => !older.some(isAlike(one)))
+    .map((one) => ({ ...one, since: activeFor(all, one)?.replay?.cursor }));
+  const retired = all.filter(({ state }) => state !== 'active');
+  const earlier = isDeepStrictEqual(before?.out, out) ? [] : (before?.out ?? []);
+  const previous = retired.length === 0 ? [] : [...new Set([...earlier, ...(before?.previous ?? [])])];
+  const record: QueueRecord = {
+    out,
+    target,
+    previous: previous.slice(0, ROUTES_MAX),
+    filters: [...older, ...newer],
+    resent: before?.resent,
+  };
+  if (JSON.stringify(record) !== JSON.stringify(before)) await records.put(name, record);
+  const active = record.filters.map((one) => ({ ...one, topicFilter: activeFor(all, one)?.topicFilter ?? one.filter }));
+  return { name, active, retired, previous: record.previous };
+}
+
+async function subscribeTo(
+  wanted: readonly QueuedFilter[],
+  { name, isIdentified }: QueueOptions,
+  { beforeChanges, ...deps }: QueueDeps & { beforeChanges(found: readonly BridgeSubscription[]): Promise<void> },
+): Promise<readonly BridgeSubscription[]> {
+  const find = () => deps.broker.insight.bridges.subscriptionsOf(clientIdOf(name));
+  const known = await find();
+  if (known !== undefined && changesOf(known, wanted) === undefined) {
+    await beforeChanges(known);
+    return known;
+  }
+  const local = await connectLocal({ name, window: 1, publishedAt: false }, { ...deps, events: IGNORED });
+  const listSubscriptions = async () => (await find()) ?? [];
+  try {
+    for (let round = 0; ; round++) {
+      const all = await listSubscriptions();
+      local.assertOpen(); // if another node took the session, the result is empty and invalid
+      if (round === 0) await beforeChanges(all);
+      const changes = round < ROUNDS_MAX ? changesOf(all, wanted) : undefined;
+      if (changes === undefined) return all;
+      await applyChanges(changes, { local, listSubscriptions, isIdentified });
+    }
+  } finally {
+    local.close('the queue is prepared');
+  }
+}
+
+/**
+ * Stops the queue of a removed bridge from growing, and returns it if it has a backlog. Deletes the queue if it has
+ * neither a backlog nor dead letters. Errors: those of prepareQueue().
+ */
+export async function closeQueue(name: string, deps: QueueDeps): Promise<Queue | undefined> {
+  const queue = await prepareQueue({ name, out: [], isIdentified: true }, deps);
+  const { letters: deadLetters } = await countDeadLetters(name, deps);
+  const record = deadLetters > 0 && (await deps.records.get(name));
+  if (record) await deps.records.put(name, { ...record, deadLetters });
+  if (queue.retired.length > 0) return queue;
+  if (deadLetters > 0) return undefined;
+  await deps.broker.insight.endClient(clientIdOf(name), 'session');
+  await deps.records.delete(name);
+  return undefined;
+}
+
+/**
+ * Prepares the bridge's own queue. During a rolling restart the owner may still have the old routes, so it uses the
+ * routes of the most recently started node, provided that the target is the same. Otherwise it would unsubscribe from a
+ * filter whose messages that node acknowledges.
+ */
+async function prepareOwn(options: QueueOptions, deps: QueueDeps): Promise<Queue> {
+  const record = deps.isShared ? await deps.records.get(options.name) : undefined;
+  if (record === undefined || record.target !== options.target || isDeepStrictEqual(record.out, options.out))
+    return await prepareQueue(options, deps);
+  const queue = await prepareQueue({ ...options, out: record.out }, deps);
+  return { ...queue, previous: [...record.out, ...queue.previous].slice(0, ROUTES_MAX) };
+}
+
+/** Returns the queue that the bridge reads next. Errors: those of prepareQueue(). */
+export async function nextQueue(options: QueueOptions, deps: QueueDeps): Promise<Queue> {
+  const own = await prepareOwn(options, deps);
+  for (const name of await deps.records.assignedTo(options.name)) {
+    await queueDeadLetters(name, deps);
+    const assigned = await closeQueue(name, deps);
+    if (assigned !== undefined) return assigned;
+  }
+  return own;
+}
+
+/** Whether the queue has drained its backlog, or its assignment has changed. Errors: MetaError, StorageError. */
+export async function isOutdated(bridge: string, queue: Queue, { broker, records }: QueueDeps): Promise<boolean> {
+  const assigned = await records.assignedTo(bridge);
+  if (queue.name === bridge ? assigned.length > 0 : !assigned.includes(queue.name)) return true;
+  if (queue.retired.length === 0) return false;
+  const all = (await broker.insight.bridges.subscriptionsOf(clientIdOf(queue.name))) ?? [];
+  return all.every(({ state }) => state !== 'draining');
+}
+
+/** Returns the routes for a queue. A backlog uses the routes it was queued under, unless a current route matches. */
+export function routesOf(out: Routes, { retired, previous }: Queue): Routes {
+  if (retired.length + previous.length === 0) return out;
+  return out.followedBy(
+    Routes.of(previous),
+    retired.map(({ filter }) => filter),
+  );
+}
+
+/** Returns the retired filters whose routes are unknown, because an earlier version did not record them. */
+export function filtersWithoutRoute(out: readonly string[], { retired, previous }: Queue): string[] {
+  const known = [...Routes.of(out).filters, ...Routes.of(previous).filters, '$refused/#'];
+  return retired.map(({ filter }) => filter).filter((filter) => !known.some((one) => covers(one, filter)));
+}
+
+/** Whether the message was delivered only because a retired subscription still matches new messages at QoS 0. */
+export function isStray({ active, retired }: Queue, { qos, topicName }: PublishPacket): boolean {
+  if (qos > 0 || retired.length === 0) return false;
+  return !active.some(({ filter, shard }) => shard === undefined && covers(filter, topicName));
+}

@@ -1,0 +1,131 @@
+// Reads messages from the local broker for a sink, with their offsets if the topic is in a stream.
+//
+// The session and its subscriptions are those of queue/local-session.ts, with two differences. First, a sink with a
+// checkpoint reads the stream from that checkpoint, regardless of the session's cursor. Second, each subscription has
+// an identifier that shows which one delivered a message, because a publisher could forge a user property.
+
+import { covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { ClientConnection } from '../client/client-connection.js';
+import type { QueuedFilter } from '../contract/queue-metadata-records.js';
+import type { Sink } from '../contract/sink-interface.js';
+import { stripBrokerProperties } from '../mqtt/user-properties.js';
+import {
+  connectLocal,
+  identifierOf,
+  type LocalSessionDeps,
+  replayFrom,
+  streamsOf,
+  subscribeLocal,
+} from '../queue/local-session.js';
+import type { Queue } from '../queue/queue-preparation.js';
+
+export interface SourceOptions {
+  readonly queue: Queue;
+  /** The maximum number of messages in flight. */
+  readonly window: number;
+}
+
+/** A message with the properties that the broker added split off. */
+export interface SourceMessage {
+  readonly message: PublishPacket;
+  readonly publishedAtMs: number;
+  /** The filter to which the message is attributed. */
+  readonly filter: string;
+  readonly offset: number | undefined;
+  /** The position in the log, which distinguishes identical messages; undefined if the message is not stored. */
+  readonly position: string | undefined;
+}
+
+interface Subscription {
+  readonly topicFilter: string;
+  readonly filter: string;
+  /** The shard of its stream; undefined for a plain subscription. */
+  readonly shard: number | undefined;
+  readonly isRetired: boolean;
+}
+
+const OFFSET_DIGITS_MAX = 24;
+
+export class StreamSource {
+  readonly connection: ClientConnection;
+  readonly #active: Queue['active'];
+  readonly #subscriptions: ReadonlyMap<number, Subscription>;
+
+  private constructor(connection: ClientConnection, { active }: Queue, subscriptions: readonly Subscription[]) {
+    this.connection = connection;
+    this.#active = active;
+    this.#subscriptions = new Map(subscriptions.map((one) => [identifierOf(one.topicFilter), one]));
+  }
+
+  /** Errors: UNREACHED. */
+  static async open(
+    { queue, window }: SourceOptions,
+    { sink, ...deps }: LocalSessionDeps & { readonly sink: Sink },
+  ): Promise<StreamSource> {
+    await (sink.connect?.() ?? sink.check?.());
+    const active: Subscription[] = [];
+    for (const { filter, shard, since, topicFilter: asBefore } of queue.active) {
+      const offset = shard === undefined ? undefined : await sink.resumeOffset?.(filter, streamsOf(deps.broker), since);
+      const topicFilter =
+        offset === undefined ? asBefore : replayFrom(startAfter(asBefore, Math.max(offset, since ?? 0)), filter);
+      active.push({ topicFilter, filter, shard, isRetired: false });
+    }
+    const connection = await connectLocal({ name: queue.name, window, publishedAt: true }, deps);
+    try {
+      for (const { topicFilter } of active) await subscribeLocal(connection, { topicFilter, isIdentified: true });
+      const replaced = queue.active.filter((one) => active.every(({ topicFilter }) => topicFilter !== one.topicFilter));
+      if (replaced.length > 0) await connection.unsubscribe(replaced.map(({ topicFilter }) => topicFilter));
+    } catch (error) {
+      connection.close(errorMessage(error));
+      throw error;
+    }
+    const retired = queue.retired.map(({ replay, ...one }) => ({ ...one, shard: replay?.shard, isRetired: true }));
+    return new StreamSource(connection, queue, [...active, ...retired]);
+  }
+
+  /** Returns undefined for a duplicate that a former or overlapping subscription delivered. */
+  read(packet: PublishPacket): SourceMessage | undefined {
+    const { message, publishedAtMs, position } = stripBrokerProperties(packet);
+    const { subscriptionIdentifiers, ...properties } = message.properties ?? {};
+    // Among overlapping filters the oldest one is used, because only it has the whole backlog.
+    const oldest = this.#active.find(({ filter }) => covers(filter, packet.topicName));
+    const filter = oldest?.filter ?? packet.topicName;
+    const plain = { message: { ...message, properties }, publishedAtMs, position, filter, offset: undefined };
+    if (subscriptionIdentifiers === undefined) return plain; // sent before the subscription had an identifier
+    const source = subscriptionIdentifiers
+      .map((identifier) => this.#subscriptions.get(identifier))
+      .find((one) => one !== undefined && isForwarded(one, oldest, packet));
+    if (source === undefined) return undefined;
+    if (source.shard === undefined) return plain;
+    const { userProperties = [] } = properties;
+    const offset = Number(userProperties.at(-1)?.[1]); // `stream-offset`, which a replay adds to each message
+    return {
+      ...plain,
+      message: { ...message, properties: { ...properties, userProperties: userProperties.slice(0, -1) } },
+      filter: source.filter,
+      offset,
+    };
+  }
+}
+
+/**
+ * Returns the replay start for an offset. An identical subscription would resume at its cursor, which is past the
+ * offset after a restore. Leading zeros make it a new subscription with a new identifier, so that messages from the old
+ * one can be recognized.
+ */
+function startAfter(before: string, offset: number): string {
+  const [, digits = ''] = /^\$replay\/offset-(\d+)/.exec(before) ?? [];
+  const isSame = digits !== '' && Number(digits) === offset && digits.length < OFFSET_DIGITS_MAX;
+  return `offset-${String(offset).padStart(isSame ? digits.length + 1 : 0, '0')}`;
+}
+
+/** Whether the copy delivered by this subscription is the one to forward. All plain subscriptions share one copy. */
+function isForwarded(
+  { filter, shard, isRetired }: Subscription,
+  oldest: QueuedFilter | undefined,
+  { qos }: PublishPacket,
+) {
+  if (isRetired) return qos > 0;
+  return filter === oldest?.filter || (shard === undefined && oldest?.shard === undefined);
+}

@@ -1,0 +1,69 @@
+import { expect, it } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { createPrng } from '@robustmq/stdx/prng';
+import { parseShardId, StorageError } from '@robustmq/storage-adapter';
+import type { AppendConnection, ConnectedQueue } from './append-connection.js';
+import type { AppendGroup } from './append-group.js';
+import { AppendQueues } from './append-queue-manager.js';
+
+it('says within seconds which shard takes nothing, and why, and when that is over', async () => {
+  const clock = new ManualClock();
+  const said: string[] = [];
+  const say = (...given: unknown[]) => void said.push(String(given.at(-1)));
+  const queues = new AppendQueues(
+    { giveUpMs: 300_000, pendingBytesMax: 1e6 },
+    {
+      ...{ clock, prng: createPrng('queues'), logger: { ...nullLogger, warn: say, info: say } },
+      findWriter: async () => {
+        throw new StorageError('UNAVAILABLE', 'journal node 3 is not registered');
+      },
+      forgetWriter: () => {},
+      hasMoved: async () => false,
+      onEnd: () => {},
+    },
+  );
+  const refused = queues.append(parseShardId('a'), [{ payload: Buffer.from('x') }], {}).catch(({ code }) => code);
+  await new Promise((resolve) => setImmediate(resolve)); // the end of the turn, when appends go
+  for (let second = 0; second < 2; second++) await clock.advance(1_000);
+  expect(queues.trouble).toBeUndefined();
+  for (let second = 0; second < 3; second++) await clock.advance(1_000);
+  expect(queues.trouble).toMatch(/shard a has been stalled for 5 s: journal node 3 is not registered/);
+  expect(said).toEqual([expect.stringMatching(/^appends are stalled: shard a/)]);
+  for (let minute = 0; minute < 5; minute++) await clock.advance(60_000);
+  expect(await refused).toBe('UNAVAILABLE');
+  expect(queues.trouble).toBeUndefined();
+  expect(said.at(-1)).toBe('appends are no longer stalled');
+});
+
+it('leaves a node that cannot be connected to as soon as another one writes the shard', async () => {
+  const clock = new ManualClock();
+  const taken = (queue: ConnectedQueue, group: AppendGroup) =>
+    queue.settled(group, group.attempt, { kind: 'done', firstOffset: 7 });
+  const nodes = [
+    { node: 1, isUp: false, want: () => {}, withdraw: () => {} }, // no answer to the connection comes
+    { node: 2, isUp: true, send: taken },
+  ] as unknown as readonly AppendConnection[];
+  let writer = 1;
+  const queues = new AppendQueues(
+    { giveUpMs: 300_000, pendingBytesMax: 1e6 },
+    {
+      ...{ clock, prng: createPrng('queues'), logger: nullLogger },
+      findWriter: async () => nodes[writer - 1] as AppendConnection,
+      forgetWriter: () => {},
+      hasMoved: async (_, from) => from !== writer,
+      onEnd: () => {},
+    },
+  );
+  const appended = queues.append(parseShardId('a'), [{ payload: Buffer.from('x') }], {});
+  const pass = async (seconds: number) => {
+    for (let second = 0; second < seconds; second++) {
+      clock.advance(1_000);
+      for (let turn = 0; turn < 5; turn++) await new Promise(setImmediate);
+    }
+  };
+  await pass(2);
+  writer = 2;
+  await pass(2);
+  expect(await Promise.race([appended, 'waits'])).toEqual({ firstOffset: 7, lastOffset: 7 });
+});

@@ -1,0 +1,40 @@
+import { expect, it } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { createPrng } from '@robustmq/stdx/prng';
+import { NodeConnections } from './node-connection-pool.js';
+import { resolveRemoteStorageOptions } from './remote-options.js';
+
+it('a node is found as it was known while the metadata does not answer, and only the first call waits', async () => {
+  const clock = new ManualClock();
+  let answer: Promise<void> = Promise.resolve();
+  const findNodes = async () => {
+    await answer;
+    return [{ node: 1, address: 'localhost:1' }]; // nothing is sent there
+  };
+  const deps = { clock, prng: createPrng('nodes'), findNodes };
+  const nodes = new NodeConnections(resolveRemoteStorageOptions({ clusterName: 'test' }), deps);
+  /** How long it takes, in milliseconds. */
+  const find = async (): Promise<number> => {
+    const sinceMs = clock.now();
+    let state = 'waits';
+    void nodes.connection(1).then(() => (state = 'found'));
+    for (;;) {
+      for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate);
+      if (state === 'found') return clock.now() - sinceMs;
+      if (clock.now() - sinceMs > 60_000) throw new Error('a minute has passed, and it is not found');
+      clock.advance(100);
+    }
+  };
+  expect(await find()).toBe(0);
+  let end = () => {};
+  answer = new Promise((resolve) => {
+    end = resolve;
+  });
+  clock.advance(1_000);
+  expect(await find()).toBeLessThan(5_000);
+  expect(await find()).toBeLessThanOrEqual(100);
+  end();
+  await find();
+  expect(clock.pendingTimers).toBe(0);
+  nodes.close();
+});

@@ -1,0 +1,155 @@
+// Discovers the cluster's journal nodes and pools the connections to them.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import type { Prng } from '@robustmq/stdx/prng';
+import { type Claim, StorageError } from '@robustmq/storage-adapter';
+import type { FailedCall } from '../transport/rpc-error-mapping.js';
+import { type JournalNode, NodeConnection } from './node-connection.js';
+import type { ResolvedRemoteStorageOptions } from './remote-options.js';
+
+/** How long the node list is cached. Many shards lose their writer at the same time, and they share one lookup. */
+const CACHE_MS = 100;
+/**
+ * Timeout for refreshing the node list when a cached list exists. A metadata election takes 1 to 3 s, and the cached
+ * list is wrong only about nodes that have just left.
+ */
+const REFRESH_TIMEOUT_MS = 3_500;
+
+export type NodeAnswer = 'answers' | 'is silent' | 'is not registered';
+
+export interface NodeConnectionsDeps {
+  readonly clock: Clock;
+  readonly prng: Prng;
+  /** Lists the nodes currently registered with the journal role. */
+  readonly findNodes: () => Promise<readonly JournalNode[]>;
+}
+
+export class NodeConnections {
+  #options: ResolvedRemoteStorageOptions & Partial<Claim>;
+  readonly #deps: NodeConnectionsDeps;
+  readonly #connections = new Map<number, NodeConnection>();
+  #known: readonly JournalNode[] = [];
+  #refreshedAtMs = Number.NEGATIVE_INFINITY;
+  #refreshing: Promise<void> | undefined;
+  /** `is silent`: a lookup timed out, and callers do not wait for the metadata service until it responds again. */
+  #metadata: 'answers' | 'is silent' = 'answers';
+  #state: 'open' | 'closed' = 'open';
+
+  constructor(options: ResolvedRemoteStorageOptions, deps: NodeConnectionsDeps) {
+    this.#options = options;
+    this.#deps = deps;
+  }
+
+  get connections(): Iterable<NodeConnection> {
+    return this.#connections.values();
+  }
+
+  /**
+   * Returns the connection to a node. Throws UNAVAILABLE if the node is not registered or the metadata service does not
+   * respond.
+   */
+  async connection(node: number): Promise<NodeConnection> {
+    const open = this.#connections.get(node);
+    if (open?.append.isUp) return open;
+    await this.#refresh();
+    const found = this.#known.find((known) => known.node === node);
+    if (!found)
+      throw new StorageError('UNAVAILABLE', `journal node ${node} is not registered; check that it is running`);
+    return this.#open(found);
+  }
+
+  /** Returns a connection to some node, starting with the lowest id and rotating with each attempt. */
+  async any(attempt = 0): Promise<NodeConnection> {
+    await this.#refresh();
+    const found = this.#known[attempt % Math.max(1, this.#known.length)];
+    if (!found) throw new StorageError('UNAVAILABLE', 'no node with the journal role is registered; start one');
+    return this.#open(found);
+  }
+
+  /** Returns connections to all nodes. Throws UNAVAILABLE if there are none. */
+  async all(): Promise<readonly NodeConnection[]> {
+    await this.#refresh();
+    if (this.#known.length === 0) throw new StorageError('UNAVAILABLE', 'no node with the journal role is registered');
+    return this.#known.map((found) => this.#open(found));
+  }
+
+  /** Returns connections to the cached nodes. Waits for the metadata service only if the cache is empty. */
+  async known(): Promise<readonly NodeConnection[]> {
+    if (this.#known.length === 0) return await this.all();
+    this.#refresh().catch(() => {}); // refreshes the cache for the next call
+    return this.#known.map((found) => this.#open(found));
+  }
+
+  /** Returns the ids of the registered nodes. */
+  async ids(): Promise<readonly number[]> {
+    await this.#refresh();
+    return this.#known.map(({ node }) => node);
+  }
+
+  /** Checks whether a node responds. Never rejects. */
+  async ask(node: number, timeoutMs: number): Promise<NodeAnswer> {
+    await this.#refresh().catch(() => {}); // falls back to the cached list
+    const found = this.#known.find((known) => known.node === node);
+    if (!found || this.#state === 'closed') return 'is not registered';
+    try {
+      await this.#open(found).call('describe', {}, timeoutMs);
+      return 'answers';
+    } catch (thrown) {
+      // call() rejects with a FailedCall
+      return (thrown as Partial<FailedCall>).fate === 'refused' ? 'answers' : 'is silent';
+    }
+  }
+
+  /**
+   * Attaches the claim to all later calls. Closes the connections, because a stream sends the claim only when it opens.
+   */
+  speakFor({ epoch, writer }: Claim): void {
+    this.#options = { ...this.#options, epoch, writer };
+    for (const connection of this.#connections.values()) connection.close();
+    this.#connections.clear();
+  }
+
+  close(): void {
+    this.#state = 'closed';
+    for (const connection of this.#connections.values()) connection.close();
+    this.#connections.clear();
+  }
+
+  #open(found: JournalNode): NodeConnection {
+    if (this.#state === 'closed') throw new StorageError('CLOSED', 'the storage is closed');
+    const open = this.#connections.get(found.node);
+    if (open?.address === found.address) return open;
+    open?.close(); // the node has a new address
+    const connection = new NodeConnection(found, this.#options, this.#deps);
+    this.#connections.set(found.node, connection);
+    return connection;
+  }
+
+  async #refresh(): Promise<void> {
+    const { clock, findNodes } = this.#deps;
+    if (this.#known.length > 0 && clock.now() - this.#refreshedAtMs < CACHE_MS) return;
+    this.#refreshing ??= findNodes()
+      .then((nodes) => {
+        this.#known = [...nodes].sort((a, b) => a.node - b.node);
+        this.#refreshedAtMs = clock.now();
+        this.#metadata = 'answers';
+      })
+      .finally(() => {
+        this.#refreshing = undefined;
+      });
+    if (this.#known.length > 0) {
+      // Fall back to the cached list, so that the metadata service stays off the data path.
+      const waitMs = this.#metadata === 'answers' ? REFRESH_TIMEOUT_MS : 0;
+      const answer = await waitAtMost(clock, waitMs, this.#refreshing).catch(() => 'failed');
+      if (answer === 'late') this.#metadata = 'is silent';
+      return;
+    }
+    try {
+      await this.#refreshing;
+    } catch (error) {
+      const text = `cannot look up the journal nodes in the metadata: ${error instanceof Error ? error.message : String(error)}`;
+      throw new StorageError('UNAVAILABLE', text, { cause: error });
+    }
+  }
+}

@@ -1,0 +1,334 @@
+// Wires up replication on one node: the replicas it serves, the shards it replicates to other disks, and its share of
+// cluster maintenance.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import type { Prng } from '@robustmq/stdx/prng';
+import { type ShardId, StorageError } from '@robustmq/storage-adapter';
+import type { JournalDisks } from '../disk/node-disk-set.js';
+import { assertNotGivenUp } from '../lost-nodes/declare-nodes-lost.js';
+import { JournalError } from '../model/errors.js';
+import type { NodeMode, Replica, ShardRecord, ShardWriter } from '../model/meta-records.js';
+import type { ResolvedJournalOptions } from '../model/options.js';
+import { ackQuorum } from '../model/quorum.js';
+import { isSameDisk } from '../model/replica-placement.js';
+import type { ReplicaTransport } from '../model/replica-transport.js';
+import { assembleShard } from '../recovery/assemble-shard.js';
+import type { TakenShard } from '../recovery/writer-takeover.js';
+import type { JournalRegistry, LoadedRegistry, RegisteredShard } from '../registry/journal-metadata-store.js';
+import { NodeDirectory } from '../registry/node-list-cache.js';
+import type { LocalReplica } from '../replica/local-replica.js';
+import { RemoteSegments } from '../replica/remote-segment-reader.js';
+import { ReplicaClient } from '../replica/replica-client.js';
+import { SegmentDistributor } from '../replica/segment-distributor.js';
+import { Replicator } from '../replication/replicator.js';
+import type { RepairOutcome } from '../retention/segment-repair.js';
+import type { SegmentIndexes } from '../segment/index-cache.js';
+import type { Segment } from '../segment/segment.js';
+import type { SegmentFiles } from '../segment/segment-file-handles.js';
+import type { TieredSegments } from '../segment/tiered-segment-reader.js';
+import type { HomeDisk, ShardHandle, ShardMap } from '../shard/open-shard-handles.js';
+import type { ShardLog } from '../shard/shard-log.js';
+import type { ShardLogState } from '../shard/shard-log-initial-state.js';
+import { CrashDetector } from './crash-detector.js';
+import { NodeHeartbeat } from './node-heartbeat.js';
+import { NodeReplicaServer } from './node-replica-server.js';
+import { Auditor } from './re-replication-controller.js';
+import { SegmentFileCleanup } from './segment-file-cleanup.js';
+import { Handover } from './shutdown-handover.js';
+import { TakeoverQueue } from './takeover-queue.js';
+import { selectWriter } from './writer-selection.js';
+
+export interface NodeReplicationDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly prng: Prng;
+  readonly disks: JournalDisks;
+  /** The segment files on all disks. */
+  readonly files: SegmentFiles;
+  readonly indexes: SegmentIndexes;
+  readonly tier: TieredSegments;
+  readonly meta: MetaClient;
+  readonly registry: JournalRegistry;
+  readonly transport: ReplicaTransport;
+  readonly shards: ShardMap;
+  /** Opens a shard for writing on the given disk and returns its handle. */
+  readonly open: (state: ShardLogState, registered: RegisteredShard, disk: HomeDisk) => ShardHandle;
+  /** Called when a segment of a local shard has been closed. */
+  readonly closed: (handle: ShardHandle) => void;
+}
+
+export class NodeReplication {
+  readonly remote: RemoteSegments;
+  readonly directory: NodeDirectory;
+  readonly replicator: Replicator;
+  readonly queue: TakeoverQueue;
+  readonly auditor: Auditor;
+  readonly removal: SegmentFileCleanup;
+  readonly spreader: SegmentDistributor;
+  readonly #options: ResolvedJournalOptions;
+  readonly #deps: NodeReplicationDeps;
+  readonly #server: NodeReplicaServer;
+  readonly #access: ReplicaClient;
+  readonly #rounds: NodeHeartbeat;
+  readonly #crashes: CrashDetector;
+  readonly #handOver: Handover;
+  readonly #instanceId: string;
+  /** Listeners that are called when this node stops writing a shard. */
+  readonly left = new Set<(shard: ShardId) => void>();
+  #attempts = 0;
+  /** Writer tokens of the shards that, at the last check, were assigned to this node but not open here. */
+  #missed: ReadonlySet<string> = new Set();
+  /** Replicas that, at the last check, were still open although their segments were closed. */
+  #unclosed: ReadonlySet<LocalReplica> = new Set();
+  #stopped = false;
+
+  constructor(options: ResolvedJournalOptions, deps: NodeReplicationDeps) {
+    this.#options = options;
+    this.#deps = deps;
+    const { clock, logger, prng, meta, registry, disks, indexes, transport, shards } = deps;
+    const { requestTimeoutMs, nodeId: node } = options;
+    this.#instanceId = `${disks.all[0]?.replica.incarnation}/${Math.floor(prng.next() * 2 ** 48).toString(36)}`;
+    this.#crashes = new CrashDetector({ node, meta, logger, transport });
+    const peerEnded = () => this.#crashes.probe();
+    this.#server = new NodeReplicaServer({ disks, registry, peerEnded });
+    this.#access = new ReplicaClient({ node, clock, server: this.#server, transport, timeoutMs: requestTimeoutMs });
+    const access = this.#access;
+    this.remote = new RemoteSegments(access, registry, clock);
+    this.removal = new SegmentFileCleanup({ registry, disks, indexes, remote: this.remote, shards });
+    this.directory = new NodeDirectory(meta);
+    const { directory } = this;
+    this.spreader = new SegmentDistributor({ clock, access, copies: registry.copies, directory });
+    const deposed = ({ log, registration }: ShardHandle) => this.#writerEnded(log, registration.current.record);
+    const shouldLeave = (disk: HomeDisk) => disks.shouldLeave(disk);
+    this.replicator = new Replicator(options, {
+      ...{ clock, logger, prng, shards, access, directory, transport, shouldLeave, deposed, peerEnded },
+      closed: deps.closed,
+    });
+    const takeOver = {
+      ...{ clock, logger, registry, directory, access, retryMs: options.takeOverRetryMs },
+      ownDisk: () => disks.next?.replica,
+      newToken: () => this.newToken(),
+      isStopped: () => this.#stopped,
+    };
+    this.queue = new TakeoverQueue({ clock, logger, prng, takeOver, taken: (shard) => this.#taken(shard) });
+    this.auditor = new Auditor(options, { clock, logger, meta, registry, directory, access });
+    const { auditor, queue, removal } = this;
+    this.#rounds = new NodeHeartbeat(options, {
+      ...{ clock, logger, prng, meta, directory, auditor, queue, removal },
+      self: () => disks.live,
+      lookAfterOwn: () => this.lookAfterOwn(),
+      resignOvertaken: async () => {
+        await this.#failLostDisks();
+        this.#resignOvertaken((await registry.load()).shards);
+      },
+    });
+    this.#handOver = new Handover({ node, clock, logger, shards, directory, registry, queue, rounds: this.#rounds });
+  }
+
+  /** Starts a graceful shutdown. Resolves when peers have taken over or cannot take over. */
+  async handOver(removed?: () => readonly number[]): Promise<void> {
+    await this.#handOver.run(removed);
+  }
+
+  /** Returns whether a shard whose disk rejects writes is about to move to another disk or node. */
+  willLeave({ registration, disk }: ShardHandle): boolean {
+    if (this.#deps.disks.shouldLeave(disk)) return true;
+    // The metadata may not show yet that the disk is full.
+    const nodes = this.directory.known.map((view) =>
+      isSameDisk(view.replica, disk.replica) ? { ...view, full: true as const, hangs: undefined } : view,
+    );
+    return selectWriter(registration.current.record, undefined, nodes) !== undefined;
+  }
+
+  get isAuditor(): boolean {
+    return this.#rounds.audits;
+  }
+
+  newToken(): string {
+    return `${this.#instanceId}/${this.#attempts++}`;
+  }
+
+  /** Starts serving peers and reclaims the shards that this node wrote before the restart. */
+  async start(loaded: LoadedRegistry): Promise<void> {
+    const { transport, disks } = this.#deps;
+    for (const { record } of loaded.shards) {
+      const newest = loaded.segments.get(record.uid)?.at(-1);
+      if (newest) for (const { store } of disks.all) store.refuseBelow(record.uid, newest.epoch);
+    }
+    transport.serve(this.#server);
+    this.replicator.start();
+    await this.#rounds.start();
+    for (const { record } of loaded.shards) this.takeBack(record);
+  }
+
+  /** Queues a takeover of a shard that is assigned to this node but not open here. */
+  takeBack({ name, writer, replication = 1 }: ShardRecord): void {
+    if (replication > 1 && writer?.node === this.#options.nodeId) this.queue.add(name, new Set([writer.token]));
+  }
+
+  /**
+   * Resigns from the shards that another node has taken over. Without appends this node would never notice the fence,
+   * and its readers would wait forever.
+   */
+  #resignOvertaken(registered: readonly RegisteredShard[]): void {
+    for (const shard of registered) {
+      const handle = this.#deps.shards.find(shard.record.name as ShardId); // validated when the shard was created
+      if (handle && isOvertaken(handle.registration.current, shard)) this.replicator.resign(handle.log);
+    }
+  }
+
+  /**
+   * Fails the disks that an operator declared lost while this node was unreachable, because peers ignore writes to
+   * them. The next startup fails with the same reason.
+   */
+  async #failLostDisks(): Promise<void> {
+    for (const { directory, replica, state } of this.#deps.disks.all)
+      await assertNotGivenUp(this.#deps.meta, directory, replica.incarnation).catch((error: unknown) => {
+        if (!(error instanceof JournalError) || error.code !== 'DISK_GIVEN_UP') throw error;
+        state.fail(error);
+      });
+  }
+
+  /**
+   * Closes the replicas of segments that are closed in the metadata. The writer notifies replicas only once, so a node
+   * that missed the notification would keep its replica open. A replica is closed at the second check, because at the
+   * first the writer may still be waiting for the metadata response and a closed replica would depose it.
+   */
+  #closeReplicas({ segments }: LoadedRegistry): void {
+    const unclosed = new Set<LocalReplica>();
+    for (const { store, replica } of this.#deps.disks.all)
+      for (const copy of store.unfinished()) {
+        const { shardUid, epoch, generation } = copy.segment;
+        const record = segments.get(shardUid)?.find((one) => one.epoch === epoch && one.generation === generation);
+        if (record?.state !== 'closed' || !record.replicas.some((one) => isSameDisk(one, replica))) continue;
+        if (this.#unclosed.has(copy)) store.close(shardUid, record);
+        else unclosed.add(copy);
+      }
+    this.#unclosed = unclosed;
+  }
+
+  /**
+   * Reconciles the local shards with the metadata. Resigns from shards that peers have taken over. Reclaims shards that
+   * are assigned to this node but were not open at two consecutive checks, because no other node would write them.
+   * Shards with lost records are thus retried once a minute, in case the missing disk is back.
+   */
+  async lookAfterOwn(): Promise<void> {
+    const { registry, shards } = this.#deps;
+    const missed = new Set<string>();
+    const elsewhere = new Set(this.queue.lost.keys());
+    const loaded = await registry.load();
+    this.#closeReplicas(loaded);
+    this.#resignOvertaken(loaded.shards);
+    for (const { record } of loaded.shards) {
+      const { name, writer } = record;
+      // validated when the shard was created
+      if (writer?.node !== this.#options.nodeId || shards.find(name as ShardId)) continue;
+      elsewhere.delete(name);
+      if (this.#missed.has(writer.token)) this.takeBack(record);
+      missed.add(writer.token);
+    }
+    for (const name of elsewhere) this.queue.lost.delete(name); // the shard was reassigned or deleted
+    this.#missed = missed;
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    this.#crashes.stop();
+    this.queue.stop();
+    this.replicator.stop();
+    this.#deps.transport.serve(undefined);
+    await this.#rounds.stop();
+  }
+
+  /** `drains` moves this node's shards and replicas to other nodes. `serves` cancels that. */
+  async setMode(mode: NodeMode): Promise<void> {
+    await this.#deps.registry.setMode(mode);
+  }
+
+  /** Selects the disks for a shard's first segment. Throws StorageError UNAVAILABLE if there are too few. */
+  async placeFirst(own: Replica): Promise<{ readonly replicas: readonly Replica[]; readonly writer: ShardWriter }> {
+    const { replicationFactor: count, nodeId: node } = this.#options;
+    const replicas = await this.directory.place(own, count);
+    if (!replicas)
+      throw new StorageError(
+        'UNAVAILABLE',
+        `a shard needs a quorum of ${ackQuorum(count)} live journal nodes; retry when enough nodes are up`,
+      );
+    return { replicas, writer: { node, token: this.newToken() } };
+  }
+
+  /** Replaces a corrupt segment file with data from other replicas. */
+  async repair(segment: Segment): Promise<RepairOutcome> {
+    const { registry, disks } = this.#deps;
+    const { shardUid, epoch, generation } = segment;
+    const found = (await registry.segmentsOf(shardUid)).find(({ record }) => record.epoch === epoch);
+    // An open segment will be closed without this disk.
+    if (found?.record.state !== 'closed' || found.record.generation !== generation) return 'spared';
+    const { record } = found;
+    const here = disks.listed(record) ?? disks.holding(segment.fileName);
+    // still being written here; the metadata is slightly ahead
+    if (!here || here.store.find(segment)?.writer) return 'spared';
+    if (await this.#isIntactElsewhere(segment)) {
+      const others = record.replicas.filter((replica) => !isSameDisk(replica, here.replica));
+      // Replicas that are corrupt in different ranges can be combined into an intact file.
+      const answer = await here.copier.fetch({ shardUid, record, sources: [...others, here.replica] });
+      if (answer.kind === 'done') return 'repaired';
+      // This disk may be full or a source node may be down. Neither means data loss.
+      if (answer.kind === 'failed') throw new JournalError('UNAVAILABLE', answer.reason);
+    }
+    return record.tier ? 'spared' : 'lost';
+  }
+
+  /**
+   * Returns whether another disk has the records that are corrupt here. Without this check, a large file would
+   * repeatedly be copied up to the corrupt range.
+   */
+  async #isIntactElsewhere(segment: Segment): Promise<boolean> {
+    try {
+      for (const { from } of segment.corrupt) await this.remote.read(segment, { offset: from }, 1);
+      return true;
+    } catch (error) {
+      if (error instanceof StorageError) return false;
+      throw error;
+    }
+  }
+
+  /**
+   * Takes the shard over again unless another node has, because the writer may have stopped only because its own disk
+   * rejected an append.
+   */
+  #writerEnded(log: ShardLog, { writer }: ShardRecord): void {
+    for (const listener of this.left) listener(log.id);
+    if (!log.isDeleted && writer) this.queue.add(log.id, new Set([writer.token]));
+  }
+
+  async #taken(taken: TakenShard): Promise<void> {
+    const { files, disks, tier, shards, open, logger } = this.#deps;
+    assert(taken.segments.at(-1) === taken.open, 'the open segment is the last one');
+    const { producersMax, indexIntervalBytes } = this.#options;
+    const { remote } = this;
+    const state = await assembleShard(taken, { disks, files, remote, tier, producersMax, indexIntervalBytes });
+    const disk = taken.open.replicas.map((replica) => disks.of(replica)).find((own) => own !== undefined);
+    if (this.#stopped || !disk) return;
+    // This node still has the shard open from before another node took it over.
+    const overtaken = shards.find(state.id);
+    if (overtaken) this.replicator.resign(overtaken.log);
+    const handle = open(state, taken.registered, disk);
+    if (this.replicator.lead(handle, taken.open.replicas) === 'deposed') return;
+    const { log } = handle;
+    const { epoch } = taken.open;
+    logger.info(
+      { shard: log.id, epoch, end: log.committedEnd, disk: disk.directory },
+      'this node is now the writer of the shard',
+    );
+    if (disk.state.failed) this.replicator.resign(log);
+  }
+}
+
+/** Returns whether the current shard record is newer than `own` and names a different writer. */
+function isOvertaken(own: RegisteredShard, now: RegisteredShard): boolean {
+  return own.revision < now.revision && own.record.writer?.token !== now.record.writer?.token;
+}

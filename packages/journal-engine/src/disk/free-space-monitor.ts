@@ -1,0 +1,121 @@
+// Monitors free disk space. Makes the disk read-only before it is full, and writable again when space is freed.
+//
+// Other processes can use up the reserve, but startup must be able to replay the WAL and write a checkpoint. Part of
+// the reserve is therefore allocated as a ballast file, which is deleted when the node starts on a full disk.
+
+import { assert } from '@robustmq/stdx/assert';
+import { MiB } from '@robustmq/stdx/byte-size';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { Logger } from '@robustmq/stdx/logger';
+import { Ballast, type Disk, nextSpaceLookMs } from '@robustmq/wal';
+import type { DiskState } from '../model/disk-state.js';
+import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
+
+/** Appends resume only at this multiple of the reserve, so that the state does not flap. */
+const RESUME_FACTOR = 1.25;
+/** Maximum ballast size: half of what the journal leaves unflushed, and about what startup writes after a crash. */
+const BALLAST_BYTES_MAX = 8 * MiB;
+
+export interface FreeSpaceOptions {
+  readonly directory: string;
+  readonly diskReserveBytes: number;
+  readonly diskCheckIntervalMs: number;
+}
+
+export class FreeSpace {
+  readonly #options: FreeSpaceOptions;
+  readonly #deps: { readonly disk: Disk; readonly clock: Clock; readonly logger: Logger; readonly state: DiskState };
+  readonly #failures: LimitedLog;
+  #timer: Timer | undefined;
+  /** Undefined if the reserve is zero. */
+  readonly #ballast: Ballast | undefined;
+  #stopped = false;
+  /** The most recent periodic check. */
+  #checking: Promise<void> = Promise.resolve();
+  /** The free bytes at the last check. */
+  freeBytes = Number.MAX_SAFE_INTEGER;
+
+  constructor(
+    options: FreeSpaceOptions,
+    deps: { readonly disk: Disk; readonly clock: Clock; readonly logger: Logger; readonly state: DiskState },
+  ) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
+    const bytes = Math.min(BALLAST_BYTES_MAX, options.diskReserveBytes);
+    this.#ballast = bytes > 0 ? new Ballast({ path: `${options.directory}/ballast`, bytes }, deps) : undefined;
+  }
+
+  /** Deletes the ballast if there is not enough space for startup. Must be called before the first write. */
+  async makeRoom(): Promise<void> {
+    assert(this.#timer === undefined, 'the ballast is released before the first write');
+    await this.check();
+    const ballast = this.#ballast;
+    if (!ballast || this.freeBytes >= ballast.bytes) return;
+    const { directory } = this.#options;
+    this.#deps.logger.warn({ directory, bytes: ballast.bytes }, 'the disk is full; deleting the ballast file');
+    await ballast.giveUp(); // also deletes a partially written ballast
+  }
+
+  /** Starts the periodic checks. Calls `looked` after each one. */
+  async start(onChecked?: () => void): Promise<void> {
+    await this.check();
+    this.#arm(onChecked);
+  }
+
+  /** Resolves when the running check, which may write the ballast, has finished. */
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    this.#timer?.cancel();
+    await this.#checking;
+  }
+
+  async check(): Promise<void> {
+    const { disk, state } = this.#deps;
+    const { directory, diskReserveBytes } = this.#options;
+    try {
+      this.freeBytes = Math.min(await disk.freeBytes(directory), Number.MAX_SAFE_INTEGER);
+    } catch (error) {
+      this.#failures.say({}, `cannot determine the free space of ${directory}: ${errorMessage(error)}`);
+      return;
+    }
+    const lackingBytes = diskReserveBytes * RESUME_FACTOR - this.freeBytes;
+    if (lackingBytes <= 0) state.becomeWritable();
+    else if (this.freeBytes < diskReserveBytes || state.refusal()) state.becomeReadOnly(this.#shortage(lackingBytes));
+  }
+
+  #shortage(lackingBytes: number): string {
+    const { directory, diskReserveBytes } = this.#options;
+    const leftMiB = Math.floor(this.freeBytes / MiB);
+    const left = `${leftMiB} MiB left, and ${Math.ceil(diskReserveBytes / MiB)} MiB are kept in reserve`;
+    return `${directory} has ${left}. Free ${Math.ceil(lackingBytes / MiB)} MiB there`;
+  }
+
+  #arm(onChecked: (() => void) | undefined): void {
+    const { diskCheckIntervalMs, diskReserveBytes: reserveBytes } = this.#options;
+    const { freeBytes } = this;
+    const isCalm = onChecked === undefined && this.#deps.state.status.kind === 'writable';
+    const delayMs = isCalm ? nextSpaceLookMs({ freeBytes, reserveBytes }, diskCheckIntervalMs) : diskCheckIntervalMs;
+    this.#timer = this.#deps.clock.setTimer(delayMs, () => {
+      this.#checking = this.#periodicCheck(onChecked);
+    });
+  }
+
+  async #periodicCheck(onChecked: (() => void) | undefined): Promise<void> {
+    await this.check();
+    if (this.#stopped) return;
+    onChecked?.();
+    await this.#allocateBallast();
+    if (!this.#stopped) this.#arm(onChecked);
+  }
+
+  /** Allocates the ballast only if that does not make the disk read-only. */
+  async #allocateBallast(): Promise<void> {
+    const ballast = this.#ballast;
+    if (!ballast) return;
+    const neededBytes = this.#options.diskReserveBytes * RESUME_FACTOR + ballast.bytes;
+    if (this.freeBytes >= neededBytes) await ballast.hold();
+  }
+}

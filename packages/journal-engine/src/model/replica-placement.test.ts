@@ -1,0 +1,87 @@
+import { describe, expect, it } from '@jest/globals';
+import { planBalance } from '../cluster/writer-balance.js';
+import type { LoadedRegistry } from '../registry/journal-metadata-store.js';
+import { countReliable, type NodeView, placeReplacement, placeSegment, placeWriter } from './replica-placement.js';
+
+const GB = 1024 ** 3;
+const disk = (node: number) => ({ node, incarnation: `disk-${node}` });
+const node = (id: number, change: Partial<NodeView> = {}): NodeView => ({
+  replica: disk(id),
+  standing: 'live',
+  mode: 'serves',
+  freeBytes: 100 * GB,
+  open: 0,
+  leads: 0,
+  ...change,
+});
+const nodesOf = (replicas: readonly { node: number }[] | undefined) => replicas?.map(({ node: id }) => id);
+
+describe('placement', () => {
+  it('puts the writer first and prefers space, then less work', () => {
+    const nodes = [node(1), node(2, { leads: 9 }), node(3, { freeBytes: 50 * GB }), node(4), node(5)];
+    expect(nodesOf(placeSegment(disk(1), nodes, 3))).toEqual([1, 4, 5]);
+    expect(nodesOf(placeSegment(disk(1), nodes, 5))).toEqual([1, 4, 5, 2, 3]);
+  });
+
+  it('takes no dead node, one that is to be emptied only when nothing could be acknowledged without it', () => {
+    const [dead, draining, full] = [{ standing: 'gone' }, { mode: 'drains' }, { freeBytes: GB }] as const;
+    const nodes = [node(1), node(2, dead), node(3, draining), node(4, full)];
+    expect(nodesOf(placeSegment(disk(1), nodes, 3))).toEqual([1, 4]);
+    expect(nodesOf(placeSegment(disk(1), nodes, 4))).toEqual([1, 4, 3]);
+    expect(placeSegment(disk(1), [...nodes, node(5, dead)], 6)).toBeUndefined();
+    expect(nodesOf(placeSegment(disk(1), [node(1), node(2, dead), node(3, draining)], 3))).toEqual([1, 3]);
+    expect(placeSegment(disk(1), [node(1), node(2, dead), node(3, dead)], 3)).toBeUndefined();
+  });
+
+  it('takes no disk that takes no records, unless nothing could be acknowledged without it', () => {
+    const [full, draining] = [{ full: true }, { mode: 'drains' }] as const;
+    expect(nodesOf(placeSegment(disk(1), [node(1), node(2, full), node(3)], 3))).toEqual([1, 3]);
+    expect(nodesOf(placeSegment(disk(1), [node(1), node(2, full), node(3, draining)], 3))).toEqual([1, 3]);
+    expect(nodesOf(placeSegment(disk(1), [node(1), node(2, full)], 3))).toEqual([1, 2]);
+  });
+
+  it('relies on disks that are registered, alive and stay', () => {
+    const nodes = [node(1), node(2, { standing: 'gone' }), node(3, { mode: 'drains' }), node(4)];
+    expect(countReliable([disk(1), disk(2), disk(3), { node: 4, incarnation: 'replaced' }, disk(5)], nodes)).toBe(1);
+  });
+
+  it('chooses among the disks of a node by space for each segment that grows there, and takes one of them only', () => {
+    const second = (id: number, change: Partial<NodeView>) => node(id, { replica: other(id), ...change });
+    const other = (id: number) => ({ node: id, incarnation: `other-${id}` });
+    const nodes = [node(1), second(1, {}), node(2, { open: 3 }), second(2, { open: 1, freeBytes: 60 * GB }), node(3)];
+    expect(placeSegment(disk(1), nodes, 3)).toEqual([disk(1), disk(3), other(2)]);
+    expect(nodesOf(placeSegment(disk(1), nodes, 4))).toEqual([1, 3, 2]);
+    const failed = [...nodes, node(4, { standing: 'gone' }), second(4, { freeBytes: GB })];
+    expect(placeReplacement([disk(1), disk(2), disk(3)], failed)).toEqual(other(4));
+  });
+
+  it('replaces a replica on a live node that has none, and a writer by a holder', () => {
+    const nodes = [node(1, { standing: 'gone' }), node(2, { leads: 3 }), node(3), node(4)];
+    expect(placeReplacement([disk(1), disk(2), disk(3)], nodes)).toEqual(disk(4));
+    expect(placeReplacement([disk(2), disk(3), disk(4)], nodes)).toBeUndefined();
+    expect(placeWriter([disk(1), disk(2), disk(3)], nodes)).toEqual(disk(3));
+    expect(placeWriter([disk(1), { node: 3, incarnation: 'old' }], nodes)).toBeUndefined();
+  });
+
+  it('evens out who writes, and moves a shard only to a node that has its open segment', () => {
+    const written = (by: readonly number[], copies: readonly number[]): LoadedRegistry => {
+      const config = { cleanup: 'keep' } as const;
+      const shards = by.map((writer, uid) => ({
+        revision: 1,
+        record: {
+          ...{ name: `s${uid}`, uid, config, epoch: 1, logStart: 0, replication: 3 },
+          writer: { node: writer, token: '' },
+        },
+      }));
+      const open = { epoch: 1, state: 'open', base: 0, generation: 0, replicas: copies.map(disk) } as const;
+      return { node: undefined, shards, segments: new Map(by.map((_, uid) => [uid, [open]])), tombstones: [] };
+    };
+    const targets = (loaded: LoadedRegistry, nodes: readonly NodeView[]) =>
+      planBalance(loaded, nodes).map(({ to }) => to.node);
+    const nodes = [node(1), node(2), node(3)];
+    expect(targets(written([1, 1, 1, 1, 1, 1, 2, 2, 2], [1, 2, 3]), nodes)).toEqual([3, 3, 3]);
+    expect(targets(written([1, 1, 2, 2, 3], [1, 2, 3]), nodes)).toEqual([]);
+    expect(targets(written([1, 1, 1, 1, 1, 1], [1, 3]), nodes)).toEqual([3, 3, 3]);
+    expect(targets(written([1, 1, 1, 1, 1, 1], [1, 3]), [node(1), node(3, { mode: 'drains' })])).toEqual([]);
+  });
+});

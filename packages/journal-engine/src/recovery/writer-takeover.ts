@@ -1,0 +1,364 @@
+// Makes this node the writer of a replicated shard: bump the epoch in the metadata, fence a quorum, determine the end,
+// copy the tail to a quorum, close the segment and open the next one.
+//
+// Invariants:
+//   - Replicas are fenced with an epoch that the metadata assigned to this attempt only.
+//   - A segment is closed at an end that is durable on Qa disks. Until then only the epoch changes in the metadata.
+//   - A higher epoch in the metadata or at a replica ends the attempt. This is safe, because the attempt only copied
+//     existing data.
+//   - If the votes contradict the committed end, the shard stops. Nothing is closed until an operator intervenes.
+//   - An undersized replica set is extended before its segment is closed, as soon as disks are available, because one
+//     of its disks may never return. A fence quorum of the extended set still overlaps every acknowledgement quorum,
+//     provided that the original set was at least a full-size quorum. A smaller set is not extended.
+//   - Once enough replicas have voted, the takeover does not wait for unresponsive ones.
+//   - Lost disks may have acknowledged more than the survivors hold. Those offsets become a hole and are never reused,
+//     because sessions store offsets.
+
+import { isDeepStrictEqual } from 'node:util';
+import { assert } from '@robustmq/stdx/assert';
+import { at } from '@robustmq/stdx/at';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import { pause } from '@robustmq/stdx/pause';
+import { splitBatches } from '../batch/split-batches.js';
+import { holeOf, OFFSETS_OF_SEGMENT_MAX } from '../lost-nodes/node-loss-plan.js';
+import { JournalError } from '../model/errors.js';
+import type { Replica, SegmentRecord, ShardWriter } from '../model/meta-records.js';
+import { ackQuorum } from '../model/quorum.js';
+import { countRegistered, placeAdded, placeSegment } from '../model/replica-placement.js';
+import type { ReplicaAnswer, Vote } from '../model/replica-transport.js';
+import type { JournalRegistry, RegisteredShard } from '../registry/journal-metadata-store.js';
+import type { NodeDirectory } from '../registry/node-list-cache.js';
+import type { ReplicaClient } from '../replica/replica-client.js';
+import { closedRecordAt } from '../segment/closed-segment-metadata.js';
+import {
+  type ClosingRules,
+  decideEnd,
+  disksToClose,
+  type RecoveryDecision,
+  type Votes,
+} from './segment-end-decision.js';
+
+const COPY_BYTES = 1024 * 1024;
+/** After this many retries, an attempt yields to other shards, because it may be blocked for a long time. */
+const PAUSES_MAX = 5;
+
+export interface TakeoverDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly registry: JournalRegistry;
+  readonly directory: NodeDirectory;
+  readonly access: ReplicaClient;
+  /** Returns this node's disk for the next segment, or undefined if all disks have failed. */
+  readonly ownDisk: () => Replica | undefined;
+  readonly retryMs: number;
+  /** Returns a token that is unique across attempts, nodes and restarts. */
+  readonly newToken: () => string;
+  readonly isStopped: () => boolean;
+  /** Returns whether other shards are queued behind this attempt. */
+  readonly isBlockingOthers: () => boolean;
+}
+
+/** A shard that this node may now write. Its last segment is open and empty. */
+export interface TakenShard {
+  readonly registered: RegisteredShard;
+  /** All segments in order; the last one is open. */
+  readonly segments: readonly SegmentRecord[];
+  readonly open: SegmentRecord;
+}
+
+export type TakeoverOutcome =
+  | { readonly kind: 'taken'; readonly shard: TakenShard }
+  /** The shard is deleted, unreplicated or owned by another node. */
+  | { readonly kind: 'not ours' }
+  | { readonly kind: 'data-loss'; readonly why: string };
+
+/** The metadata records of the segment being closed and of its shard. */
+interface Closing {
+  readonly bumped: RegisteredShard;
+  /** All segments in order; `last` is the open one. */
+  readonly segments: readonly SegmentRecord[];
+  readonly last: SegmentRecord;
+  /** The number of replicas that are not permanently lost. */
+  readonly present: number;
+}
+
+type Closed = { readonly kind: 'closed'; readonly closing: Closing; readonly record: SegmentRecord };
+type Ended = Closed | Exclude<TakeoverOutcome, { kind: 'taken' }>;
+
+export class Takeover {
+  readonly #deps: TakeoverDeps;
+  readonly #name: string;
+  readonly #writer: ShardWriter;
+  #pauses = 0;
+
+  constructor(name: string, deps: TakeoverDeps) {
+    this.#deps = deps;
+    this.#name = name;
+    this.#writer = { node: deps.access.node, token: deps.newToken() };
+  }
+
+  /** The writer token of this attempt. */
+  get token(): string {
+    return this.#writer.token;
+  }
+
+  /**
+   * Runs the takeover. With `from`, proceeds only if the current writer has one of these tokens. Throws JournalError
+   * UNAVAILABLE (retry) or FENCED (the shard changed; check again).
+   */
+  async run(from?: ReadonlySet<string>): Promise<TakeoverOutcome> {
+    const { registry } = this.#deps;
+    const found = await registry.findShard(this.#name);
+    if (!found || (found.record.replication ?? 1) === 1) return { kind: 'not ours' };
+    if (from !== undefined && !from.has(found.record.writer?.token ?? '')) return { kind: 'not ours' };
+    this.#ownDisk(); // fail before changing anything
+    await registry.change({
+      from: found,
+      to: { ...found.record, epoch: found.record.epoch + 1, writer: this.#writer },
+      put: [],
+      drop: [],
+      tombstones: [],
+    }); // the new epoch is unique to this attempt
+    const ended = await this.#close();
+    return ended.kind === 'closed' ? { kind: 'taken', shard: await this.#open(ended) } : ended;
+  }
+
+  /**
+   * Rereads the shard from the metadata, because nodes may have been declared lost while this attempt waited. Returns
+   * undefined if the shard has another writer.
+   */
+  async #reload(): Promise<Closing | undefined> {
+    const { registry } = this.#deps;
+    const bumped = await registry.findShard(this.#name);
+    if (bumped?.record.writer?.token !== this.#writer.token) return undefined;
+    const segments = (await registry.segmentsOf(bumped.record.uid)).map(({ record }) => record);
+    const last = segments.at(-1);
+    if (last?.state !== 'open')
+      throw new JournalError('CORRUPT', `shard ${this.#name} has no open segment in the metadata`);
+    const closing = { bumped, segments, last, present: last.replicas.length };
+    return last.replicas.length < (bumped.record.replication ?? 1) ? await this.#widen(closing) : closing;
+  }
+
+  /**
+   * Extends an undersized replica set. Throws JournalError UNAVAILABLE if there are too few nodes for the next segment,
+   * because nodes that join later can take a replica.
+   */
+  async #widen(closing: Closing): Promise<Closing> {
+    const { directory, registry } = this.#deps;
+    const { bumped, last } = closing;
+    const { replication = 1 } = bumped.record;
+    const known = await directory.load();
+    const chosen = placeSegment(this.#ownDisk(), known, directory.copiesFor(replication));
+    if (!chosen) throw tooFewNodes(this.#name, replication);
+    const canGrow = last.replicas.length >= ackQuorum(replication) && last.votes !== 'all';
+    const added = canGrow ? placeAdded(last.replicas, { chosen, known, count: replication }) : [];
+    const replicas = [...last.replicas, ...added];
+    assert(
+      added.length === 0 || replicas.length <= replication,
+      'the fence quorum overlaps the acknowledgement quorum',
+    );
+    const present = countRegistered(replicas, known);
+    if (added.length === 0) return { ...closing, present };
+    const wide = { ...last, replicas };
+    const change = { from: bumped, to: bumped.record, put: [wide], drop: [], tombstones: [] };
+    return { ...closing, bumped: await registry.change(change), last: wide, present };
+  }
+
+  /** Determines the segment's end and makes it durable on a quorum. */
+  async #close(): Promise<Ended> {
+    const { directory } = this.#deps;
+    let set: readonly Replica[] = [];
+    let votes: (Vote | undefined)[] = [];
+    for (;;) {
+      if (this.#deps.isStopped()) return { kind: 'not ours' };
+      const closing = await this.#retry(() => this.#reload());
+      if (!closing) return { kind: 'not ours' };
+      const { bumped, last, present } = closing;
+      if (!isDeepStrictEqual(last.replicas, set)) votes = last.replicas.map(() => undefined);
+      set = last.replicas;
+      const wanted = directory.copiesFor(bumped.record.replication ?? 1);
+      const rules = { votes: last.votes, disks: disksToClose(present, wanted) };
+      const answers = await this.#fence(closing, votes, rules);
+      // Another node has superseded this attempt.
+      if (answers.some((answer) => answer?.kind === 'higher-epoch')) return { kind: 'not ours' };
+      const decision = decideEnd(votes, rules);
+      // An operator must intervene.
+      if (decision.kind === 'data-loss') return { kind: 'data-loss', why: lossOf(this.#name, decision) };
+      if (decision.kind === 'end') {
+        const replicas = await this.#copy(closing, votes, decision);
+        if (replicas)
+          return {
+            kind: 'closed',
+            closing,
+            record: closedRecordAt({ ...last, baseOffset: last.base }, decision.vote, replicas),
+          };
+        votes.fill(undefined); // a replica became unavailable, so collect all votes again
+      }
+      await this.#pause();
+    }
+  }
+
+  /** Sends fence requests. Returns when all replicas have responded, or a grace period after enough have voted. */
+  async #fence(
+    { bumped: { record }, last }: Closing,
+    votes: (Vote | undefined)[],
+    rules: ClosingRules,
+  ): Promise<readonly (ReplicaAnswer | undefined)[]> {
+    const { access, clock } = this.#deps;
+    const key = { shardUid: record.uid, epoch: last.epoch };
+    const request = { kind: 'fence', ...key, writerEpoch: record.epoch, baseOffset: last.base } as const;
+    const answers: (ReplicaAnswer | undefined)[] = [];
+    await new Promise<void>((resolve) => {
+      let isOver = false;
+      let left = last.replicas.length;
+      let grace: Timer | undefined;
+      const end = () => {
+        isOver = true;
+        grace?.cancel();
+        resolve();
+      };
+      const ask = async (replica: Replica, at: number) => {
+        const answer = votes[at] ? undefined : await access.request(replica, request);
+        if (isOver) return; // the vote is requested again if needed
+        answers.push(answer);
+        if (answer?.kind === 'vote') votes[at] = answer;
+        left--;
+        assert(left >= 0, 'a replica is queried once per round');
+        if (left === 0) end();
+        else if (!grace && decideEnd(votes, rules).kind !== 'wait') grace = clock.setTimer(this.#deps.retryMs, end);
+      };
+      for (const [at, replica] of last.replicas.entries()) void ask(replica, at);
+    });
+    return answers;
+  }
+
+  /** Copies the tail to Qa disks on distinct nodes. Returns them, or undefined on failure. */
+  async #copy(
+    { bumped, last }: Closing,
+    votes: Votes,
+    decision: Extract<RecoveryDecision, { kind: 'end' }>,
+  ): Promise<readonly Replica[] | undefined> {
+    const source = at(last.replicas, decision.source);
+    const complete: Replica[] = [source];
+    for (const voter of decision.targets) {
+      const target = at(last.replicas, voter);
+      // a failed disk and its replacement on the same node
+      if (complete.some(({ node }) => node === target.node)) continue;
+      const from = votes[voter]?.bytes ?? 0;
+      const range = {
+        shardUid: bumped.record.uid,
+        epoch: last.epoch,
+        writerEpoch: bumped.record.epoch,
+        from,
+        to: decision.vote.bytes,
+      };
+      if (await this.#copyTail(source, target, range)) complete.push(target);
+    }
+    return complete.length > decision.copies ? complete : undefined;
+  }
+
+  async #copyTail(
+    source: Replica,
+    target: Replica,
+    range: { shardUid: number; epoch: number; writerEpoch: number; from: number; to: number },
+  ): Promise<boolean> {
+    const { access } = this.#deps;
+    const { shardUid, epoch, writerEpoch, to } = range;
+    for (let position = range.from; position < to; ) {
+      const from = { position };
+      const read = { kind: 'read', shardUid, epoch, generation: 0, from, maxBytes: COPY_BYTES } as const;
+      const answer = await access.request(source, read, to - position); // the range may be a single batch
+      const batches = answer?.kind === 'batches' ? splitBatches(answer.batches) : undefined;
+      if (!batches || answer?.kind !== 'batches' || answer.position !== position) return false;
+      const copied = await access.request(
+        target,
+        { kind: 'copy', shardUid, epoch, writerEpoch, batches },
+        answer.batches.length,
+      );
+      if (copied?.kind !== 'durable' || copied.bytes <= position) return false;
+      position = copied.bytes;
+    }
+    return true;
+  }
+
+  async #open({ closing: { bumped, segments, last }, record: closed }: Closed): Promise<TakenShard> {
+    const { registry, access } = this.#deps;
+    const { record } = bumped;
+    const replicas = await this.#place(record.replication ?? 1);
+    const end = closed.end ?? closed.base;
+    assert(record.epoch > closed.epoch, 'a takeover opens a new segment');
+    const isEmpty = end === closed.base;
+    const ended = isEmpty ? [] : [closed];
+    const holeEpoch = closed.epoch + 1;
+    // planNodeLoss() reserves an epoch for the hole. Earlier versions did not.
+    if (last.votes === 'all' && holeEpoch < record.epoch)
+      ended.push(holeOf({ epoch: holeEpoch, generation: 0 }, { base: end, end: end + OFFSETS_OF_SEGMENT_MAX }));
+    const base = ended.at(-1)?.end ?? end;
+    const open: SegmentRecord = { epoch: record.epoch, state: 'open', base, generation: 0, replicas };
+    const registered = await this.#retry(() =>
+      registry.change({
+        from: bumped,
+        to: record,
+        put: [...ended, open],
+        drop: isEmpty ? [closed] : [],
+        tombstones: [],
+      }),
+    );
+    if (!isEmpty) access.notify(closed.replicas, { kind: 'close', shardUid: record.uid, record: closed });
+    const kept = segments.filter(({ epoch }) => epoch !== closed.epoch);
+    return { registered, open, segments: [...kept, ...ended, open] };
+  }
+
+  async #place(count: number): Promise<readonly Replica[]> {
+    return await this.#retry(async () => {
+      const replicas = await this.#deps.directory.place(this.#ownDisk(), count);
+      if (replicas) return replicas;
+      throw tooFewNodes(this.#name, count);
+    });
+  }
+
+  /**
+   * Returns the disk for the next segment. Throws FAILED rather than UNAVAILABLE, so that this attempt ends and the
+   * next one first checks whether the shard is still assigned to this node.
+   */
+  #ownDisk(): Replica {
+    const disk = this.#deps.ownDisk();
+    if (!disk) throw new JournalError('FAILED', 'all disks of this node have failed; check them and restart the node');
+    return disk;
+  }
+
+  /**
+   * Retries a step while the metadata service or too many nodes are unavailable. The votes and the epoch stay valid.
+   */
+  async #retry<T>(act: () => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        return await act();
+      } catch (error) {
+        const isUnavailable = error instanceof JournalError && error.code === 'UNAVAILABLE';
+        if (!isUnavailable || this.#deps.isStopped()) throw error;
+      }
+      await this.#pause();
+    }
+  }
+
+  /** Waits before a retry. Throws JournalError UNAVAILABLE to yield to other shards. */
+  async #pause(): Promise<void> {
+    await pause(this.#deps.clock, this.#deps.retryMs);
+    if (++this.#pauses < PAUSES_MAX || !this.#deps.isBlockingOthers()) return;
+    throw new JournalError(
+      'UNAVAILABLE',
+      `shard ${this.#name} is waiting for disks or nodes; other shards are taken over first`,
+    );
+  }
+}
+
+function tooFewNodes(name: string, replication: number): JournalError {
+  const why = `shard ${name} needs a quorum of ${ackQuorum(replication)} live journal nodes`;
+  return new JournalError('UNAVAILABLE', `${why}; waiting for more nodes`);
+}
+
+function lossOf(name: string, loss: { readonly committedBytes: number; readonly bytes: number }): string {
+  return `shard ${name}: ${loss.committedBytes} bytes of its open segment were committed, but the reachable disks have only ${loss.bytes}. Nothing was changed; bring the missing disk back`;
+}

@@ -1,0 +1,141 @@
+// A cached view of the journal nodes in the metadata: their registered disks and which of them are live.
+
+import type { MetaClient, RangeOptions } from '@robustmq/meta-raft/client';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { JournalError } from '../model/errors.js';
+import {
+  decodeLive,
+  decodeNode,
+  disksOf,
+  JOURNAL_KEYS,
+  type JournalNodeRecord,
+  type LiveRecord,
+  type Replica,
+} from '../model/meta-records.js';
+import { ackQuorum } from '../model/quorum.js';
+import {
+  countGoingOnAlone,
+  countNodes,
+  isSameDisk,
+  type NodeView,
+  placeSegment,
+  plannedCopies,
+} from '../model/replica-placement.js';
+
+const NODES = 'journal/nodes/';
+
+export class NodeDirectory {
+  readonly #meta: MetaClient;
+  #known: readonly NodeView[] = [];
+  /** The result of countGoingOnAlone(). */
+  #goingOnAlone: number | undefined;
+  /** Whether nodes were ever declared lost in this cluster. */
+  #isRecovered = false;
+  /**
+   * The segments placed on each disk since its node last reported its open count. A node creates all its shards at
+   * once, faster than it reports.
+   */
+  readonly #begun = new Map<string, { readonly reported: number; readonly segments: number }>();
+
+  constructor(meta: MetaClient) {
+    this.#meta = meta;
+  }
+
+  /** The disks as of the last load(). */
+  get known(): readonly NodeView[] {
+    return this.#known;
+  }
+
+  /** Reloads the view and selects the disks for a new segment with placeSegment(). Throws like load(). */
+  async place(writer: Replica, count: number): Promise<readonly Replica[] | undefined> {
+    const disks = (await this.load()).map((view) => ({ ...view, open: view.open + this.#begunOn(view) }));
+    const placement = placeSegment(writer, disks, this.copiesFor(count));
+    for (const view of this.#known) {
+      if (!placement?.some((replica) => isSameDisk(replica, view.replica))) continue;
+      this.#begun.set(view.replica.incarnation, { reported: view.open, segments: this.#begunOn(view) + 1 });
+    }
+    return placement;
+  }
+
+  /**
+   * Returns the replica count of a new segment for replication factor `wanted`, as of the last load(). `without`
+   * excludes a node that is about to stop.
+   *   - In a two-node cluster whose nodes continue alone, the count is the number of live nodes.
+   *   - If nodes were declared lost, or nodes are marked as away and the rest cannot form a quorum, the count is capped
+   *     at the number of remaining nodes.
+   *   - Otherwise the count is the full target, and the writer waits for missing nodes.
+   */
+  copiesFor(wanted: number, without?: number): number {
+    if (this.#goingOnAlone === 2) {
+      const isThere = ({ standing, mode, replica }: NodeView) =>
+        standing === 'live' && mode === 'serves' && replica.node !== without;
+      const live = countNodes(this.#known.filter(isThere).map(({ replica }) => replica));
+      return Math.min(Math.max(live, 1), wanted);
+    }
+    const expected = this.#known.filter(({ isAway }) => !isAway);
+    const nodes = countNodes(expected.map(({ replica }) => replica));
+    const isLeft = expected.length < this.#known.length && nodes < ackQuorum(wanted);
+    return (this.#isRecovered || isLeft) && nodes > 0 ? Math.min(nodes, wanted) : this.plannedFor(wanted);
+  }
+
+  /** Returns the target replica count of a closed segment for replication factor `wanted`. */
+  plannedFor(wanted: number): number {
+    return plannedCopies(wanted, this.#goingOnAlone);
+  }
+
+  #begunOn({ replica, open }: NodeView): number {
+    const begun = this.#begun.get(replica.incarnation);
+    return begun?.reported === open ? begun.segments : 0;
+  }
+
+  /** Reloads the view. Throws JournalError UNAVAILABLE if the metadata service does not respond. */
+  async load(options: Pick<RangeOptions, 'consistency'> = {}): Promise<readonly NodeView[]> {
+    try {
+      const [nodes, live, unreached, recovered] = await Promise.all([
+        this.#meta.range({ prefix: NODES }, options),
+        this.#meta.range({ prefix: JOURNAL_KEYS.live }, options),
+        this.#meta.range({ prefix: JOURNAL_KEYS.unreached }, options),
+        this.#meta.get(JOURNAL_KEYS.recovered, options),
+      ]);
+      this.#isRecovered ||= recovered !== undefined;
+      const alive = new Map(live.kvs.map(({ key, value }) => [idOf(key, JOURNAL_KEYS.live), decodeLive(key, value)]));
+      const cut = new Set(
+        unreached.kvs.map(({ key }) => Number.parseInt(key.slice(JOURNAL_KEYS.unreached.length), 10)),
+      );
+      const missing = new Set(unreached.kvs.map(({ value }) => Number.parseInt(value.toString(), 10)));
+      this.#known = nodes.kvs.flatMap(({ key, value }) => {
+        const node = idOf(key, NODES);
+        const links: Pick<NodeView, 'isUnreached' | 'missesOthers'> = {
+          ...(cut.has(node) ? { isUnreached: true } : {}),
+          ...(missing.has(node) ? { missesOthers: true } : {}),
+        };
+        return viewsOf(node, decodeNode(key, value), alive.get(node)).map((view) => ({ ...view, ...links }));
+      });
+      this.#goingOnAlone = countGoingOnAlone(this.#known.map((view) => ({ ...view, node: view.replica.node })));
+      return this.#known;
+    } catch (error) {
+      if (error instanceof JournalError) throw error;
+      throw new JournalError('UNAVAILABLE', `cannot read the journal nodes from the metadata: ${errorMessage(error)}`, {
+        cause: error,
+      });
+    }
+  }
+}
+
+function viewsOf(node: number, record: JournalNodeRecord, live: LiveRecord | undefined): NodeView[] {
+  const { mode = 'serves', leftAlone } = record;
+  const alive = live?.disks ?? (live ? [live] : []);
+  const leads = alive.reduce((sum, disk) => sum + disk.leads, 0);
+  return disksOf(record).map(({ incarnation }) => {
+    const disk = alive.find((one) => one.incarnation === incarnation);
+    const { freeBytes = 0, open = 0, full, hangs } = disk ?? {};
+    const standing = disk ? 'live' : 'gone';
+    const isAway = record.isAway && live === undefined ? record.isAway : undefined;
+    const reported = { freeBytes, open, leads, full, hangs };
+    return { replica: { node, incarnation }, standing, mode, leftAlone, isAway, ...reported };
+  });
+}
+
+function idOf(key: string, prefix: string): number {
+  return Number(key.slice(prefix.length));
+}

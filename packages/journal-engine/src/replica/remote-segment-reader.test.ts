@@ -1,0 +1,80 @@
+import { expect, it } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import type { StorageError } from '@robustmq/storage-adapter';
+import { writeBatchHeader } from '../batch/batch-format.js';
+import { JournalError } from '../model/errors.js';
+import { noPeers, type ReplicaTransport } from '../model/replica-transport.js';
+import { JournalRegistry } from '../registry/journal-metadata-store.js';
+import { Segment } from '../segment/segment.js';
+import { RemoteSegments } from './remote-segment-reader.js';
+import { ReplicaClient } from './replica-client.js';
+
+const MiB = 2 ** 20;
+/** How long the link needs for the record. */
+const LINK_MS = 10_000;
+const noSink = { receive: () => {}, ended: () => {} };
+
+/** A segment on these nodes, of which node 4 answers after `linkMs` and the others never do. */
+function segmentOn(nodes: readonly number[], linkMs: number) {
+  const clock = new ManualClock();
+  const batch = Buffer.alloc(64 + 4); // an opening without producers
+  const place = { baseOffset: 0, position: 0, timestampMs: 0, recordCount: 0, offsetSpan: 0 };
+  writeBatchHeader(batch, { ...place, shardUid: 7, epoch: 1, generation: 0, kind: 'opening', hasProducer: false });
+  const asked: number[] = [];
+  const transport: ReplicaTransport = {
+    ...noPeers,
+    call: async ({ node }, _request, { timeoutMs }) => {
+      asked.push(node);
+      const answers = node === 4 && linkMs <= timeoutMs;
+      await pause(clock, answers ? linkMs : timeoutMs);
+      if (answers) return { kind: 'batches', batches: batch, position: 0, bytes: 32 * MiB };
+      throw new JournalError('UNAVAILABLE', 'no answer in time');
+    },
+  };
+  const server = { handle: () => Promise.reject(new Error('not here')), accept: () => noSink };
+  const access = new ReplicaClient({ node: 1, clock, server, transport, timeoutMs: 3_000 });
+  const registry = new JournalRegistry(createMemoryMeta({ clock }).connect(), 1);
+  const replicas = nodes.map((node) => ({ node, incarnation: 'a' }));
+  const record = { epoch: 1, state: 'closed', base: 0, end: 1, bytes: 32 * MiB, generation: 0, replicas } as const;
+  const segment = Segment.closed(7, record);
+  segment.noteHolders(replicas);
+  const remote = new RemoteSegments(access, registry, clock);
+  /** What a reader gets, and after how long. */
+  const read = async () => {
+    let outcome: unknown;
+    const beganMs = clock.now();
+    const reading = remote.read(segment, { offset: 0 }, 1).catch((error: StorageError) => error.code);
+    void reading.then((batches) => {
+      outcome = batches;
+    });
+    while (outcome === undefined) await clock.advanceAndSettle(100);
+    return { outcome, ms: clock.now() - beganMs };
+  };
+  return { batch, asked, read };
+}
+
+it('waits for a large record as long as a slow link needs for it', async () => {
+  const { batch, read } = segmentOn([4], LINK_MS);
+  expect((await read()).outcome).toEqual([batch]);
+});
+
+it('asks another holder soon when one is silent, and that one first the next time', async () => {
+  const { batch, asked, read } = segmentOn([2, 3, 4], 10);
+  const first = await read();
+  expect(first.outcome).toEqual([batch]);
+  expect(first.ms).toBeLessThan(1_000);
+  expect(asked.splice(0)).toEqual([2, 3, 4]);
+  expect((await read()).outcome).toEqual([batch]);
+  expect(asked).toEqual([4]);
+});
+
+it('keeps a reader of a large record waiting for silent holders no longer than for one of them', async () => {
+  const slow = await segmentOn([2, 3, 4], LINK_MS).read();
+  expect(slow.outcome).not.toBe('UNAVAILABLE');
+  expect(slow.ms).toBeLessThan(20_000);
+  const none = await segmentOn([2, 3], LINK_MS).read();
+  expect(none.outcome).toBe('UNAVAILABLE');
+  expect(none.ms).toBeLessThan(30_000);
+});

@@ -1,0 +1,74 @@
+import { expect, it } from '@jest/globals';
+import { Backoff } from '@robustmq/stdx/backoff';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { createPrng } from '@robustmq/stdx/prng';
+import { noPeers, type PushAnswer, type PushFrame, type PushReceiver } from '../model/replica-transport.js';
+import type { StoredBatch } from '../shard/pending-batch-types.js';
+import { Follower } from './follower-sender.js';
+import { PeerPush } from './peer-push-stream.js';
+
+const SEGMENT = { shardUid: 1, epoch: 2 };
+const DISK = { node: 2, incarnation: 'disk' };
+const BATCH_BYTES = 100;
+const BATCHES = 100;
+
+/** A follower that owes `BATCHES`, each as large as a message may be, and what it was sent. */
+async function owing() {
+  const clock = new ManualClock();
+  const sent: PushFrame[] = [];
+  let receiver: PushReceiver | undefined;
+  const push = new PeerPush(DISK, {
+    clock,
+    transport: {
+      ...noPeers,
+      messageBytes: BATCH_BYTES,
+      connect: (_to, given) => {
+        receiver = given;
+        return { send: (frames) => void sent.push(...frames), bufferedBytes: 0, close: () => {} };
+      },
+    },
+    backoff: new Backoff({ firstMs: 1, longestMs: 1 }, createPrng('backoff')),
+    ended: () => {},
+  });
+  const batches: StoredBatch[] = [];
+  const owner = {
+    ...{ key: SEGMENT, clock, committedBytes: 0, sentBytes: 0 },
+    batchesFrom: (position: number) => batches.filter((batch) => batch.position >= position),
+    acknowledged: () => {},
+    fenced: () => {},
+  };
+  const follower = new Follower(DISK, push, owner);
+  for (let i = 0; i < BATCHES; i++) {
+    const batch = { position: owner.sentBytes, buffer: Buffer.alloc(BATCH_BYTES) } as StoredBatch; // what is read of it
+    batches.push(batch);
+    owner.sentBytes += BATCH_BYTES;
+    follower.add(batch);
+  }
+  const answer = async (
+    given: { kind: 'durable'; bytes: number } | { kind: 'refused'; reason: 'gap'; bytes: number },
+  ) => {
+    receiver?.answered([{ ...SEGMENT, ...given } satisfies PushAnswer]);
+    await clock.advanceAndSettle(0);
+  };
+  await clock.advanceAndSettle(0);
+  return { clock, sent, push, follower, answer };
+}
+
+it('is sent so much at once, and more as it acknowledges', async () => {
+  const { sent, push, follower, answer } = await owing();
+  expect(sent.length).toBeLessThan(BATCHES / 4);
+  expect(push.owedBytes).toBe(BATCHES * BATCH_BYTES);
+  for (let acked = 1; acked <= BATCHES; acked++) await answer({ kind: 'durable', bytes: acked * BATCH_BYTES });
+  expect(sent).toHaveLength(BATCHES);
+  expect(follower.ackedBytes).toBe(BATCHES * BATCH_BYTES);
+  expect(push.owedBytes).toBe(0);
+});
+
+it('is sent again once what it refused, however many messages were under way behind it', async () => {
+  const { clock, sent, answer } = await owing();
+  const underWay = sent.length;
+  for (let i = 0; i < underWay; i++) await answer({ kind: 'refused', reason: 'gap', bytes: 0 });
+  expect(sent).toHaveLength(2 * underWay);
+  await clock.advanceAndSettle(1_000);
+  expect(sent).toHaveLength(3 * underWay); // the last answers may have been to what was sent again
+});

@@ -1,0 +1,200 @@
+// Replicates a shard's open segment to one follower disk and tracks its acknowledgements.
+//
+// Invariants:
+//   - All unacknowledged batches are sent in order. A position is resent only after the stream broke or the replica
+//     requested it.
+//   - In-flight data is bounded. After one rejected message, the following messages are rejected too, each requesting
+//     the same position. Only the first request triggers an immediate resend.
+//   - Resends to a busy replica, whose disk may be full, back off to once a second.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { Replica } from '../model/meta-records.js';
+import type { PushAnswer, RefusalReason, SegmentKey } from '../model/replica-transport.js';
+import type { StoredBatch } from '../shard/pending-batch-types.js';
+import type { PeerPush, PushedSegment } from './peer-push-stream.js';
+import type { FollowerState } from './slow-replica-roll-policy.js';
+
+const BUSY_PAUSE_MS = 50;
+const BUSY_PAUSE_MAX_MS = 1_000;
+/**
+ * Maximum messages in flight, in addition to the largest batch. 16 MiB is more than a disk writes between two syncs.
+ */
+const MESSAGES_IN_FLIGHT_MAX = 16;
+
+export interface FollowerOwner {
+  readonly key: SegmentKey;
+  readonly clock: Clock;
+  /** Returns the segment's retained batches from a position on. */
+  batchesFrom(position: number): Iterable<StoredBatch>;
+  readonly sentBytes: number;
+  readonly committedBytes: number;
+  acknowledged(): void;
+  fenced(): void;
+}
+
+export class Follower implements PushedSegment {
+  readonly replica: Replica;
+  readonly #push: PeerPush;
+  readonly #owner: FollowerOwner;
+  /** The bytes that are durable on the follower. */
+  ackedBytes = 0;
+  #sentTo = 0;
+  /** The position of the last resend on this stream. */
+  #resentFrom: number | undefined;
+  /** The segment's unacknowledged bytes, including unsent ones. */
+  #unackedBytes = 0;
+  #unackedSinceMs: number | undefined;
+  #droppedSinceMs: number | undefined;
+  #pause: Timer | undefined;
+  #busyPauseMs = BUSY_PAUSE_MS;
+
+  constructor(replica: Replica, push: PeerPush, owner: FollowerOwner) {
+    this.replica = replica;
+    this.#push = push;
+    this.#owner = owner;
+    push.add(this);
+  }
+
+  get key(): SegmentKey {
+    return this.#owner.key;
+  }
+
+  get isActive(): boolean {
+    return this.#droppedSinceMs === undefined;
+  }
+
+  get peerUnackedBytes(): number {
+    return this.#push.owedBytes;
+  }
+
+  get state(): FollowerState {
+    return {
+      node: this.replica.node,
+      unackedSinceMs: this.#unackedSinceMs,
+      unackedBytes: this.#push.owedBytes,
+      largestBytes: this.#push.largestBytes,
+      droppedSinceMs: this.#droppedSinceMs,
+    };
+  }
+
+  /** Sends a new batch of the segment. */
+  add({ buffer }: StoredBatch): void {
+    if (!this.isActive) return;
+    this.#addUnacked(buffer.length);
+    this.#unackedSinceMs ??= this.#owner.clock.now();
+    this.#send();
+  }
+
+  /** Sends the committed size in an empty frame. */
+  sendCommitted(): void {
+    if (this.isActive) this.#sendFrame([]);
+  }
+
+  answered(answer: PushAnswer): void {
+    if (answer.kind === 'durable') {
+      this.#acked(answer.bytes);
+      return;
+    }
+    switch (answer.reason) {
+      case 'fenced':
+        this.#owner.fenced();
+        break;
+      case 'unknown':
+        this.drop();
+        break;
+      case 'gap':
+      case 'invalid':
+      case 'busy':
+        this.#resendLater(answer.reason, answer.bytes);
+    }
+  }
+
+  reconnected(): void {
+    this.#resentFrom = undefined;
+    this.#resendFrom(this.ackedBytes);
+  }
+
+  /** Restarts the follower's timeout after this process was paused, because the follower may have been paused too. */
+  noteStandstill(): void {
+    if (this.#unackedSinceMs !== undefined) this.#unackedSinceMs = this.#owner.clock.now();
+  }
+
+  /** Stops replicating to the follower. Its earlier acknowledgements still count. */
+  drop(): void {
+    this.#droppedSinceMs ??= this.#owner.clock.now();
+    this.end();
+  }
+
+  end(): void {
+    this.#pause?.cancel();
+    this.#addUnacked(-this.#unackedBytes);
+    this.#sentTo = this.ackedBytes;
+    this.#push.remove(this);
+  }
+
+  #acked(bytes: number): void {
+    if (bytes <= this.ackedBytes || bytes > this.#owner.sentBytes) return;
+    this.#addUnacked(-Math.min(this.#unackedBytes, bytes - this.ackedBytes));
+    this.ackedBytes = bytes;
+    this.#busyPauseMs = BUSY_PAUSE_MS;
+    this.#sentTo = Math.max(this.#sentTo, bytes);
+    assert(this.#sentTo <= this.#owner.sentBytes, 'a follower acknowledges only sent bytes');
+    this.#unackedSinceMs = bytes < this.#owner.sentBytes ? this.#owner.clock.now() : undefined;
+    this.#send();
+    this.#owner.acknowledged();
+  }
+
+  /** Sends unsent batches, up to the in-flight limit. */
+  #send(): void {
+    if (!this.isActive || this.#pause || this.#sentTo === this.#owner.sentBytes) return;
+    assert(this.#sentTo >= this.ackedBytes, 'the sent position is not below the acknowledged position');
+    const { messageBytes, largestBytes } = this.#push;
+    const sentToMax = this.ackedBytes + largestBytes + MESSAGES_IN_FLIGHT_MAX * messageBytes;
+    let batches: Buffer[] = [];
+    let bytes = 0;
+    for (const { position, buffer } of this.#owner.batchesFrom(this.#sentTo)) {
+      if (position >= sentToMax) break;
+      if (bytes > 0 && bytes + buffer.length > messageBytes) {
+        this.#sendFrame(batches);
+        batches = [];
+        bytes = 0;
+      }
+      batches.push(buffer);
+      bytes += buffer.length;
+      this.#sentTo = position + buffer.length;
+    }
+    if (batches.length > 0) this.#sendFrame(batches);
+  }
+
+  /** Schedules a resend. `end` is the replica's accepted end. */
+  #resendLater(reason: RefusalReason, end: number): void {
+    if (this.#pause) return;
+    const position = () => Math.max(this.ackedBytes, Math.min(end, this.#sentTo));
+    // A rejection of a message sent before the last resend requests the same position again.
+    const mayWait = reason === 'busy' || position() === this.#resentFrom;
+    this.#pause = this.#owner.clock.setTimer(mayWait ? this.#busyPauseMs : 0, () => {
+      this.#pause = undefined;
+      if (mayWait) this.#busyPauseMs = Math.min(2 * this.#busyPauseMs, BUSY_PAUSE_MAX_MS);
+      this.#resentFrom = position();
+      this.#resendFrom(this.#resentFrom);
+    });
+  }
+
+  #resendFrom(position: number): void {
+    assert(position <= this.#sentTo, 'only sent bytes are resent');
+    this.#sentTo = position;
+    this.#send();
+  }
+
+  #addUnacked(bytes: number): void {
+    this.#unackedBytes += bytes;
+    this.#push.owe(bytes);
+  }
+
+  #sendFrame(batches: readonly Buffer[]): void {
+    const { key, committedBytes } = this.#owner;
+    const { shardUid, epoch } = key; // the key is a Segment, so copy only these fields
+    this.#push.send({ shardUid, epoch, writerEpoch: epoch, committedBytes, batches });
+  }
+}

@@ -1,0 +1,243 @@
+// Serves a ShardStorage over gRPC, for nodes that do not run the journal.
+//
+// Invariants:
+//   - A call for another cluster, protocol version or node has no effect.
+//   - Errors reach the client with their code.
+//   - Resources are bounded: the number of streams, the pending bytes per stream and the size of a page.
+
+import {
+  type Metadata,
+  type ServerUnaryCall,
+  type ServiceDefinition,
+  type sendUnaryData,
+  status,
+  type UntypedServiceImplementation,
+} from '@grpc/grpc-js';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { MetricsRegistry } from '@robustmq/stdx/metrics';
+import {
+  type Claim,
+  parseOffset,
+  parseShardId,
+  type ShardId,
+  type ShardStorage,
+  StorageError,
+} from '@robustmq/storage-adapter';
+import type { ClaimWriterRequest, JournalServiceServer } from '../gen/robustmq/journal/v1/journal.js';
+import { checkCall, claimOf } from '../transport/call-metadata.js';
+import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
+import { encodePage } from '../transport/read-response-codec.js';
+import { toRpcFailure } from '../transport/rpc-error-mapping.js';
+import { RPC_LIMITS } from '../transport/rpc-limits.js';
+import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
+import { type AppendCall, AppendStream } from './append-stream.js';
+import { PageCache } from './read-response-cache.js';
+import { boundedRead, pageOf } from './read-size-limits.js';
+import { closedToUnavailable } from './shutdown-error.js';
+import { TailStream } from './tail-stream.js';
+
+/** Maximum open streams of each kind. A cluster has tens of nodes with one stream each. */
+const STREAMS_MAX = 1024;
+
+/** The part of the node's gRPC server that this package uses. The server checks the cluster secret. */
+export interface JournalRpcMount {
+  mount(definition: ServiceDefinition, implementation: UntypedServiceImplementation): void;
+}
+
+export interface JournalServiceOptions {
+  readonly clusterName: string;
+  readonly nodeId: number;
+  /** Maximum in-flight bytes of appends per client. Default: 8 MiB. */
+  readonly windowBytes?: number;
+}
+
+/** Handles the claims of remote clients (claim() and fence() of ShardStorage). */
+export interface ServedClaims {
+  /**
+   * Returns the storage as seen by a client with this claim, or without one. A number is the epoch of an exclusive
+   * writer.
+   */
+  storageOf(claim: number | Claim | undefined): ShardStorage;
+  /** Applies a claim to one shard, or to the node and all its shards. */
+  claim(claim: number | Claim, shard?: ShardId): Promise<void>;
+  /** Fences earlier instances of a writer, on behalf of a client with the claim `by`. */
+  fence(claim: Claim, by: Claim | undefined, shard?: ShardId): Promise<void>;
+}
+
+export interface JournalServiceDeps {
+  readonly storage: ShardStorage;
+  /** If absent, claims are rejected. */
+  readonly claims?: ServedClaims;
+  /** Registers a listener for shards that this node stops writing. Absent if shards never move. */
+  readonly onLeft?: (listener: (shard: ShardId) => void) => void;
+  readonly clock: Clock;
+  readonly rpc: JournalRpcMount;
+  readonly metrics?: MetricsRegistry;
+}
+
+export interface JournalService {
+  /** Ends all streams, so that their clients reconnect. Call it before closing the storage. */
+  close(): void;
+}
+
+/** The services that mountJournalService() mounts, for a server that must declare them in advance. */
+export const JOURNAL_SERVICES: readonly ServiceDefinition[] = [JOURNAL_SERVICE];
+
+export function mountJournalService(options: JournalServiceOptions, deps: JournalServiceDeps): JournalService {
+  const served = new ServedJournal(options, deps);
+  deps.rpc.mount(JOURNAL_SERVICE, served.implementation);
+  return served;
+}
+
+class ServedJournal implements JournalService {
+  readonly implementation: JournalServiceServer;
+  readonly #options: JournalServiceOptions;
+  readonly #storage: ShardStorage;
+  readonly #claims: ServedClaims | undefined;
+  readonly #appends = new Set<AppendStream>();
+  readonly #tails = new Set<TailStream>();
+
+  constructor(options: JournalServiceOptions, { storage, claims, onLeft, clock, metrics }: JournalServiceDeps) {
+    onLeft?.((shard) => {
+      for (const stream of this.#tails) stream.onShardMoved(shard);
+    });
+    this.#options = options;
+    this.#storage = storage;
+    this.#claims = claims;
+    const { windowBytes = RPC_LIMITS.windowBytes } = options;
+    const pages = new PageCache({ storage, clock });
+    this.implementation = {
+      ...this.#shardCalls(),
+      ...this.#readCalls(),
+      append: (call) => {
+        if (this.#refuses(call, this.#appends.size)) return;
+        const deps = { storage: this.#storageFor(call.metadata), clock, windowBytes };
+        const stream = new AppendStream(call as unknown as AppendCall, deps); // raw frames; see grpc-service-definitions.ts
+        track(this.#appends, stream, call);
+        stream.start();
+      },
+      tail: (call) => {
+        if (this.#refuses(call, this.#tails.size)) return;
+        const stream = new TailStream(call, { storage, pages, clock });
+        track(this.#tails, stream, call);
+        stream.start();
+      },
+    };
+    const gauge = (name: string, help: string, read: () => number) => metrics?.gauge({ name, help }, read);
+    gauge('journal_rpc_append_streams', 'Clients that append over gRPC.', () => this.#appends.size);
+    gauge('journal_rpc_tail_streams', 'Clients that follow shards over gRPC.', () => this.#tails.size);
+    gauge('journal_rpc_unanswered_bytes', 'Bytes of in-flight appends received over gRPC.', () =>
+      [...this.#appends].reduce((sum, stream) => sum + stream.inFlightBytes, 0),
+    );
+  }
+
+  close(): void {
+    for (const stream of this.#appends) stream.stop();
+    for (const stream of this.#tails) stream.stop({ code: status.UNAVAILABLE, details: 'the node is stopping' });
+  }
+
+  #shardCalls() {
+    return {
+      describe: this.#unary(async (_, storage) => ({
+        relaxedShards: false,
+        manyWriters: false,
+        ...storage.capabilities,
+      })),
+      claim: this.#unary(async ({ shard }: { shard: string }, _, by) => {
+        if (!this.#claims || by === undefined) throw nothingToClaim();
+        await this.#claims.claim(by, shard === '' ? undefined : parseShardId(shard));
+        return {};
+      }),
+      claimWriter: this.#unary(async ({ shard, writer, epoch }: ClaimWriterRequest, _, by) => {
+        if (!this.#claims) throw nothingToClaim();
+        const one = shard === '' ? undefined : parseShardId(shard);
+        const isOwn = by?.writer === writer && by.epoch === epoch;
+        await (isOwn ? this.#claims.claim(by, one) : this.#claims.fence({ writer, epoch }, by, one));
+        return {};
+      }),
+      createShard: this.#unary(
+        async ({ shard, config }: { shard: string; config: Parameters<typeof configFromWire>[0] }, storage) => {
+          await storage.createShard(shard, configFromWire(config));
+          return {};
+        },
+      ),
+      deleteShard: this.#unary(async ({ shard }: { shard: string }, storage) => {
+        await storage.deleteShard(parseShardId(shard));
+        return {};
+      }),
+      listShards: this.#unary(async ({ prefix }: { prefix: string }, storage) => ({
+        shards: await storage.listShards(prefix),
+      })),
+      describeShard: this.#unary(async ({ shard }: { shard: string }, storage) => {
+        const { config, logStart, end } = await storage.describeShard(parseShardId(shard));
+        return { config: configToWire(config), logStart, end };
+      }),
+      trim: this.#unary(async ({ shard, before }: { shard: string; before: number }, storage) => {
+        await storage.trim(parseShardId(shard), parseOffset(before));
+        return {};
+      }),
+    } satisfies Partial<JournalServiceServer>;
+  }
+
+  #readCalls() {
+    type Wanted = { shard: string; from: number; maxRecords: number; maxBytes: number };
+    return {
+      read: this.#unary(async (wanted: Wanted, storage) =>
+        pageOf(await storage.read(parseShardId(wanted.shard), boundedRead(wanted))),
+      ),
+      readByTag: this.#unary(async (wanted: Wanted & { tag: string }, storage) =>
+        pageOf(await storage.readByTag(parseShardId(wanted.shard), { ...boundedRead(wanted), tag: wanted.tag })),
+      ),
+      readByKey: this.#unary(async ({ shard, key }: { shard: string; key: string }, storage) => {
+        const found = await storage.readByKey(parseShardId(shard), { key });
+        return { page: encodePage(found ? [found] : []) };
+      }),
+      findOffset: this.#unary(async ({ shard, timestampMs }: { shard: string; timestampMs: number }, storage) => ({
+        offset: await storage.offsetAtTime(parseShardId(shard), timestampMs),
+      })),
+    } satisfies Partial<JournalServiceServer>;
+  }
+
+  /** Returns the storage for a call, bound to the client's claim if it has one. */
+  #storageFor(metadata: Metadata): ShardStorage {
+    return this.#claims?.storageOf(claimOf(metadata)) ?? this.#storage;
+  }
+
+  #unary<Request, Response>(
+    serve: (request: Request, storage: ShardStorage, by: Claim | undefined) => Promise<Response>,
+  ) {
+    return (call: ServerUnaryCall<Request, Response>, answer: sendUnaryData<Response>): void => {
+      const refusal = checkCall(call.metadata, this.#options);
+      if (refusal) {
+        answer(refusal);
+        return;
+      }
+      serve(call.request, this.#storageFor(call.metadata), claimOf(call.metadata)).then(
+        (response) => answer(null, response),
+        (error: unknown) => answer(toRpcFailure(closedToUnavailable(error))),
+      );
+    };
+  }
+
+  #refuses(call: { readonly metadata: Metadata; emit(event: 'error', refusal: object): boolean }, open: number) {
+    const refusal =
+      checkCall(call.metadata, this.#options) ??
+      (open >= STREAMS_MAX
+        ? toRpcFailure(new StorageError('OVERLOADED', `the limit of ${open} streams is reached`))
+        : undefined);
+    if (refusal) call.emit('error', refusal);
+    return refusal !== undefined;
+  }
+}
+
+const nothingToClaim = () =>
+  new StorageError('NOT_SUPPORTED', 'this storage does not support claims, or the call has none');
+
+function track<Stream>(
+  streams: Set<Stream>,
+  stream: Stream,
+  call: { on(event: string, gone: () => void): unknown },
+): void {
+  streams.add(stream);
+  for (const event of ['close', 'error', 'cancelled', 'end', 'finish']) call.on(event, () => streams.delete(stream));
+}

@@ -1,0 +1,31 @@
+import type { MetaClient } from './client/meta-client-interface.js';
+import type { GroupStatus } from './driver/raft-group-interface.js';
+
+/** One Raft group as an independent store, with its own revisions, leases and watches. */
+export interface MetaGroupService {
+  /** A client of the group's state. A transaction never spans groups. */
+  readonly client: MetaClient;
+  status(): GroupStatus;
+}
+
+export interface MetaService extends AsyncDisposable {
+  /** An in-process client of this node's state. */
+  readonly client: MetaClient;
+  /** Returns the status of the group `metadata`. */
+  status(): GroupStatus;
+  /**
+   * Returns a group's store. `client` belongs to the group `metadata`. Throws NOT_SUPPORTED for a group that this node
+   * does not run (MetaOptions.groups).
+   */
+  group(name: string): MetaGroupService;
+  /** Returns whether this node is serving and knows a leader with a quorum. */
+  isReady(): boolean;
+  /** Returns a diagnosis and advice while this node has no leader; otherwise undefined. */
+  whyLeaderless(): string | undefined;
+  /** Returns false while no quorum has enough disk space. Only writes that free space are then accepted. */
+  isWritable(): boolean;
+  /** Returns the problems that need an operator's attention. Empty if the node is healthy. */
+  warnings(): readonly string[];
+  /** Transfers leadership if possible, finishes accepted writes, and releases the directory. */
+  close(): Promise<void>;
+}

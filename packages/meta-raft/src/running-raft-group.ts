@@ -1,0 +1,146 @@
+import { connectMeta } from './client/connect-meta.js';
+import { channelCredentials } from './client/first-byte-timeout.js';
+import { LocalMetaClient } from './client/in-process-meta-client.js';
+import { MemberClient } from './client/local-or-remote-client.js';
+import type { MetaClient } from './client/meta-client-interface.js';
+import { RequestSequence } from './client/request-sequence.js';
+import { allMembers } from './core/membership.js';
+import type { NodeId } from './core/types.js';
+import type { GroupName } from './driver/group-id.js';
+import type { RaftGroup } from './driver/raft-group.js';
+import type { GroupStatus } from './driver/raft-group-interface.js';
+import { nodeStorage } from './maintenance-storage-adapter.js';
+import type { MetaNodeDeps } from './meta-node-deps.js';
+import type { GroupReadings, MetaMetrics } from './metrics.js';
+import type { NodeCluster } from './node-membership.js';
+import type { ResolvedMetaOptions } from './options.js';
+import type { CloseStack } from './resource-cleanup-stack.js';
+import { GrpcLeaderCalls } from './service/forward-to-leader.js';
+import { HistoryCompactor } from './service/history-compactor.js';
+import type { StorageAccess } from './service/maintenance-storage-interface.js';
+import { ReplicatedStateAccess } from './service/replicated-state-access.js';
+import type { CommandResult } from './state/command.js';
+import { stateDirectoryIn } from './storage/directory-layout.js';
+import type { SpaceGuard } from './storage/disk-space-guard.js';
+import type { MetaStateMachine } from './storage/persistent-state-machine.js';
+
+/** A recovered group. */
+export interface OpenGroup {
+  readonly name: GroupName;
+  readonly machine: MetaStateMachine;
+  readonly group: RaftGroup<CommandResult>;
+}
+
+export interface ServedGroupDeps extends OpenGroup {
+  readonly options: ResolvedMetaOptions;
+  readonly deps: MetaNodeDeps;
+  readonly cluster: NodeCluster;
+  readonly guard: SpaceGuard;
+  readonly metrics: MetaMetrics;
+  readonly closing: CloseStack;
+}
+
+/** One group with its serving layer: state access, leases, history compaction and an in-process client. */
+export class ServedGroup {
+  readonly access: ReplicatedStateAccess;
+  readonly client: MetaClient;
+  readonly #parts: ServedGroupDeps;
+
+  constructor(parts: ServedGroupDeps) {
+    this.#parts = parts;
+    const { name, options, deps, group, machine, cluster, metrics, closing } = parts;
+    const { clock, logger } = deps;
+    // The first group uses the node's generator directly, so that its random sequence does not depend on other groups.
+    const prng = name === 'metadata' ? deps.prng : deps.prng.fork(`group ${name}`);
+    const leader = new GrpcLeaderCalls({
+      group: group.group,
+      addressOf: (node) => cluster.addressOf(node),
+      credentials: channelCredentials(options.credentials),
+      secret: options.secret,
+      clock,
+      timeoutMs: options.requestTimeoutMs,
+    });
+    closing.push(`calls to the leader of ${name}`, () => leader.close());
+    this.access = new ReplicatedStateAccess({
+      replication: group,
+      machine,
+      leader,
+      clock,
+      prng: prng.fork('access'),
+      logger,
+      requestTimeoutMs: options.requestTimeoutMs,
+      metrics,
+    });
+    closing.push(`state access of ${name}`, () => this.access.close());
+    const history = new HistoryCompactor(options.history, {
+      replication: group,
+      onApplied: (listener) => machine.onApplied(listener),
+      versions: () => machine.state.versions,
+      clock,
+      logger,
+    });
+    closing.push(`history of ${name}`, () => history.close());
+    const own = new LocalMetaClient({
+      access: this.access,
+      limits: options.requests,
+      prng: prng.fork('client'),
+      requests: new RequestSequence(undefined, clock),
+    });
+    const { secret, credentials } = options;
+    const login = { ...(secret === undefined ? {} : { secret }), ...(credentials ? { credentials } : {}) };
+    const connectOthers = (): MetaClient => {
+      const endpoints = [...cluster.others().values()];
+      return connectMeta({ group: name, endpoints, ...login }, { clock, prng: prng.fork('removed'), logger });
+    };
+    this.client = new MemberClient({ own, isRemoved: () => group.failure?.code === 'REMOVED', connectOthers });
+    closing.push(`client of ${name}`, () => this.client.close());
+  }
+
+  get name(): GroupName {
+    return this.#parts.name;
+  }
+
+  get id(): number {
+    return this.#parts.group.group;
+  }
+
+  get group(): RaftGroup<CommandResult> {
+    return this.#parts.group;
+  }
+
+  get storage(): StorageAccess {
+    const { deps, options, name, machine, guard } = this.#parts;
+    const directory = stateDirectoryIn(options.directory, name);
+    return nodeStorage({ disk: deps.disk, directory, machine, guard });
+  }
+
+  status(): GroupStatus {
+    return this.#parts.group.status();
+  }
+
+  readings(): GroupReadings {
+    const { name, group, machine } = this.#parts;
+    return {
+      name,
+      status: group.status(),
+      state: machine.state,
+      watchers: machine.watches.watchers,
+      waitingProposals: group.waitingProposals,
+      waitingReads: group.waitingReads,
+      droppedMessages: group.droppedMessages,
+      snapshots: group.snapshots,
+      lags: lagsOf(group),
+      statePendingBytes: machine.pendingBytes,
+    };
+  }
+}
+
+function lagsOf(group: RaftGroup<CommandResult>): ReadonlyMap<NodeId, number> {
+  const { node, membership, lastLog } = group.status();
+  const lags = new Map<NodeId, number>();
+  for (const peer of allMembers(membership)) {
+    const match = peer === node ? undefined : group.matchOf(peer);
+    if (match !== undefined) lags.set(peer, lastLog.index - match);
+  }
+  return lags;
+}

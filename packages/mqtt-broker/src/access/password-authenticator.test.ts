@@ -1,0 +1,143 @@
+import { pbkdf2Sync, scryptSync } from 'node:crypto';
+import { describe, expect, it } from '@jest/globals';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import type { Credentials } from './authenticator.js';
+import { configuredUsers, PasswordUsers, type UserSource } from './password-authenticator.js';
+import { hashPassword, type PasswordHash } from './password-hash.js';
+
+const credentials = (username: string | undefined, password: string): Credentials => ({
+  clientId: 'c',
+  username,
+  password: Buffer.from(password),
+  peer: { address: '127.0.0.1', port: 1, scope: 'loopback' },
+  version: 5,
+});
+
+describe('PasswordUsers', () => {
+  it('accepts what hashPassword() made, and nothing else', async () => {
+    const users = new PasswordUsers([configuredUsers({ ann: await hashPassword('secret', Buffer.alloc(16, 7)) })]);
+    expect(await users.authenticate(credentials('ann', 'secret'))).toEqual({ kind: 'accepted', username: 'ann' });
+    expect(await users.authenticate(credentials('ann', 'wrong'))).toMatchObject({
+      kind: 'refused',
+      reasonCode: ReasonCode.badUserNameOrPassword,
+    });
+    expect(await users.authenticate(credentials('bob', 'secret'))).toEqual({ kind: 'unknown' }); // another may know it
+    expect(await users.authenticate(credentials(undefined, ''))).toEqual({ kind: 'unknown' });
+  });
+
+  it('says "server busy" to a flood, and serves those that wait', async () => {
+    const users = new PasswordUsers([
+      configuredUsers({ ann: 'scrypt$2$1$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA' }),
+    ]);
+    const results = await Promise.all(Array.from({ length: 300 }, () => users.authenticate(credentials('ann', 'x'))));
+    const codes = results.map((result) => (result.kind === 'refused' ? result.reasonCode : undefined));
+    expect(codes.filter((code) => code === ReasonCode.badUserNameOrPassword)).toHaveLength(130);
+    expect(codes.filter((code) => code === ReasonCode.serverBusy)).toHaveLength(170);
+    expect(await users.authenticate(credentials('ann', 'x'))).toMatchObject({
+      reasonCode: ReasonCode.badUserNameOrPassword,
+    });
+  });
+
+  it.each([
+    'secret',
+    'scrypt$3$8$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAA',
+    'scrypt$16777216$8$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAA',
+    'scrypt$1024$8$1$$AAAAAAAAAAAAAAAAAAAAAAAA',
+  ])('refuses %j as a hash', (hash) => {
+    expect(() => configuredUsers({ ann: hash })).toThrow(/user "ann"/);
+  });
+});
+
+describe('PasswordUsers, of a password that was right before', () => {
+  /** Quickly derived, so that a test can afford a flood. */
+  const hashOf = (password: string, salt = Buffer.alloc(16, 7)): PasswordHash => {
+    const [cost, blockSize, parallelization] = [2, 1, 1];
+    const key = scryptSync(password, salt, 32, { cost, blockSize, parallelization });
+    return { kind: 'scrypt', cost, blockSize, parallelization, salt, key };
+  };
+
+  /** Ann has logged in; her hash may change. */
+  async function withAnn(more: Partial<UserSource> = {}) {
+    const hashes = new Map([
+      ['ann', hashOf('secret')],
+      ['bob', hashOf('other')],
+    ]);
+    const users = new PasswordUsers([{ size: 2, hashOf: (username) => hashes.get(username), ...more }]);
+    const login = (username: string, password: string) => users.authenticate(credentials(username, password));
+    const loginAll = (count: number, password: string) =>
+      Promise.all(Array.from({ length: count }, () => login('ann', password)));
+    expect(await login('ann', 'secret')).toMatchObject({ kind: 'accepted' });
+    return { hashes, login, loginAll };
+  }
+
+  it('lets a whole fleet in at once', async () => {
+    const { loginAll } = await withAnn();
+    expect((await loginAll(1000, 'secret')).filter(({ kind }) => kind !== 'accepted')).toEqual([]);
+  });
+
+  it('lets nobody in with it whose hash was changed, or who is gone', async () => {
+    const { hashes, login } = await withAnn();
+    hashes.set('ann', hashOf('changed'));
+    expect(await login('ann', 'secret')).toMatchObject({ reasonCode: ReasonCode.badUserNameOrPassword });
+    expect(await login('ann', 'changed')).toMatchObject({ kind: 'accepted' });
+    hashes.delete('ann');
+    expect(await login('ann', 'changed')).toEqual({ kind: 'unknown' });
+  });
+
+  it('derives a wrong one, as for everybody', async () => {
+    const { loginAll } = await withAnn();
+    const codes = (await loginAll(300, 'wrong')).map((result) => result.kind === 'refused' && result.reasonCode);
+    expect(codes.filter((code) => code === ReasonCode.badUserNameOrPassword)).toHaveLength(130);
+    expect(codes.filter((code) => code === ReasonCode.serverBusy)).toHaveLength(170);
+  });
+
+  it('allows one guess that there is no derivation for, and forgets', async () => {
+    const { login } = await withAnn();
+    const flood = Promise.all(Array.from({ length: 258 }, () => login('bob', 'wrong')));
+    expect(await login('ann', 'secret')).toMatchObject({ kind: 'accepted' });
+    expect(await login('ann', 'wrong')).toMatchObject({ reasonCode: ReasonCode.serverBusy });
+    expect(await login('ann', 'secret')).toMatchObject({ reasonCode: ReasonCode.serverBusy });
+    await flood;
+    expect(await login('ann', 'secret')).toMatchObject({ kind: 'accepted' });
+  });
+
+  it('derives it all the same while the source has use for it', async () => {
+    const verified: string[] = [];
+    const needs = new Set(['ann']);
+    const { login } = await withAnn({
+      needsPassword: (username) => needs.has(username),
+      onVerified: async (username) => void verified.push(username),
+    });
+    await login('ann', 'secret');
+    expect(verified).toEqual(['ann', 'ann']);
+    needs.clear();
+    await login('ann', 'secret');
+    expect(verified).toEqual(['ann', 'ann']);
+  });
+});
+
+describe('PasswordUsers, of a file that mosquitto_passwd wrote', () => {
+  const salt = Buffer.alloc(12, 7);
+  const hashOf = (password: string) =>
+    `$7$101$${salt.toString('base64')}$${pbkdf2Sync(password, salt, 101, 64, 'sha512').toString('base64')}`;
+
+  it('lets a whole fleet in at once, each with a password of its own', async () => {
+    const devices = Array.from({ length: 400 }, (_, i) => `device ${i}`);
+    const users = new PasswordUsers([configuredUsers(Object.fromEntries(devices.map((one) => [one, hashOf(one)])))]);
+    const logins = await Promise.all(devices.map((device) => users.authenticate(credentials(device, device))));
+    expect(logins.filter(({ kind }) => kind !== 'accepted')).toEqual([]);
+  });
+
+  it('lets nobody guess faster than any other', async () => {
+    const quick = 'scrypt$2$1$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA';
+    const users = new PasswordUsers([configuredUsers({ ann: hashOf('secret'), bob: quick })]);
+    const login = (username: string, password: string) => users.authenticate(credentials(username, password));
+    const flood = Promise.all(Array.from({ length: 130 }, () => login('bob', 'wrong')));
+    expect(await login('ann', 'secret')).toMatchObject({ kind: 'accepted' });
+    expect(await login('ann', 'wrong')).toMatchObject({ reasonCode: ReasonCode.serverBusy });
+    expect(await login('ann', 'secret')).toMatchObject({ reasonCode: ReasonCode.serverBusy }); // no second guess
+    await flood;
+    expect(await login('ann', 'wrong')).toMatchObject({ reasonCode: ReasonCode.badUserNameOrPassword });
+    expect(await login('ann', 'secret')).toMatchObject({ kind: 'accepted' });
+  });
+});

@@ -1,0 +1,122 @@
+import { assert } from '@robustmq/stdx/assert';
+import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
+import { MqttError } from '../protocol/errors.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import type { Authentication, Authenticator, Credentials } from './authenticator.js';
+import { PasswordCache } from './password-cache.js';
+import { DUMMY_HASH, fitsQuickHash, type PasswordHash, parsePasswordHash, verifyPassword } from './password-hash.js';
+import { HASH_CONCURRENCY, HashQueue } from './password-hash-queue.js';
+import { DUMMY_VERIFIER, matchesScramVerifier, type ScramVerifier } from './scram-verifier.js';
+
+/** Maximum password checks that one broker queues for hashing. */
+const WAITING_MAX = 128;
+/** The expected time to check a wrong password. */
+const CHECK_MS = 200;
+assert(
+  (WAITING_MAX / HASH_CONCURRENCY) * CHECK_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard,
+  'a full queue must drain within the admission timeout',
+);
+
+/** A source of users and their hashes: the configuration, a file or the metadata. */
+export interface UserSource {
+  readonly size: number;
+  /** See Authenticator. */
+  readonly hasHadUsers?: boolean;
+  hashOf(username: string): PasswordHash | undefined;
+  /** Returns the user's SCRAM verifier, if there is one. */
+  scramOf?(username: string): ScramVerifier | undefined;
+  /** Called after a successful password check. Must not reject. Authentication waits for it. */
+  onVerified?(username: string, password: Buffer): Promise<void>;
+  /** Returns whether onVerified() needs the password. If so, the fast paths are skipped and the hash is computed. */
+  needsPassword?(username: string): boolean;
+}
+
+/**
+ * Authenticates users by password. The first source that contains the user name supplies the hash.
+ *
+ *   - Refusing an unknown user takes as long as refusing a wrong password, so that timing does not reveal user names.
+ *   - Checks run in the hash queue. If WAITING_MAX checks are queued, the client is refused with "server busy".
+ *   - A previously verified password (password-cache.ts) or one that matches a cheap Mosquitto hash bypasses the
+ *     queue, so that a fleet connects quickly. A wrong password always costs a full hash. If the queue is full, these
+ *     fast paths are disabled for that user, so that an attacker cannot guess faster than the queue allows.
+ *   - A stored SCRAM verifier is tried first, which admits a fleet ten times faster after a restart. This is no weaker,
+ *     because an attacker who has both would attack the cheaper one anyway. A wrong password costs both checks.
+ */
+export class PasswordUsers implements Authenticator {
+  readonly #sources: readonly UserSource[];
+  readonly #passwordCache = new PasswordCache();
+  /**
+   * Users whose cheap hash is no longer checked synchronously, because a wrong guess avoided the cost of a full hash.
+   */
+  readonly #guessed = new Set<string>();
+  readonly #queue = new HashQueue(WAITING_MAX);
+
+  constructor(sources: readonly UserSource[]) {
+    this.#sources = sources;
+  }
+
+  get knowsNobody(): boolean {
+    return this.#sources.every(({ size }) => size === 0);
+  }
+
+  get hasHadUsers(): boolean {
+    return this.#sources.some(({ hasHadUsers }) => hasHadUsers === true);
+  }
+
+  authenticate({ username, password }: Credentials): Authentication | Promise<Authentication> {
+    return username === undefined || this.knowsNobody ? { kind: 'unknown' } : this.#check(username, password);
+  }
+
+  async #check(username: string, password: Buffer | undefined): Promise<Authentication> {
+    const source = this.#sources.find((one) => one.hashOf(username) !== undefined);
+    const known = source?.hashOf(username);
+    const given = password ?? Buffer.alloc(0);
+    const mayPass = known !== undefined && source?.needsPassword?.(username) !== true;
+    if (mayPass && !this.#guessed.has(username) && fitsQuickHash(given, known)) {
+      await source?.onVerified?.(username, given);
+      return { kind: 'accepted', username };
+    }
+    const isCached = this.#passwordCache.has(username, given, known ?? DUMMY_HASH);
+    if (isCached && mayPass) return { kind: 'accepted', username };
+    if (this.#queue.isFull) {
+      this.#passwordCache.forget(username);
+      if (known !== undefined) this.#guessed.add(username);
+      return { kind: 'refused', reasonCode: ReasonCode.serverBusy, why: 'too many concurrent authentications' };
+    }
+    const scram = source?.scramOf?.(username);
+    const isRight = await this.#queue.run(() => matchesEither(given, known, scram));
+    if (known === undefined) return { kind: 'unknown' };
+    if (!isRight)
+      return { kind: 'refused', reasonCode: ReasonCode.badUserNameOrPassword, why: 'wrong user name or password' };
+    this.#passwordCache.add(username, given, known);
+    this.#guessed.delete(username);
+    await source?.onVerified?.(username, given);
+    return { kind: 'accepted', username };
+  }
+}
+
+/** Checks the SCRAM verifier and the hash. A wrong password takes the same time regardless of what is stored. */
+async function matchesEither(
+  given: Buffer,
+  known: PasswordHash | undefined,
+  scram: ScramVerifier | undefined,
+): Promise<boolean> {
+  if (scram !== undefined && (await matchesScramVerifier(given, scram))) return true; // cheaper check first
+  if ((await verifyPassword(given, known ?? DUMMY_HASH)) === 'equal') return true;
+  if (scram === undefined) await matchesScramVerifier(given, DUMMY_VERIFIER);
+  if (known?.kind === 'sha512' || known?.kind === 'pbkdf2') await verifyPassword(given, DUMMY_HASH);
+  return false;
+}
+
+/** Returns the configured users. Errors: INVALID_OPTION for an unsupported hash format. */
+export function configuredUsers(users: Readonly<Record<string, string>>): UserSource {
+  const hashes = new Map<string, PasswordHash>();
+  for (const [username, text] of Object.entries(users)) {
+    const hash = parsePasswordHash(text);
+    if (hash === undefined) {
+      throw new MqttError('INVALID_OPTION', `the password hash of user "${username}" is not scrypt$N$r$p$salt$key`);
+    }
+    hashes.set(username, hash);
+  }
+  return { size: hashes.size, hashOf: (username) => hashes.get(username) };
+}

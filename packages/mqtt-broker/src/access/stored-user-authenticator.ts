@@ -1,0 +1,141 @@
+import { randomBytes } from 'node:crypto';
+import { assert } from '@robustmq/stdx/assert';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
+import { type Changes, WatchedPrefix } from '../metadata/prefix-watcher.js';
+import type { UserSource } from './password-authenticator.js';
+import { isOutdated, type PasswordHash } from './password-hash.js';
+import type { ScramSource } from './scram-authenticator.js';
+import type { ScramVerifier } from './scram-verifier.js';
+import { usersPrefix, type WatchDeps } from './user-and-acl-store.js';
+import { decodeUser, KEEP_CONNECTIONS, type UserRecord, withNewHash, withScram } from './user-record.js';
+
+interface Replacement {
+  readonly record: Buffer;
+  readonly value: Buffer;
+  /** A description of the change, for the log. */
+  readonly what: string;
+}
+
+/**
+ * The users stored in the metadata, cached for authentication. A user with an unparsable record matches no password.
+ */
+export class StoredUsers implements UserSource, ScramSource {
+  readonly #deps: WatchDeps;
+  /**
+   * Encoded records by user name. They are decoded on demand, which takes microseconds, because few users authenticate
+   * at the same time.
+   */
+  readonly #records = new Map<string, Buffer>();
+  #watched: WatchedPrefix | undefined;
+  #renewing: 'yes' | 'no' = 'no';
+  scramSize = 0;
+  hasHadUsers = false;
+  onRemoved: ((usernames: readonly string[]) => void) | undefined;
+
+  private constructor(deps: WatchDeps) {
+    this.#deps = deps;
+  }
+
+  /** Errors: MetaError. */
+  static async open(deps: WatchDeps): Promise<StoredUsers> {
+    const users = new StoredUsers(deps);
+    const onChange = (changes: Changes): void => users.#change(changes);
+    users.#watched = await WatchedPrefix.open(usersPrefix(deps.tenant), { ...deps, onChange });
+    return users;
+  }
+
+  get size(): number {
+    return this.#records.size;
+  }
+
+  hashOf(username: string): PasswordHash | undefined {
+    const user = this.#userOf(username);
+    return user === undefined ? undefined : (user.hash ?? IMPOSSIBLE);
+  }
+
+  scramOf(username: string): ScramVerifier | undefined {
+    const scram = this.#userOf(username)?.scram;
+    return typeof scram === 'object' ? scram : undefined;
+  }
+
+  needsPassword(username: string): boolean {
+    return this.#userOf(username)?.scram === 'not yet';
+  }
+
+  /**
+   * Upgrades a user's record after a successful password check, because the SCRAM verifier and a stronger hash both
+   * require the plaintext. Authentication does not wait for the write, and a concurrent update is not overwritten.
+   */
+  async onVerified(username: string, password: Buffer): Promise<void> {
+    const record = this.#records.get(username);
+    if (record === undefined) return;
+    const text = password.toString('utf8');
+    if (this.needsPassword(username)) {
+      const value = await withScram(record, text).catch(() => undefined); // retried at next login
+      if (value !== undefined) void this.#replace(username, { record, value, what: 'a SCRAM-SHA-256 verifier' });
+    } else if (this.#renewing === 'no' && isOutdated(this.hashOf(username) ?? IMPOSSIBLE)) {
+      // Rehash one user at a time, so that a reconnecting fleet is not delayed. Skipped users are rehashed later.
+      this.#renewing = 'yes';
+      void withNewHash(record, text)
+        .then((value) => this.#replace(username, { record, value, what: 'a hash with the current cost' }))
+        .catch(() => {}) // retried at next login
+        .finally(() => {
+          this.#renewing = 'no';
+        });
+    }
+  }
+
+  close(): void {
+    this.#watched?.close();
+  }
+
+  async #replace(username: string, { record, value, what }: Replacement): Promise<void> {
+    const { meta, tenant, logger } = this.#deps;
+    const key = usersPrefix(tenant) + username;
+    const unchanged = { key, target: 'value', is: 'equal', than: record } as const;
+    try {
+      await meta.transact({ when: [unchanged], then: [{ put: { key, value } }] });
+      logger.info({ username, what }, 'the stored credentials of a user were upgraded');
+    } catch (error) {
+      logger.warn(
+        { username, what, error: errorMessage(error) },
+        'the stored credentials could not be upgraded; retrying at the next login',
+      );
+    }
+  }
+
+  #userOf(username: string): UserRecord | undefined {
+    const record = this.#records.get(username);
+    return record && decodeUser(record);
+  }
+
+  #change(changes: Changes): void {
+    const removed: string[] = [];
+    for (const [username, record] of changes) {
+      if (record === undefined && this.#records.get(username)?.equals(KEEP_CONNECTIONS) === false)
+        removed.push(username);
+      if (hasScram(this.#records.get(username))) this.scramSize--;
+      if (hasScram(record)) this.scramSize++;
+      assert(this.scramSize >= 0, 'the SCRAM user count must not be negative');
+      if (record === undefined) this.#records.delete(username);
+      else this.#records.set(username, ownCopy(record)); // the source buffer may be much larger
+      assert(this.scramSize <= this.#records.size, 'SCRAM users must be a subset of all users');
+    }
+    this.hasHadUsers ||= this.#records.size > 0;
+    this.onRemoved?.(removed);
+  }
+}
+
+/** Returns whether the record has a SCRAM verifier. Avoids decoding, because this runs for every user at startup. */
+const hasScram = (record: Buffer | undefined): boolean => record?.includes('"SCRAM-SHA-256$') === true;
+
+/** A hash with a random key, which no password matches. */
+const IMPOSSIBLE: PasswordHash = {
+  kind: 'scrypt',
+  cost: 2 ** 14,
+  blockSize: 8,
+  parallelization: 1,
+  salt: randomBytes(16),
+  key: randomBytes(32),
+};

@@ -1,0 +1,271 @@
+// Stores users and access rules in the metadata, so that all nodes share them and they can change at run time.
+//
+//   mqtt/<tenant>/users/<name>   →   user-record.ts
+//   mqtt/<tenant>/acl/<name>     →   {"rules": ["allow all …", …]}      evaluated by name, after the configured rules
+
+import { DEFAULT_REQUEST_LIMITS, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import { type Changes, WatchedPrefix } from '../metadata/prefix-watcher.js';
+import { readPrefix } from '../metadata/read-prefix.js';
+import { MqttError } from '../protocol/errors.js';
+import { type AclRule, DENY_ALL, parseAclRule, parseStoredRule } from './acl-rule.js';
+import { ruleWarnings } from './acl-rule-warnings.js';
+import { PasswordCache } from './password-cache.js';
+import { DUMMY_HASH, verifyPassword } from './password-hash.js';
+import { HashQueue } from './password-hash-queue.js';
+import { decodeUser, encodeUser, KEEP_CONNECTIONS, type UserRecord, withRole } from './user-record.js';
+import type { UserRole } from './user-role.js';
+
+export const usersPrefix = (tenant: string): string => `mqtt/${tenant}/users/`;
+const aclPrefix = (tenant: string): string => `mqtt/${tenant}/acl/`;
+/** Limits a name so that it fits in a metadata key. */
+const NAME_BYTES_MAX = 1024;
+/** Cache size for the verified passwords of dashboard and HTTP API users. */
+const CACHED_PASSWORDS_MAX = 1000;
+/** Queue for HTTP logins. Each login occupies one of the 64 connections, and health probes need some of them. */
+const httpLogins = new HashQueue(32);
+assert(2 * NAME_BYTES_MAX < DEFAULT_REQUEST_LIMITS.keyBytesMax, 'a key must fit a name and its prefix');
+
+export interface SetUserOptions {
+  /** Whether to store a SCRAM-SHA-256 verifier. Default: `kept`. */
+  readonly scram?: 'kept' | 'none';
+  /** The user's dashboard role. Default: unchanged, or `none` for a new user. */
+  readonly role?: UserRole | 'none';
+}
+
+export interface RemoveUserOptions {
+  /** Whether to close the user's open connections. Default: `close`. */
+  readonly connections?: 'close' | 'keep';
+}
+
+export interface User {
+  readonly name: string;
+  /**
+   * Whether a SCRAM-SHA-256 verifier is stored. `not yet`: the password predates SCRAM support, and the next password
+   * login creates the verifier.
+   */
+  readonly scram: 'kept' | 'none' | 'not yet';
+  /** The user's dashboard role. */
+  readonly role?: UserRole;
+}
+
+/** Adds, removes and lists users and rules. Usable from any process that can reach the metadata service. */
+export class AccessStore {
+  readonly #meta: MetaClient;
+  readonly #tenant: string;
+  readonly #passwordCache = new PasswordCache(CACHED_PASSWORDS_MAX);
+
+  constructor(meta: MetaClient, tenant = 'default') {
+    this.#meta = meta;
+    this.#tenant = tenant;
+  }
+
+  /**
+   * Adds a user or changes a user's password. With `scram: 'none'` the user cannot authenticate with SCRAM-SHA-256, and
+   * an attacker who steals the metadata can brute-force only the slower hash. Errors: INVALID_OPTION; MetaError.
+   */
+  async setUser(name: string, password: string, { scram = 'kept', role }: SetUserOptions = {}): Promise<void> {
+    checkName(name);
+    if (password === '') throw new MqttError('INVALID_OPTION', 'the password is empty');
+    const stored = role ?? (await this.#user(name))?.role ?? 'none';
+    const record = await encodeUser({ password, scram, role: stored === 'none' ? undefined : stored });
+    await this.#meta.put(usersPrefix(this.#tenant) + name, record);
+  }
+
+  /** Sets the user's dashboard role. Returns false if the user does not exist. Errors: MetaError. */
+  async setRole(name: string, role: UserRole | 'none'): Promise<boolean> {
+    const key = usersPrefix(this.#tenant) + name;
+    const found = await this.#meta.get(key);
+    if (found === undefined) return false;
+    const value = withRole(found.value, role === 'none' ? undefined : role);
+    const { succeeded } = await this.#meta.transact({ when: [unchanged(key, found)], then: [{ put: { key, value } }] });
+    return succeeded || this.setRole(name, role); // retry after a concurrent update
+  }
+
+  /** Returns the user's dashboard role, or undefined if the user has no role or does not exist. */
+  async roleOf(name: string): Promise<UserRole | undefined> {
+    return (await this.#user(name))?.role;
+  }
+
+  /**
+   * Verifies a password. This takes at least 50 ms, even for an unknown user, so that timing does not reveal user
+   * names. Previously verified passwords are accepted immediately, because API clients send their password with every
+   * request. Errors: QUOTA_EXCEEDED when too many checks are queued; MetaError.
+   */
+  async isPassword(name: string, password: string): Promise<boolean> {
+    const hash = (await this.#user(name))?.hash;
+    const given = Buffer.from(password);
+    if (hash !== undefined && this.#passwordCache.has(name, given, hash)) return true;
+    const outcome = await httpLogins.run(() => verifyPassword(given, hash ?? DUMMY_HASH));
+    if (outcome !== 'equal' || hash === undefined) return false;
+    this.#passwordCache.add(name, given, hash);
+    return true;
+  }
+
+  /** Removes a user. Every broker closes the user's connections, unless `connections` is 'keep'. Errors: MetaError. */
+  async removeUser(name: string, { connections }: RemoveUserOptions = {}): Promise<'removed' | 'unknown'> {
+    const key = usersPrefix(this.#tenant) + name;
+    if (connections === 'keep') {
+      if ((await this.#meta.get(key)) === undefined) return 'unknown';
+      await this.#meta.put(key, KEEP_CONNECTIONS);
+    }
+    return await this.#remove(key);
+  }
+
+  async users(): Promise<readonly User[]> {
+    const { entries } = await readPrefix(this.#meta, usersPrefix(this.#tenant));
+    return Array.from(entries, ([name, record]) => {
+      const { scram, role } = decodeUser(record);
+      return { name, scram: typeof scram === 'object' ? 'kept' : scram, ...(role && { role }) };
+    });
+  }
+
+  /**
+   * Validates a rule set. An ambiguous rule is rejected unless it is already stored, so that it does not block changes
+   * to the rest of its set. Errors: INVALID_OPTION, for an invalid name or rule; MetaError.
+   */
+  async checkRules(name: string, rules: readonly string[]): Promise<void> {
+    checkName(name);
+    const ambiguous = rules.filter((rule) => parseStoredRule(rule).warning !== undefined);
+    if (ambiguous.length === 0) return;
+    const stored = new Set((await this.rules()).flatMap((set) => set.rules.map((rule) => rule.trim())));
+    for (const rule of ambiguous) if (!stored.has(rule.trim())) parseAclRule(rule);
+  }
+
+  /**
+   * Returns a warning for each stored rule that is ambiguous or never applies. The `configured` rules are evaluated
+   * first. With `change`, assumes that it replaces the set of that name and returns only the warnings that involve its
+   * rules.
+   */
+  async ruleWarnings(
+    configured: readonly string[],
+    change?: { readonly name: string; readonly rules: readonly string[] },
+  ): Promise<readonly string[]> {
+    const sets = [...(await this.rules()), ...(change === undefined ? [] : [change])];
+    const byName = new Map(sets.map(({ name, rules }) => [name, rules.flatMap(readableRule)]));
+    const stored = sortedByName(byName);
+    return ruleWarnings([...configured.flatMap(readableRule), ...stored], change ? byName.get(change.name) : stored);
+  }
+
+  /** Replaces the named rule set. Errors: as checkRules(); MetaError. */
+  async setRules(name: string, rules: readonly string[]): Promise<void> {
+    await this.checkRules(name, rules);
+    await this.#meta.put(aclPrefix(this.#tenant) + name, Buffer.from(JSON.stringify({ rules })));
+  }
+
+  removeRules(name: string): Promise<'removed' | 'unknown'> {
+    return this.#remove(aclPrefix(this.#tenant) + name);
+  }
+
+  /** Returns all rule sets as unparsed text, sorted by name. */
+  async rules(): Promise<readonly { readonly name: string; readonly rules: readonly string[] }[]> {
+    const { entries } = await readPrefix(this.#meta, aclPrefix(this.#tenant));
+    return Array.from(entries, ([name, value]) => ({ name, rules: rulesIn(value) ?? [] }));
+  }
+
+  async #user(name: string): Promise<UserRecord | undefined> {
+    const record = await this.#meta.get(usersPrefix(this.#tenant) + name);
+    return record && decodeUser(record.value);
+  }
+
+  async #remove(key: string): Promise<'removed' | 'unknown'> {
+    return (await this.#meta.delete({ key })).deleted > 0 ? 'removed' : 'unknown';
+  }
+}
+
+export interface WatchDeps {
+  readonly meta: MetaClient;
+  readonly tenant: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** See StartBrokerDeps. */
+  readonly onProgress?: ((text: string) => void) | undefined;
+}
+
+/** Rule sets by name. */
+export type RuleSets = ReadonlyMap<string, readonly AclRule[]>;
+
+/** Returns all rules in evaluation order. */
+export const sortedByName = (sets: RuleSets): readonly AclRule[] =>
+  [...sets].sort(([a], [b]) => (a < b ? -1 : 1)).flatMap(([, rules]) => rules);
+
+/**
+ * Calls `onRules` with the stored rules, once initially and after every change. Large rule sets are parsed in batches,
+ * so that they do not block clients.
+ */
+export async function watchRules(
+  { tenant, ...deps }: WatchDeps,
+  onRules: (rules: readonly AclRule[], sets: RuleSets) => void,
+): Promise<{ close(): void }> {
+  const byName = new Map<string, readonly AclRule[]>();
+  const read = async (changes: Changes): Promise<void> => {
+    for (const [name, value] of changes) {
+      if (value === undefined) byName.delete(name);
+      else byName.set(name, await readRules(value, { name, before: byName.get(name) ?? [], ...deps }));
+    }
+    onRules(sortedByName(byName), byName);
+  };
+  let active = Promise.resolve();
+  const onChange = (changes: Changes): void => {
+    active = active.then(() => read(changes)); // serializes the changes
+  };
+  const watched = await WatchedPrefix.open(aclPrefix(tenant), { ...deps, onChange });
+  await active;
+  return watched;
+}
+
+interface ReadDeps extends Pick<WatchDeps, 'clock' | 'logger'> {
+  readonly name: string;
+  /** The previous rules of this set. Unchanged lines are not parsed again. */
+  readonly before: readonly AclRule[];
+}
+
+async function readRules(value: Buffer, { name, before, clock, logger }: ReadDeps): Promise<readonly AclRule[]> {
+  const known = new Map(before.map((rule) => [rule.line, rule]));
+  const rules: AclRule[] = [];
+  try {
+    const lines = rulesIn(value);
+    if (lines === undefined) throw new MqttError('INVALID_OPTION', 'the record is not a list of rules');
+    await inPortions(clock, lines, (line) => rules.push(known.get(line) ?? parseStoredRule(line)));
+    return rules;
+  } catch (error) {
+    logger.error(
+      { name, error: errorMessage(error) },
+      'access rules in the metadata cannot be read: all access is denied',
+    );
+    return [DENY_ALL]; // fail closed
+  }
+}
+
+/** Skips an invalid rule, because the broker that loads the rule reports it. */
+function readableRule(line: string): readonly AclRule[] {
+  try {
+    return [parseStoredRule(line)];
+  } catch {
+    return [];
+  }
+}
+
+function rulesIn(value: Buffer): readonly string[] | undefined {
+  const rules = fieldOf(value, 'rules');
+  return Array.isArray(rules) && rules.every((rule) => typeof rule === 'string') ? rules : undefined;
+}
+
+function fieldOf(value: Buffer, name: string): unknown {
+  try {
+    const record: unknown = JSON.parse(value.toString('utf8'));
+    return typeof record === 'object' && record !== null ? Reflect.get(record, name) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function checkName(name: string): void {
+  if (name === '' || Buffer.byteLength(name) > NAME_BYTES_MAX || /\p{Cc}/u.test(name)) {
+    throw new MqttError('INVALID_OPTION', `a name must have 1 to ${NAME_BYTES_MAX} bytes and no control characters`);
+  }
+}

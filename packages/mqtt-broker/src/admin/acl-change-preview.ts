@@ -1,0 +1,135 @@
+// Computes which clients would gain or lose a permission under different access rules.
+//
+//   - Each client is checked against its subscriptions, the topics it has published to since the last rule change, and
+//     its requests that were denied in the last hour.
+//   - A wildcard subscription may stay partly readable. So the filters of the changed rules are also checked if the
+//     subscription covers them.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import { type AclRule, plainNamesOf } from '../access/acl-rule.js';
+import type { ClientIdentity, Verdict } from '../access/authorizer.js';
+import { withoutPrefix } from '../access/fail-closed-authorizer.js';
+import type { PolicyPermissions } from '../access/permission-recheck.js';
+import type { EventLog } from '../diagnostics/event-log.js';
+import { covers } from '../protocol/topic-filter.js';
+import type { Session } from '../session/session.js';
+
+export interface PermissionChange {
+  readonly clientId: string;
+  readonly username: string | undefined;
+  readonly action: 'publish' | 'subscribe';
+  /** A topic, a subscription's filter, or a narrower filter that the subscription covers. */
+  readonly topic: string;
+  readonly was: Answer;
+  /** The verdict under the new rules. */
+  readonly becomes: Answer;
+  /** The reason for a denial under the new rules. */
+  readonly why: string | undefined;
+}
+
+/** `part`: the client receives only some of the topics that its subscription matches. */
+type Answer = Verdict | 'part';
+
+export interface PermissionChanges {
+  readonly lost: readonly PermissionChange[];
+  readonly gained: readonly PermissionChange[];
+  /** The number of changes omitted because of the limit. */
+  readonly more: number;
+}
+
+export interface PermissionComparison {
+  readonly before: PolicyPermissions;
+  readonly after: PolicyPermissions;
+  /** Rules that are added or removed. */
+  readonly changed: readonly AclRule[];
+  /** The maximum number of listed changes, applied separately to losses and gains. */
+  readonly limit: number;
+}
+
+interface Compared {
+  readonly clock: Clock;
+  readonly events: EventLog;
+  readonly sessions: () => Iterable<Session>;
+}
+
+/** The maximum number of changed rules to compare with each subscription. */
+const RULES_MAX = 50;
+const REFUSED_MAX = 1_000;
+const REFUSED_MS = 3_600_000;
+/** Placeholder connection details for an offline client. */
+const ABSENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
+const MESSAGE = { payload: Buffer.alloc(0), qos: 0, retain: false, properties: undefined } as const;
+const OPTIONS = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
+
+/** Checks all clients in batches, so that the event loop is not blocked. */
+export async function comparePermissions(
+  deps: Compared,
+  { limit, ...compared }: PermissionComparison,
+): Promise<PermissionChanges> {
+  const lost = new Map<string, PermissionChange>();
+  const gained = new Map<string, PermissionChange>();
+  let more = 0;
+  await inPortions(deps.clock, usesOf(deps, compared.before), (use) => {
+    for (const change of changesOf(use, compared)) {
+      const { clientId, action, topic, was, becomes } = change;
+      const changes = was === 'allow' || becomes === 'deny' ? lost : gained;
+      const key = JSON.stringify([clientId, action, topic]);
+      const why = becomes === 'deny' ? compared.after.whyDenied(use.client, action, topic) : undefined;
+      if (changes.size < limit) changes.set(key, { ...change, why });
+      else if (!changes.has(key)) more++;
+    }
+  });
+  return { lost: [...lost.values()], gained: [...gained.values()], more };
+}
+
+/** A permission that a client uses or has tried to use. */
+interface Use {
+  readonly client: ClientIdentity;
+  readonly action: 'publish' | 'subscribe';
+  readonly topic: string;
+}
+
+function* usesOf({ clock, events, sessions }: Compared, rights: PolicyPermissions): Generator<Use> {
+  for (const { clientId, username, link, subscriptions } of sessions()) {
+    const client = link?.port ?? { ...ABSENT, clientId, username };
+    for (const topic of subscriptions.keys()) yield { client, action: 'subscribe', topic };
+    for (const topic of rights.publishedBy(client)) yield { client, action: 'publish', topic };
+  }
+  const refused = events.find({ kind: 'refused', sinceMs: clock.wallTime() - REFUSED_MS, limit: REFUSED_MAX });
+  for (const { client: clientId, user: username, action, topic } of refused)
+    if (clientId !== undefined && topic !== undefined && (action === 'publish' || action === 'subscribe'))
+      yield { client: { ...ABSENT, clientId, username }, action, topic };
+}
+
+function changesOf(
+  use: Use,
+  { before, after, changed }: Omit<PermissionComparison, 'limit'>,
+): Omit<PermissionChange, 'why'>[] {
+  const { client, action } = use;
+  const { clientId, username } = client;
+  const topic = action === 'publish' ? use.topic : withoutPrefix(use.topic);
+  const [was, becomes] = [verdictFor(use, before), verdictFor(use, after)];
+  const whole = was === becomes ? [] : [{ clientId, username, action, topic, was, becomes }];
+  if (action === 'publish' || was === 'deny' || becomes === 'deny') return whole;
+  const rules = changed.filter((rule) => rule.action !== 'publish').slice(0, RULES_MAX);
+  const parts = rules.flatMap(({ filter }) => {
+    const own = typeof filter === 'string' ? filter : filter.for(plainNamesOf(client));
+    const isPart = own !== undefined && own !== topic && covers(topic, own);
+    return isPart && before.mayRead(client, own) !== after.mayRead(client, own) ? [own] : [];
+  });
+  const areAll = parts.length > 0 && rules.every(({ permission }) => permission === 'deny');
+  const named = parts.map((part) => {
+    const [was, becomes] = [before.mayRead(client, part), after.mayRead(client, part)];
+    return { clientId, username, action, topic: part, was, becomes };
+  });
+  return areAll ? named : [...named, ...whole];
+}
+
+function verdictFor({ client, action, topic }: Use, rights: PolicyPermissions): Answer {
+  const { clientId, username } = client;
+  if (action === 'publish') return rights.mayPublish({ clientId, username }, { ...MESSAGE, topicName: topic });
+  const filter = withoutPrefix(topic);
+  if (rights.maySubscribe(client, filter, { ...OPTIONS, topicFilter: topic }) === 'deny') return 'deny';
+  return rights.mayRead(client, filter) === 'allow' ? 'allow' : 'part';
+}

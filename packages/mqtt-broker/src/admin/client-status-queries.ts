@@ -1,0 +1,235 @@
+// Reports this broker's clients to operators: their connection state and their backlog.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import { earliest } from '../delivery/oldest-queued-message.js';
+import type { EventLog } from '../diagnostics/event-log.js';
+import { intervalRate } from '../diagnostics/message-rate.js';
+import { TopK } from '../diagnostics/top-k.js';
+import type { ProtocolVersion, QoS, Will } from '../protocol/packets.js';
+import type { LinkToClient, Session } from '../session/session.js';
+import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
+import { addressOf } from '../transport/transport.js';
+
+/**
+ * `now`: connected. `away`: offline, with a session. `slow`: connected, with queued messages. `losing`: connected, and
+ * messages for the client were dropped in the last few seconds.
+ */
+export type ClientState = 'now' | 'away' | 'slow' | 'losing';
+
+export interface ClientReport {
+  readonly clientId: string;
+  readonly state: ClientState;
+  readonly username: string | undefined;
+  /** Undefined for an offline client. */
+  readonly address: string | undefined;
+  readonly version: ProtocolVersion | undefined;
+  /** When the client connected or went offline, in Unix milliseconds. */
+  readonly sinceMs: number | undefined;
+  /** The number of queued messages. */
+  readonly waiting: number;
+  /** Messages per second; undefined until the client has been sampled twice. */
+  readonly publishes: number | undefined;
+  readonly gets: number | undefined;
+}
+
+export interface ClientDetails extends ClientReport {
+  /** The session expiry interval. */
+  readonly expirySeconds: number;
+  readonly subscriptions: readonly { readonly filter: string; readonly qos: QoS; readonly noLocal: boolean }[];
+  readonly will: Will | undefined;
+  /** Undefined for an offline client. */
+  readonly keepAliveSeconds: number | undefined;
+  /** The publish time of the oldest queued message, in Unix milliseconds. */
+  readonly oldestMs: number | undefined;
+}
+
+export interface ClientsQuery {
+  /** A substring of the client id, user name or address. */
+  readonly matching: string;
+  readonly state?: ClientState | undefined;
+  /** The field to sort by, in descending order. Default: sorted by client id. */
+  readonly top?: 'publishes' | 'gets' | 'waiting' | undefined;
+  /** Pagination cursor for a list sorted by client id: the list starts after this id. */
+  readonly after?: string | undefined;
+  readonly limit: number;
+}
+
+/** How long a client stays in the `losing` state after its last dropped message. */
+const LOSING_MS = 10_000;
+
+const FILTERS_MAX = 2_000;
+
+export interface ClientReportsDeps {
+  readonly clock: Clock;
+  readonly events: EventLog;
+  readonly sessions: () => Iterable<Session>;
+  readonly replays: Pick<ReplaySubscriptions, 'oldestWaiting'>;
+}
+
+export class ClientReports {
+  readonly #deps: ClientReportsDeps;
+  readonly #rates = new ClientRates();
+
+  constructor(deps: ClientReportsDeps) {
+    this.#deps = deps;
+  }
+
+  /** Lists sessions in batches, so that the event loop is not blocked. `total` is the number of matches. */
+  async list(query: ClientsQuery): Promise<{ readonly total: number; readonly clients: readonly ClientReport[] }> {
+    const { clock, sessions } = this.#deps;
+    const { matching, state, top, after, limit } = query;
+    const about = this.#aboutAll();
+    const first = new TopK<Found>(limit, top === undefined ? byId : (a, b) => b.amount - a.amount || byId(a, b));
+    let total = 0;
+    await inPortions(clock, sessions(), (session) => {
+      if (!matches(session, matching) || (state !== undefined && stateOf(session, about) !== state)) return;
+      total++;
+      const { clientId } = session;
+      if (after !== undefined && clientId <= after) return;
+      first.offer({ clientId, session, amount: top === undefined ? 0 : amountOf(session, top, about) });
+    });
+    return { total, clients: first.items.map(({ session }) => reportOf(session, about)) };
+  }
+
+  async of(session: Session): Promise<ClientDetails> {
+    const { delivery, expirySeconds, link, subscriptions, will } = session;
+    const about = this.#aboutAll();
+    const oldest = Promise.all([delivery.oldestWaiting(), this.#deps.replays.oldestWaiting(session)]);
+    return {
+      ...reportOf(session, about),
+      expirySeconds,
+      subscriptions: Array.from(subscriptions.values(), ({ record }) => ({
+        filter: record.topicFilter,
+        qos: record.qos,
+        noLocal: record.noLocal,
+      })),
+      will: will?.will,
+      keepAliveSeconds: link?.port.keepAliveSeconds,
+      oldestMs: await oldest.then(earliest, () => undefined), // storage may be unavailable
+    };
+  }
+
+  /** Counts the subscriptions per filter. Only the first FILTERS_MAX distinct filters are counted. */
+  async filters(): Promise<ReadonlyMap<string, number>> {
+    const counts = new Map<string, number>();
+    await inPortions(this.#deps.clock, this.#deps.sessions(), ({ subscriptions }) => {
+      for (const filter of subscriptions.keys())
+        if (counts.has(filter) || counts.size < FILTERS_MAX) counts.set(filter, (counts.get(filter) ?? 0) + 1);
+    });
+    return counts;
+  }
+
+  #aboutAll(): About {
+    const { clock, events } = this.#deps;
+    const wallMs = clock.wallTime();
+    const lost = events.find({ kind: 'dropped', sinceMs: wallMs - LOSING_MS, limit: Number.POSITIVE_INFINITY });
+    return {
+      losing: new Set(lost.map(({ client }) => client)),
+      ratesOf: ({ link, connectMs }) => (link === undefined ? NO_RATES : this.#rates.of(link, clock.now(), connectMs)),
+      /** Converts monotonic time to wall-clock time. */
+      wallOf: (atMs) => Math.round(wallMs - (clock.now() - atMs)),
+    };
+  }
+}
+
+type Rates = Pick<ClientReport, 'publishes' | 'gets'>;
+
+const NO_RATES: Rates = { publishes: undefined, gets: undefined };
+/** Shorter than the dashboard's polling interval, but long enough to compute a rate. */
+const RATE_MS = 1_500;
+/** An older sample is too stale to compute the current rate from. */
+const READING_MS_MAX = 60_000;
+
+/** A connection counter and its last change: `count` messages in `gapMs`, observed at `changedMs`. */
+interface Counter {
+  readonly total: number;
+  readonly changedMs: number;
+  readonly count: number;
+  readonly gapMs: number;
+  /** True until a change is observed. Until then, `gapMs` is the mean interval since the client connected. */
+  readonly isEstimate: boolean;
+}
+
+interface Reading {
+  readonly atMs: number;
+  readonly published: Counter;
+  readonly got: Counter;
+  readonly rates: Rates;
+}
+
+/** Computes client message rates on demand, from the changes in their connection counters. */
+class ClientRates {
+  readonly #readings = new WeakMap<LinkToClient, Reading>();
+
+  of(link: LinkToClient, nowMs: number, connectMs: number): Rates {
+    const last = this.#readings.get(link);
+    if (last !== undefined && nowMs - last.atMs < RATE_MS) return last.rates;
+    const before = last !== undefined && nowMs - last.atMs <= READING_MS_MAX ? last : undefined;
+    const published = readCounter(before?.published, link.published, { nowMs, connectMs });
+    const got = readCounter(before?.got, link.port.outbox.messages, { nowMs, connectMs });
+    const rateOf = ({ count, gapMs, changedMs }: Counter) => intervalRate(count, gapMs, nowMs - changedMs);
+    const rates = before === undefined ? NO_RATES : { publishes: rateOf(published), gets: rateOf(got) };
+    this.#readings.set(link, { atMs: nowMs, published, got, rates });
+    return rates;
+  }
+}
+
+function readCounter(
+  before: Counter | undefined,
+  total: number,
+  { nowMs, connectMs }: { readonly nowMs: number; readonly connectMs: number },
+): Counter {
+  if (before === undefined) {
+    const gapMs = total === 0 ? 0 : (nowMs - connectMs) / total;
+    return { total, changedMs: nowMs, count: Math.min(total, 1), gapMs, isEstimate: true };
+  }
+  const count = total - before.total;
+  if (count === 0) return before;
+  // The first sample was taken mid-interval, so the time until the next message underestimates the interval.
+  const gapMs = Math.max(nowMs - before.changedMs, before.isEstimate && count === 1 ? before.gapMs : 0);
+  return { total, changedMs: nowMs, count, gapMs, isEstimate: false };
+}
+
+interface About {
+  readonly losing: ReadonlySet<string | undefined>;
+  readonly ratesOf: (session: Session) => Rates;
+  readonly wallOf: (atMs: number) => number;
+}
+
+/** A matching session. Its report is built only if the session is on the requested page. */
+interface Found {
+  readonly clientId: string;
+  readonly session: Session;
+  /** The sort key; 0 if the list is sorted by client id. */
+  readonly amount: number;
+}
+
+const byId = (one: Found, other: Found): number => (one.clientId < other.clientId ? -1 : 1);
+
+function matches({ clientId, username, link }: Session, text: string): boolean {
+  if (text === '' || clientId.includes(text) || username?.includes(text)) return true;
+  return link !== undefined && addressOf(link.port.peer).includes(text);
+}
+
+function amountOf(session: Session, top: NonNullable<ClientsQuery['top']>, about: About): number {
+  return top === 'waiting' ? session.delivery.waiting.messages : (about.ratesOf(session)[top] ?? 0);
+}
+
+function stateOf({ clientId, link, delivery }: Session, { losing }: About): ClientState {
+  if (link === undefined) return 'away';
+  if (losing.has(clientId)) return 'losing';
+  return delivery.waiting.messages > 0 ? 'slow' : 'now';
+}
+
+function reportOf(session: Session, about: About): ClientReport {
+  const { clientId, username, link, connectMs, offlineSinceMs, delivery } = session;
+  return {
+    ...{ clientId, username, waiting: delivery.waiting.messages },
+    state: stateOf(session, about),
+    address: link && addressOf(link.port.peer),
+    version: link?.port.version,
+    sinceMs: link === undefined ? offlineSinceMs : about.wallOf(connectMs),
+    ...about.ratesOf(session),
+  };
+}

@@ -1,0 +1,334 @@
+// Admin queries on the engine: which topics are published, and which clients receive them. Has no overhead while there
+// are no queries.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
+import { TopicSample } from '../diagnostics/distinct-topic-sketch.js';
+import type { BrokerEvent, EventQuery } from '../diagnostics/event-log.js';
+import type { Counting, LiveTopics } from '../diagnostics/live-topic-counters.js';
+import type { Traces } from '../diagnostics/packet-traces.js';
+import type { NewMessages } from '../diagnostics/recent-messages.js';
+import type { LastMessage, TopicNode } from '../diagnostics/topic-tree-node.js';
+import {
+  FirstRows,
+  type FlowQuery,
+  nodeAt,
+  Publishers,
+  type PublishersReport,
+  type RowsQuery,
+  topicsBelow,
+} from '../diagnostics/topic-tree-queries.js';
+import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import { StoredMessage } from '../log/stored-message-codec.js';
+import type { Message } from '../protocol/message.js';
+import type { QoS } from '../protocol/packets.js';
+import {
+  type MessageQuery,
+  type ReceiverOutcome,
+  type ReceiversReport,
+  reportReceivers,
+} from '../publish/dispatch-dry-run.js';
+import type { Dispatcher } from '../publish/dispatcher.js';
+import type { RetainedStore } from '../retained/retained-store.js';
+import { comparePermissions, type PermissionChanges, type PermissionComparison } from './acl-change-preview.js';
+import { BridgeSessionQueries, type BridgeSessionQueriesDeps } from './bridge-session-queries.js';
+import { type ClientDetails, ClientReports, type ClientsQuery } from './client-status-queries.js';
+import { RetainedReports } from './retained-list-and-delete.js';
+
+export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
+  readonly clock: Clock;
+  readonly live: LiveTopics;
+  readonly retained: RetainedStore;
+  readonly dispatcher: Dispatcher;
+  readonly reached: LimitReport;
+  readonly endClient: (clientId: string, what: 'connection' | 'session') => Promise<'connected' | 'away' | 'unknown'>;
+}
+
+export interface TopicReportRow {
+  readonly path: string;
+  /** Messages per second in this subtree. */
+  readonly rate: number;
+  /** The number of topics in this subtree. */
+  readonly topics: number;
+  /** How many of these topics had a retained message before counting started. */
+  readonly retained: number;
+  readonly sample: readonly number[] | undefined;
+  readonly isBranch: boolean;
+  /** The last message published to exactly this topic. */
+  readonly last: LastMessage | undefined;
+  readonly isRetained: boolean;
+}
+
+export interface TopicsReport {
+  readonly rows: readonly TopicReportRow[];
+  /**
+   * The number of rows omitted because of the limit, by branch. The key is undefined for the top level and for search
+   * results.
+   */
+  readonly more: ReadonlyMap<string | undefined, number>;
+  /** The value to pass as `since` in the next query. */
+  readonly round: number;
+  /** Messages per second that clients publish to this broker. */
+  readonly rate: number;
+  /** The sampling ratio: one in this many messages is inspected. */
+  readonly oneOf: number;
+  /** The number of topics that are not in the tree. Their messages are counted in their branch. */
+  readonly uncounted: number;
+  readonly uncountedSample: readonly number[];
+}
+
+export interface TopicReport {
+  readonly rate: number;
+  /** For how long messages have been counted. */
+  readonly countedMs: number;
+  readonly last: LastMessage | undefined;
+  readonly retained: Message | undefined;
+}
+
+/** A topic whose receivers are queried, with its group in the flow diagram. */
+export interface FlowTopic {
+  readonly path: string;
+  readonly group: string;
+  readonly rate: number;
+  readonly qos: QoS;
+  readonly payloadBytes: number;
+}
+
+export interface FlowReceiver {
+  readonly group: string;
+  readonly clientId: string;
+  readonly rate: number;
+  readonly fate: ReceiverOutcome;
+  readonly waiting: number;
+}
+
+export interface FlowReport {
+  readonly receivers: readonly FlowReceiver[];
+  /** The highest number of receivers omitted for any one topic. */
+  readonly more: number;
+}
+
+/** The maximum number of receivers per topic in the flow diagram. */
+const FLOW_RECEIVERS_MAX = 100;
+/** The maximum number of retained messages loaded into the live topic tree. */
+const RETAINED_MAX = 20_000;
+const PAGE = { valuesMax: 256, visitsMax: 2048 } as const;
+
+/** Serves admin queries about one broker. */
+export class EngineQueries {
+  readonly #deps: EngineQueriesDeps;
+  readonly #clients: ClientReports;
+  /** The time budget that queries share, so that they do not delay clients. */
+  readonly portions: SharedPortions;
+  readonly retained: RetainedReports;
+  readonly bridges: BridgeSessionQueries;
+
+  constructor(deps: EngineQueriesDeps) {
+    const { clock, reached, replays, retained, sessions } = deps;
+    this.#deps = deps;
+    this.portions = new SharedPortions(clock);
+    this.retained = new RetainedReports({ clock, retained, portions: this.portions });
+    this.bridges = new BridgeSessionQueries(deps, this.portions);
+    const { events } = reached;
+    this.#clients = new ClientReports({ clock, events, replays, sessions: () => sessions.values() });
+  }
+
+  clients(query: ClientsQuery): ReturnType<ClientReports['list']> {
+    return this.#clients.list(query);
+  }
+
+  /** Counts the subscriptions per filter, for at most 2,000 filters. */
+  filters(): Promise<ReadonlyMap<string, number>> {
+    return this.#clients.filters();
+  }
+
+  /** Returns undefined if the client has neither a connection nor a session on this broker. */
+  async client(clientId: string): Promise<ClientDetails | undefined> {
+    const session = this.#deps.sessions.get(clientId);
+    return session && this.#clients.of(session);
+  }
+
+  /**
+   * Disconnects a client, which may reconnect. With `session`, also deletes its session and queued messages. Resolves
+   * to the client's previous state when done. Errors: MetaError.
+   */
+  endClient(clientId: string, what: 'connection' | 'session'): Promise<'connected' | 'away' | 'unknown'> {
+    return this.#deps.endClient(clientId, what);
+  }
+
+  /** Reports which clients of this broker would gain or lose a permission. */
+  compareRights(compared: PermissionComparison): Promise<PermissionChanges> {
+    const { clock, reached, sessions } = this.#deps;
+    return comparePermissions({ clock, events: reached.events, sessions: () => sessions.values() }, compared);
+  }
+
+  /** Returns client and message events, newest first. */
+  events(query: EventQuery): readonly BrokerEvent[] {
+    return this.#deps.reached.events.find(query);
+  }
+
+  /** Returns the time since which `events()` is complete for this kind of event, or for all kinds. */
+  eventsCompleteSinceMs(kind?: EventQuery['kind']): number {
+    return this.#deps.reached.events.completeSinceMs(kind);
+  }
+
+  /** Stops the live view and all traces. */
+  close(): void {
+    this.#deps.live.close();
+    this.traces.close();
+  }
+
+  /** Packet traces of this broker's clients. */
+  get traces(): Traces {
+    return this.#deps.reached.events.traces;
+  }
+
+  /** Scans the topics in batches, so that the event loop is not blocked. */
+  async topics(query: RowsQuery): Promise<TopicsReport> {
+    const counting = this.#viewTopics();
+    const { clock, retained } = this.#deps;
+    const { root, round, sinceMs } = counting; // changes during the scan belong to a later round
+    const rows: TopicReportRow[] = [];
+    let shown = 0;
+    const more = new Map<string | undefined, number>();
+    for (const branch of query.matching === undefined ? query.open : [undefined]) {
+      const node = branch === undefined ? root : nodeAt(root, branch);
+      if (node === undefined) continue;
+      const limit = Math.min(query.limit, (query.limitAll ?? Number.POSITIVE_INFINITY) - shown);
+      const first = new FirstRows(counting, { ...query, limit }, clock.now());
+      const nodes = query.matching === undefined ? node.children.values() : topicsBelow(root);
+      await this.portions.visit(nodes, (one) => first.offer(one));
+      shown += Math.min(first.total, limit);
+      const changed = first.changed();
+      if (query.isSampled) for (const one of changed) await this.#sample(one);
+      await this.portions.visit(changed, ({ path, rate, topics, retained: known, children, own, sample }) =>
+        rows.push({
+          ...{ path, topics, retained: known, rate: rate.perSecond(clock.now(), sinceMs), sample: sample?.hashes },
+          ...{ isBranch: children.size > 0, last: own?.last, isRetained: retained.bytesOf(path) !== undefined },
+        }),
+      );
+      if (first.total > limit) more.set(branch, first.total - limit);
+    }
+    return {
+      ...{ round, more, oneOf: counting.sampleRatio },
+      // The tree contains only the first RETAINED_MAX retained messages.
+      uncounted: Math.max(counting.uncounted.value, retained.size - RETAINED_MAX),
+      uncountedSample: counting.uncounted.sample.hashes,
+      rows,
+      rate: root.rate.perSecond(clock.now(), sinceMs),
+    };
+  }
+
+  /** Samples the topics in a subtree, unless its sample is up to date. */
+  async #sample(node: TopicNode): Promise<void> {
+    const { topics } = node;
+    if (node.sample?.of === topics) return;
+    const sample = new TopicSample();
+    await this.portions.visit(topicsBelow(node), ({ path, own }) => {
+      if (own !== undefined) sample.add(path);
+    });
+    node.sample = { of: topics, hashes: sample.hashes };
+  }
+
+  topic(topicName: string): TopicReport {
+    const { root, sinceMs } = this.#viewTopics();
+    const { clock, live, retained } = this.#deps;
+    live.open(topicName);
+    const own = nodeAt(root, topicName)?.own;
+    return {
+      rate: own?.perSecond(clock.now(), sinceMs) ?? 0,
+      countedMs: clock.now() - sinceMs,
+      last: own?.last,
+      retained: retained.get(topicName),
+    };
+  }
+
+  /** Returns the topic's messages after sequence number `number`, or from now on if it is undefined. */
+  messages(topicName: string, number: number | undefined): NewMessages {
+    this.#viewTopics();
+    return this.#deps.live.open(topicName)?.after(number) ?? { messages: [], number: number ?? 0, more: 0 };
+  }
+
+  /**
+   * Calls `onMessage` for each message published to these topics on this broker, even while the live view is off.
+   * Replaces the previous registration.
+   */
+  follow(topicNames: ReadonlySet<string>, onMessage: (message: Message) => void): void {
+    this.#deps.live.follow(topicNames, onMessage);
+  }
+
+  /** Scans the topics in batches, so that the event loop is not blocked. */
+  async publishers(query: FlowQuery): Promise<PublishersReport> {
+    const counting = this.#viewTopics();
+    const { clock } = this.#deps;
+    const publishers = new Publishers(counting, query);
+    await this.portions.visit(topicsBelow(counting.root), (topic) => publishers.offer(topic, clock.now()));
+    return publishers.report();
+  }
+
+  /**
+   * Reports which clients would receive the message. Also starts the live topic tree, because the user typically
+   * publishes next and expects to see the message there.
+   */
+  receivers(message: MessageQuery): ReceiversReport {
+    this.#viewTopics();
+    const { dispatcher } = this.#deps;
+    const match = dispatcher.match(message.topicName);
+    return reportReceivers(message, match, dispatcher.groupsOf(match));
+  }
+
+  /**
+   * Returns this broker's clients that receive these topics, by group. For each topic, the earliest subscribers are
+   * listed.
+   */
+  async flowTo(topics: readonly FlowTopic[]): Promise<FlowReport> {
+    this.#viewTopics();
+    const { dispatcher } = this.#deps;
+    const found = new Map<string, { -readonly [Field in keyof FlowReceiver]: FlowReceiver[Field] }>();
+    let most = 0;
+    await this.portions.visit(topics, ({ path, group, rate, qos, payloadBytes }) => {
+      const match = dispatcher.match(path);
+      const message = { topicName: path, qos, payloadBytes, publisherId: '' };
+      const { receivers, more } = reportReceivers(message, match, dispatcher.groupsOf(match), FLOW_RECEIVERS_MAX);
+      most = Math.max(most, more);
+      for (const { clientId, fate, waiting, group: shared } of receivers) {
+        if (fate === 'no local' || fate === 'nobody') continue;
+        const share = rate / (shared?.members ?? 1);
+        const key = JSON.stringify([group, clientId]);
+        const known = found.get(key);
+        if (known === undefined) found.set(key, { group, clientId, rate: share, fate, waiting });
+        else {
+          known.rate += share;
+          if (known.fate === 'got') known.fate = fate;
+        }
+      }
+    });
+    return { receivers: [...found.values()], more: most };
+  }
+
+  #viewTopics(): Counting {
+    const { counting, state } = this.#deps.live.view();
+    if (state === 'begun') void this.#addRetained();
+    return counting;
+  }
+
+  /** Adds the retained messages to the live topic tree: the first batch immediately, the rest asynchronously. */
+  async #addRetained(): Promise<void> {
+    const { live, retained } = this.#deps;
+    const match = retained.match('#');
+    let left = RETAINED_MAX;
+    const pages = function* () {
+      for (;;) {
+        const { values, state } = match.next(PAGE);
+        yield values;
+        left -= values.length;
+        if (state === 'done' || left <= 0 || !live.isOn) return;
+      }
+    };
+    await this.portions.visit(pages(), (values) => {
+      for (const bytes of values) live.addRetained(new StoredMessage(bytes));
+    });
+    assert(left <= RETAINED_MAX, 'each page must make progress');
+  }
+}

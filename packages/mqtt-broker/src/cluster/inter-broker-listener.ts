@@ -1,0 +1,116 @@
+// Listens for and opens connections between brokers, over TCP or mutual TLS.
+
+import { connect, createServer, isIP, type Server, type Socket } from 'node:net';
+import { connect as connectTls, createServer as createTlsServer } from 'node:tls';
+import { assert } from '@robustmq/stdx/assert';
+import { type Clock, systemClock } from '@robustmq/stdx/clock';
+import { stillListens } from '@robustmq/stdx/port-liveness-probe';
+import { peerOfSocket } from '../transport/socket-acceptor.js';
+import { StreamTransport } from '../transport/stream-transport.js';
+import type { ClientTransport } from '../transport/transport.js';
+import type { BrokerNetwork } from './cluster-facade.js';
+import { SILENCE_MS } from './peer-connection-pool.js';
+
+export interface BrokerPortOptions {
+  readonly host: string;
+  /** 0 selects a free port. */
+  readonly port: number;
+  /** PEM data. A peer without a certificate from this CA is refused. Default: no TLS. */
+  readonly tls?: { readonly cert: Buffer; readonly key: Buffer; readonly ca: Buffer } | undefined;
+  readonly clock?: Clock;
+}
+
+/** Connect timeout. The caller retries after it. */
+const DIAL_MS_MAX = 3_000;
+/**
+ * Grace period after the port closes. Connections that are still open are then destroyed, because the remote machine
+ * may be down or the client may not be a broker.
+ */
+const CLOSE_MS_MAX = 500;
+assert(3 * DIAL_MS_MAX < SILENCE_MS, 'a peer must be dialed several times before eviction');
+
+export class BrokerPort implements BrokerNetwork, AsyncDisposable {
+  readonly #tls: BrokerPortOptions['tls'];
+  readonly #clock: Clock;
+  readonly #server: Server;
+  readonly #accepted = new Set<Socket>();
+  #accept: (transport: ClientTransport) => void = (transport) => {
+    transport.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
+    transport.destroy(); // not ready yet; the peer retries
+  };
+
+  private constructor({ tls, clock = systemClock }: BrokerPortOptions) {
+    this.#tls = tls;
+    this.#clock = clock;
+    const onSocket = (socket: Socket) => this.#accept(transportOver(socket, tls === undefined ? 'tcp' : 'tls'));
+    this.#server =
+      tls === undefined
+        ? createServer({ noDelay: true }, onSocket)
+        : createTlsServer({ ...tls, noDelay: true, requestCert: true, rejectUnauthorized: true }, onSocket);
+    this.#server.on('connection', (socket: Socket) => {
+      this.#accepted.add(socket);
+      socket.once('close', () => this.#accepted.delete(socket));
+    });
+  }
+
+  /** Starts listening. Errors: system errors such as EADDRINUSE. */
+  static async open(options: BrokerPortOptions): Promise<BrokerPort> {
+    const opened = new BrokerPort(options);
+    await new Promise<void>((resolve, reject) => {
+      opened.#server.once('error', reject);
+      opened.#server.listen(options.port, options.host, resolve);
+    });
+    opened.#server.unref();
+    return opened;
+  }
+
+  get port(): number {
+    const address = this.#server.address();
+    return typeof address === 'object' && address !== null ? address.port : 0;
+  }
+
+  onTransport(accept: (transport: ClientTransport) => void): void {
+    this.#accept = accept;
+  }
+
+  async dial(address: string, takenAt?: string): Promise<ClientTransport | 'refused'> {
+    const colon = address.lastIndexOf(':');
+    const place = {
+      host: address.slice(0, colon).replace(/^\[|\]$/g, ''),
+      port: Number(address.slice(colon + 1)),
+      noDelay: true,
+    };
+    const tls = this.#tls;
+    const name = isIP(place.host) ? {} : { servername: place.host };
+    const socket = tls === undefined ? connect(place) : connectTls({ ...place, ...tls, ...name });
+    return await new Promise((resolve, reject) => {
+      const fail = async (error: Error) => {
+        socket.destroy();
+        const taken = takenAt === undefined ? undefined : { ip: takenAt, port: place.port };
+        if (taken !== undefined && (await stillListens(taken, this.#clock)) === 'no') resolve('refused');
+        else reject(error);
+      };
+      socket.setTimeout(DIAL_MS_MAX, () => fail(new Error(`${address} does not respond`)));
+      socket.once('error', fail);
+      socket.once(tls === undefined ? 'connect' : 'secureConnect', () => {
+        socket.setTimeout(0);
+        socket.off('error', fail);
+        resolve(transportOver(socket, tls === undefined ? 'tcp' : 'tls'));
+      });
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const isClosed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
+    const timer = this.#clock.setTimer(CLOSE_MS_MAX, () => {
+      for (const socket of this.#accepted) socket.destroy();
+    });
+    await isClosed;
+    timer.cancel();
+  }
+}
+
+function transportOver(socket: Socket, kind: 'tcp' | 'tls'): StreamTransport {
+  socket.on('error', () => {}); // reported when the connection closes
+  return new StreamTransport(socket, kind, peerOfSocket(socket));
+}

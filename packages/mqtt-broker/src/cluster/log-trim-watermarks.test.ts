@@ -1,0 +1,64 @@
+import { expect, it } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { KillableMeta } from '../testing/crash-simulating-stores.js';
+import { LowWatermarks } from './log-trim-watermarks.js';
+
+it('a floor that was raised without an answer is lowered for a session that comes', async () => {
+  const meta = createMemoryMeta({ clock: new ManualClock() });
+  const own = new KillableMeta(meta);
+  const others = { fencedMeta: () => own, epoch: 7, listed: [], isSettled: true };
+  const lowWatermarks = new LowWatermarks({ meta: own, tenant: 'default', others });
+  const stands = async () => (await meta.get('mqtt/default/floors/7'))?.value.toString();
+  await lowWatermarks.publish([10, 10]);
+  own.answers = 'lost';
+  await expect(lowWatermarks.publish([30, 30])).rejects.toThrow();
+  own.answers = 'given';
+  await lowWatermarks.lowerTo([20, 40]);
+  expect(await stands()).toBe('[20,30]');
+  await lowWatermarks.publish([50, 50]);
+  expect(await stands()).toBe('[50,50]'); // the next trim
+});
+
+it('a session that is being taken over when a trimming begins keeps its place in the log', async () => {
+  const meta = createMemoryMeta({ clock: new ManualClock() });
+  const others = { fencedMeta: () => meta, epoch: 7, listed: [], isSettled: true };
+  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', others });
+  const stands = async () => (await meta.get('mqtt/default/floors/7'))?.value.toString();
+  const isLowered = lowWatermarks.lowerTo([20]);
+  lowWatermarks.beginTrim(); // scans the local sessions
+  await isLowered; // the session is now local
+  await lowWatermarks.agree([90], () => true);
+  expect(await stands()).toBe('[20]');
+  lowWatermarks.beginTrim();
+  await lowWatermarks.agree([95], () => true);
+  expect(await stands()).toBe('[95]');
+});
+
+it('a trimming that begins while a session waits to be taken over leaves the floor at its place', async () => {
+  const meta = createMemoryMeta({ clock: new ManualClock() });
+  const others = { fencedMeta: () => meta, epoch: 7, listed: [], isSettled: true };
+  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', others });
+  await lowWatermarks.publish([50]);
+  const isLowered = lowWatermarks.lowerTo([20]);
+  lowWatermarks.beginTrim();
+  await isLowered;
+  expect((await meta.get('mqtt/default/floors/7'))?.value.toString()).toBe('[20]');
+});
+
+it('a fleet that is taken over lowers the floor with two writes, however many sessions it has', async () => {
+  const meta = createMemoryMeta({ clock: new ManualClock() });
+  const own = new KillableMeta(meta);
+  const others = { fencedMeta: () => own, epoch: 7, listed: [], isSettled: true };
+  const lowWatermarks = new LowWatermarks({ meta: own, tenant: 'default', others });
+  await lowWatermarks.publish([5_000]);
+  const { transact } = own;
+  let writes = 0;
+  own.transact = (...given) => {
+    writes++;
+    return transact(...given);
+  };
+  await Promise.all(Array.from({ length: 1_000 }, (_, i) => lowWatermarks.lowerTo([4_000 - i])));
+  expect((await meta.get('mqtt/default/floors/7'))?.value.toString()).toBe('[3001]');
+  expect(writes).toBeLessThanOrEqual(2);
+});

@@ -1,0 +1,172 @@
+// Maintains a connection to every peer on the broker list and detects unreachable peers.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Timer } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { Moment } from '@robustmq/stdx/dual-clock-timestamp';
+import { MqttError } from '../protocol/errors.js';
+import type { ClientTransport } from '../transport/transport.js';
+import { acceptHandshake, HANDSHAKE_MS_MAX, type HandshakePeer } from './broker-handshake.js';
+import type { ListedBroker, Unreachability } from './broker-list.js';
+import { IDLE_MS_MAX, PeerConnection, type PeerConnectionDeps } from './peer-connection.js';
+
+/** If two brokers cannot reach each other for this long, one of them is evicted. */
+export const SILENCE_MS = 15_000;
+/**
+ * Silence allowed for a joining broker. It does not respond until it has loaded its state, which is slow on a busy
+ * machine.
+ */
+const JOINING_MS_MAX = 60_000;
+/** How long the state received from a peer remains valid after its last heartbeat. */
+const CERTAIN_MS = 14_000;
+const CHECK_MS = 250;
+/** Maximum number of incoming connections that have not completed the handshake. */
+const HANDSHAKES_MAX = 64;
+
+assert(CERTAIN_MS < SILENCE_MS, 'ownership certainty must end before a peer can be evicted');
+assert(IDLE_MS_MAX + HANDSHAKE_MS_MAX < SILENCE_MS, 'a broken connection must be replaced before eviction');
+
+export interface PeerConnectionsDeps extends Omit<PeerConnectionDeps, 'failures' | 'onReachabilityChange'> {
+  /** Called for a new peer, so that the caller can send its initial state first. */
+  readonly onPeerJoined: (peer: PeerConnection) => void;
+  /** Called when a peer has left the list. */
+  readonly onPeerLeft: (peer: PeerConnection) => void;
+  /** Called at every periodic check with the unreachable peers, by epoch. */
+  readonly onCheck: (unreachable: ReadonlyMap<number, Unreachability>) => void;
+}
+
+export class PeerConnections {
+  readonly #deps: PeerConnectionsDeps;
+  readonly #failures: LimitedLog;
+  readonly #peers = new Map<number, PeerConnection>();
+  /** The time from which each peer's silence is measured, by epoch. */
+  readonly #silenceFromMs = new Map<number, number>();
+  #handshakes = 0;
+  /** Whether any peer has been on the list since this broker started. */
+  #hasHadPeers: 'never any' | 'some' = 'never any';
+  #timer: Timer | undefined;
+  #state: 'open' | 'closed' = 'open';
+
+  constructor(deps: PeerConnectionsDeps) {
+    this.#deps = deps;
+    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2 });
+  }
+
+  values(): IterableIterator<PeerConnection> {
+    return this.#peers.values();
+  }
+
+  get(epoch: number): PeerConnection | undefined {
+    return this.#peers.get(epoch);
+  }
+
+  get size(): number {
+    return this.#peers.size;
+  }
+
+  /** Connects to newly listed peers and disconnects from peers that have left the list. */
+  follow(others: readonly ListedBroker[]): void {
+    if (this.#state === 'closed') return;
+    const listed = new Set(others.map(({ epoch }) => epoch));
+    for (const [epoch, peer] of this.#peers) {
+      if (listed.has(epoch)) continue;
+      this.#peers.delete(epoch);
+      this.#silenceFromMs.delete(epoch);
+      peer.dismiss();
+      this.#deps.onPeerLeft(peer);
+    }
+    if (others.length > 0) this.#hasHadPeers = 'some';
+    const nowMs = this.#deps.clock.now();
+    for (const broker of others) {
+      assert(broker.epoch !== this.#deps.self.epoch, 'a broker must not be its own peer');
+      const silenceFromMs = this.#silenceFromMs.get(broker.epoch) ?? nowMs + JOINING_MS_MAX - SILENCE_MS;
+      this.#silenceFromMs.set(
+        broker.epoch,
+        broker.state === 'joining' ? silenceFromMs : Math.min(nowMs, silenceFromMs),
+      );
+      if (this.#peers.has(broker.epoch)) continue;
+      const { network, onFrame } = this.#deps;
+      const peer = new PeerConnection(broker, {
+        ...this.#deps,
+        network,
+        onFrame,
+        failures: this.#failures,
+        onReachabilityChange: () => this.#check(),
+      });
+      this.#peers.set(broker.epoch, peer);
+      this.#deps.onPeerJoined(peer);
+    }
+    assert(this.#peers.size === listed.size, 'each listed peer must have one connection');
+  }
+
+  /** Accepts an incoming connection on the inter-broker port. */
+  accept(transport: ClientTransport): void {
+    if (this.#state === 'closed' || this.#handshakes >= HANDSHAKES_MAX) {
+      transport.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
+      transport.destroy();
+      return;
+    }
+    this.#handshakes++;
+    const inForceOf = ({ epoch }: HandshakePeer) => this.#peers.get(epoch)?.inForce;
+    acceptHandshake(transport, inForceOf, this.#deps)
+      .then((handshake) => this.#peers.get(handshake.peer.epoch)?.attach(handshake))
+      .catch((error: unknown) => this.#logFailure(transport, error))
+      .finally(() => {
+        this.#handshakes--;
+        assert(this.#handshakes >= 0, 'the handshake count must not be negative');
+      });
+  }
+
+  /**
+   * Whether no peer is reachable, so that this broker may be partitioned. Also true if all peers have shut down
+   * gracefully, because they may have restarted without being able to reach this broker.
+   */
+  get isIsolated(): boolean {
+    const silentFromMs = this.#deps.clock.now() - SILENCE_MS;
+    for (const { isRefused, lastSignMs } of this.#peers.values())
+      if (!isRefused && lastSignMs >= silentFromMs) return false;
+    return this.#hasHadPeers === 'some';
+  }
+
+  /** Returns the time, on the given local clock, until which the state received from all peers is valid. */
+  certainUntil(clock: keyof Moment): number {
+    let untilMs = Number.POSITIVE_INFINITY;
+    for (const { lastHeard } of this.#peers.values()) untilMs = Math.min(untilMs, lastHeard[clock] + CERTAIN_MS);
+    return untilMs;
+  }
+
+  close(): void {
+    this.#state = 'closed';
+    this.#timer?.cancel();
+    for (const peer of this.#peers.values()) peer.close();
+    this.#peers.clear();
+  }
+
+  #logFailure({ peer: { address } }: ClientTransport, error: unknown): void {
+    const needsHelp = error instanceof MqttError && error.code === 'NOT_AUTHORIZED';
+    const fields = { address, error: errorMessage(error) };
+    if (needsHelp) this.#failures.say(fields, 'a broker was refused as a cluster member');
+    else this.#deps.logger.debug(fields, 'a handshake between brokers failed');
+  }
+
+  /** Starts checking for unreachable peers every CHECK_MS. */
+  monitor(): void {
+    this.#timer = this.#deps.clock.setTimer(CHECK_MS, () => {
+      this.monitor();
+      this.#check();
+    });
+  }
+
+  #check(): void {
+    const nowMs = this.#deps.clock.now();
+    const unreachable = new Map<number, Unreachability>();
+    for (const [epoch, peer] of this.#peers) {
+      const sinceMs = Math.max(peer.lastSignMs, this.#silenceFromMs.get(epoch) ?? 0);
+      const isSilent = nowMs - sinceMs > SILENCE_MS;
+      if (peer.isRefused) unreachable.set(epoch, isSilent ? 'gone' : 'refused');
+      else if (isSilent) unreachable.set(epoch, 'silent');
+    }
+    this.#deps.onCheck(unreachable);
+  }
+}

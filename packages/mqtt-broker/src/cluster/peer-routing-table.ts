@@ -1,0 +1,130 @@
+// Routing table that maps a topic to the peers with matching subscribers, based on their announced filters
+// (filter-announcer.ts). The table may contain stale filters, but never lacks an active filter.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import { TopicTrie } from '../routing/topic-trie.js';
+import type { PeerConnection } from './peer-connection.js';
+
+/**
+ * How messages reach the subscribers of a filter:
+ *   - `kept`: through storage, to persistent sessions at QoS 1 and 2.
+ *   - `shared`: through storage and the group coordinator (group-coordinator.ts), to share groups.
+ *   - `live`: directly from broker to broker, to all other subscribers.
+ */
+export const FILTER_KINDS = ['live', 'kept', 'shared'] as const;
+export type FilterKind = (typeof FILTER_KINDS)[number];
+
+/**
+ * Bit sets with one bit per broker. They are unbounded because the filters of a stopped broker remain until its
+ * sessions are adopted, and repeated restarts can leave many stopped brokers.
+ */
+type Wanted = Record<FilterKind, bigint>;
+
+export interface SubscribedPeers {
+  /** Peers to which the publisher's broker forwards QoS 1 and 2 messages. */
+  readonly live: readonly PeerConnection[];
+  /** Peers to which QoS 0 messages are forwarded. */
+  readonly any: readonly PeerConnection[];
+  /** Whether a session reads the topic from the log. */
+  readonly isStored: boolean;
+  /** Whether a share group with remote members subscribes to the topic. */
+  readonly isShared: boolean;
+}
+
+const ALL = -1n;
+
+export class FilterTable {
+  readonly #filters = new TopicTrie<Wanted>();
+  readonly #found: Wanted[] = [];
+  /** The peer assigned to each bit. */
+  readonly #slots: (PeerConnection | undefined)[] = [];
+  /** Mask that excludes the brokers that have left the list. */
+  #listed = ALL;
+
+  /** Number of filters with remote subscribers. */
+  get size(): number {
+    return this.#filters.size;
+  }
+
+  admit(peer: PeerConnection): void {
+    assert(!this.#slots.includes(peer), 'a peer must be admitted only once');
+    const free = this.#slots.indexOf(undefined);
+    this.#slots[free < 0 ? this.#slots.length : free] = peer;
+  }
+
+  add(peer: PeerConnection, kind: FilterKind, filter: string): void {
+    const bit = this.#bitOf(peer);
+    const wanted = this.#filters.get(filter) ?? { live: 0n, kept: 0n, shared: 0n };
+    wanted[kind] |= bit;
+    this.#filters.set(filter, wanted);
+  }
+
+  remove(peer: PeerConnection, kind: FilterKind, filter: string): void {
+    const wanted = this.#filters.get(filter);
+    if (wanted === undefined) return;
+    wanted[kind] &= ~this.#bitOf(peer);
+    this.#deleteUnwanted(filter, wanted);
+  }
+
+  /**
+   * Disables the live filters of a broker that has left the list. Its filters for persistent sessions remain until
+   * dismiss().
+   */
+  endLive(peer: PeerConnection): void {
+    this.#listed &= ~this.#bitOf(peer);
+  }
+
+  /**
+   * Removes all filters of a peer incrementally; other peers may announce filters meanwhile. The peer's bit is freed
+   * only at the end, because a new peer would otherwise inherit the remaining filters.
+   */
+  async dismiss(peer: PeerConnection, clock: Clock): Promise<void> {
+    const bit = this.#bitOf(peer);
+    await inPortions(clock, this.#filters.entries(), ([filter, wanted]) => {
+      for (const kind of FILTER_KINDS) wanted[kind] &= ~bit;
+      this.#deleteUnwanted(filter, wanted);
+    });
+    const slot = this.#slots.indexOf(peer);
+    assert(slot >= 0, 'a peer must be dismissed only once');
+    this.#slots[slot] = undefined;
+    this.#listed |= bit;
+  }
+
+  /** Returns the peers that subscribe to the topic, or undefined if there are none. */
+  match(topicName: string): SubscribedPeers | undefined {
+    assert(this.#found.length === 0, 'matching must not be reentrant');
+    this.#filters.collect(topicName, this.#found);
+    if (this.#found.length === 0) return undefined;
+    let live = 0n;
+    let kept = 0n;
+    let shared = 0n;
+    for (const wanted of this.#found) {
+      live |= wanted.live;
+      kept |= wanted.kept;
+      shared |= wanted.shared;
+    }
+    this.#found.length = 0;
+    assert((live | kept | shared) !== 0n, 'a filter in the table must have a subscriber');
+    live &= this.#listed;
+    if ((live | kept | shared) === 0n) return undefined;
+    const isShared = shared !== 0n;
+    return { live: this.#peersOf(live), any: this.#peersOf(live | kept), isStored: kept !== 0n || isShared, isShared };
+  }
+
+  #deleteUnwanted(filter: string, { live, kept, shared }: Wanted): void {
+    if (live === 0n && kept === 0n && shared === 0n) this.#filters.delete(filter);
+  }
+
+  #bitOf(peer: PeerConnection): bigint {
+    const slot = this.#slots.indexOf(peer);
+    assert(slot >= 0, 'a peer must be admitted before its filters arrive');
+    return 1n << BigInt(slot);
+  }
+
+  #peersOf(bits: bigint): PeerConnection[] {
+    const isWanting = (slot: number) => ((bits >> BigInt(slot)) & 1n) === 1n;
+    return this.#slots.filter((peer, slot): peer is PeerConnection => peer !== undefined && isWanting(slot));
+  }
+}

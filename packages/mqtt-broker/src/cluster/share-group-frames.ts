@@ -1,0 +1,163 @@
+// Encodes the frames for share groups. One broker, the group coordinator, dispatches the messages of all groups
+// (shared-subscriptions/group-coordinator.ts). Its peers report their members, and the coordinator lends messages to
+// those members:
+//
+//   21 member    JSON: GroupUpdate          reports a change of a member to the coordinator
+//   22 counted   JSON: GroupMembership    confirms a new member after the group's cursor is persisted
+//   23 lent      u32 number, u8 flags, u32 subscription identifier, u16 shard, u64 offset, u16 length of the client id, client id,
+//                stored-message-codec.ts        a message for that client
+//   6  lent      like 23, for QoS 0; it has no number and no outcome is reported
+//   24 returned  u32 number, u8 outcome   the outcome of a lent message
+//
+// Flags: 0x03 the member's QoS, 0x04 Retain As Published, 0x08 has a subscription identifier, 0x10 the message is
+// stored in a message shard.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { SubscriptionGrant } from '../delivery/delivery-interfaces.js';
+import type { StoredAt } from '../log/message-position.js';
+import { encodeStoredMessage } from '../log/stored-message-codec.js';
+import { MqttError } from '../protocol/errors.js';
+import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import type { QoS } from '../protocol/packets.js';
+import { object, text, wholeNumber } from '../session/json-field-validators.js';
+
+export interface GroupName {
+  readonly group: string;
+  readonly filter: string;
+}
+
+/** The membership of one client in a share group. */
+export interface GroupMembership extends GroupName {
+  readonly clientId: string;
+}
+
+/**
+ * A membership update for the coordinator.
+ *   - `new`: no message has been stored for the group on behalf of this member yet.
+ *   - `room`: the client's send window for QoS 1 and 2 messages; 0 while it is offline.
+ *   - `all`: marks the end of the broker's initial member snapshot.
+ */
+export type GroupUpdate =
+  | (GroupMembership & {
+      readonly is: 'come';
+      readonly age: 'new' | 'known';
+      readonly lifetime: 'transient' | 'durable';
+      readonly qos: QoS;
+      readonly retainAsPublished: boolean;
+      readonly subscriptionIdentifier: number | undefined;
+      readonly room: number;
+    })
+  | (GroupMembership & { readonly is: 'gone' })
+  | { readonly is: 'room'; readonly clientId: string; readonly room: number }
+  | { readonly is: 'all' };
+
+export interface ForwardedMessage {
+  /** 0 if no outcome is reported to the coordinator. */
+  readonly number: number;
+  readonly clientId: string;
+  readonly terms: SubscriptionGrant;
+  readonly at: StoredAt | undefined;
+  /** A view of the frame. */
+  readonly stored: Buffer;
+}
+
+/**
+ * `done`: the message was delivered, or must not be delivered to any client. `declined`: this client is not authorized
+ * to read the topic, but other members may be.
+ */
+export type ForwardOutcome = 'done' | 'returned' | 'declined';
+
+const OUTCOMES: readonly ForwardOutcome[] = ['done', 'returned', 'declined'];
+const Flag = { qos: 0x03, retainAsPublished: 0x04, identifier: 0x08, stored: 0x10 } as const;
+assert(Object.values(Flag).reduce((sum, bits) => sum + bits, 0) === 0x1f, 'flags must not share bits');
+const HEAD_BYTES = 21;
+
+export const encodeGroupUpdate = (update: GroupUpdate): Buffer => Buffer.from(JSON.stringify(update));
+export const encodeMembership = ({ group, filter, clientId }: GroupMembership): Buffer =>
+  Buffer.from(JSON.stringify({ group, filter, clientId }));
+
+/** Errors: TypeError, SyntaxError. */
+export function decodeGroupUpdate(content: Buffer): GroupUpdate {
+  const fields = object(JSON.parse(content.toString('utf8')), 'member');
+  const is = fields['is'];
+  if (is === 'all') return { is };
+  const clientId = text(fields['clientId'], 'clientId');
+  if (is === 'room') return { is, clientId, room: wholeNumber(fields['room'], 'room') };
+  const member = membershipOf(fields);
+  if (is === 'gone') return { is, ...member };
+  const identifier = fields['subscriptionIdentifier'];
+  return {
+    is: 'come',
+    ...member,
+    age: fields['age'] === 'new' ? 'new' : 'known',
+    lifetime: fields['lifetime'] === 'durable' ? 'durable' : 'transient',
+    qos: Math.min(wholeNumber(fields['qos'], 'qos'), 2) as QoS, // 0 to 2
+    retainAsPublished: fields['retainAsPublished'] === true,
+    subscriptionIdentifier: identifier === undefined ? undefined : wholeNumber(identifier, 'identifier'),
+    room: wholeNumber(fields['room'], 'room'),
+  };
+}
+
+/** Errors: TypeError, SyntaxError. */
+export const decodeMembership = (content: Buffer): GroupMembership =>
+  membershipOf(object(JSON.parse(content.toString('utf8')), 'member'));
+
+function membershipOf(fields: Readonly<Record<string, unknown>>): GroupMembership {
+  const [clientId, group, filter] = ['clientId', 'group', 'filter'].map((name) => text(fields[name], name));
+  return { clientId: clientId ?? '', group: group ?? '', filter: filter ?? '' };
+}
+
+export function encodeForwarded(
+  message: OutgoingMessage,
+  { number, clientId, terms, at }: Omit<ForwardedMessage, 'stored'>,
+): Buffer {
+  const [identifier] = terms.subscriptionIdentifiers ?? [];
+  assert((terms.subscriptionIdentifiers?.length ?? 0) <= 1, 'a shared subscription must have at most one identifier');
+  const head = Buffer.allocUnsafe(HEAD_BYTES);
+  head.writeUInt32BE(number, 0);
+  head[4] =
+    terms.qos |
+    (terms.retainAsPublished ? Flag.retainAsPublished : 0) |
+    (identifier === undefined ? 0 : Flag.identifier) |
+    (at === undefined ? 0 : Flag.stored);
+  head.writeUInt32BE(identifier ?? 0, 5);
+  head.writeUInt16BE(at?.shard ?? 0, 9);
+  head.writeBigUInt64BE(BigInt(at?.offset ?? 0), 11);
+  const name = Buffer.from(clientId);
+  head.writeUInt16BE(name.length, 19);
+  return Buffer.concat([head, name, encodeStoredMessage(message)]);
+}
+
+/** Errors: RangeError. */
+export function decodeForwarded(content: Buffer): ForwardedMessage {
+  const flags = content.readUInt8(4);
+  const to = HEAD_BYTES + content.readUInt16BE(19);
+  const shard = content.readUInt16BE(9);
+  const offset = Number(content.readBigUInt64BE(11));
+  return {
+    number: content.readUInt32BE(0),
+    clientId: content.toString('utf8', HEAD_BYTES, to),
+    terms: {
+      qos: (flags & Flag.qos) as QoS, // encoded from a QoS
+      retainAsPublished: (flags & Flag.retainAsPublished) !== 0,
+      subscriptionIdentifiers: (flags & Flag.identifier) === 0 ? undefined : [content.readUInt32BE(5)],
+    },
+    at: (flags & Flag.stored) === 0 ? undefined : { shard, offset },
+    stored: content.subarray(to),
+  };
+}
+
+export function encodeOutcome(number: number, outcome: ForwardOutcome): Buffer {
+  const bytes = Buffer.allocUnsafe(5);
+  bytes.writeUInt32BE(number, 0);
+  bytes[4] = OUTCOMES.indexOf(outcome);
+  return bytes;
+}
+
+/** Errors: PROTOCOL_ERROR, RangeError. */
+export function decodeOutcome(content: Buffer): { readonly number: number; readonly outcome: ForwardOutcome } {
+  const outcome = OUTCOMES[content.readUInt8(4)];
+  if (outcome === undefined)
+    throw new MqttError('PROTOCOL_ERROR', 'a peer sent an unknown outcome for a forwarded message');
+  return { number: content.readUInt32BE(0), outcome };
+}

@@ -1,0 +1,133 @@
+// Connects enhanced authentication to a connection, and disconnects the client when its credentials expire.
+
+import type { Timer } from '@robustmq/stdx/clock';
+import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js';
+import type { SessionPort } from '../delivery/session-connection-interface.js';
+import { encodeAuth, type WireProfile } from '../protocol/encode.js';
+import { MqttError } from '../protocol/errors.js';
+import type { AuthPacket, Properties } from '../protocol/packets.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import type { AuthenticatedIdentity } from './aedes-extension-point.js';
+import { type ConnectionDeps, countUp } from './connection-deps.js';
+import { type AuthExchangeOwner, type Authenticated, EnhancedAuthExchange } from './enhanced-auth-exchange.js';
+
+/** The connection methods that ClientAuthState needs. */
+export interface AuthStateOwner extends SessionPort {
+  readonly profile: WireProfile;
+  /** Pauses reading until the authenticator returns. */
+  pauseForAuth(): void;
+  resumeAfterAuth(): void;
+  /** Called after the initial authentication, before the client is admitted. */
+  onAuthenticated(proved: AuthenticatedIdentity): void;
+  onAuthRefused(reasonCode: ReasonCode, why: string): void;
+  refuse(error: unknown): void;
+}
+
+/** Created only for clients that use enhanced authentication or whose credentials expire. */
+export class ClientAuthState implements AuthExchangeOwner {
+  readonly #owner: AuthStateOwner;
+  readonly #deps: ConnectionDeps;
+  #exchange: EnhancedAuthExchange | undefined;
+  /** The server's final data from the initial exchange, sent in CONNACK. */
+  #data: Buffer | undefined;
+  #expiry: Timer | undefined;
+
+  constructor(owner: AuthStateOwner, deps: ConnectionDeps) {
+    this.#owner = owner;
+    this.#deps = deps;
+  }
+
+  begin(
+    authenticator: EnhancedAuthenticator,
+    { username, data }: { readonly username: string | undefined; readonly data: Buffer | undefined },
+  ): void {
+    const { clock, limits } = this.#deps;
+    const { clientId, peer } = this.#owner;
+    const client = { clientId, username, peer };
+    this.#exchange = new EnhancedAuthExchange(authenticator, {
+      client,
+      owner: this,
+      clock,
+      timeoutMs: limits.admissionTimeoutMs,
+    });
+    this.#exchange.begin(data);
+  }
+
+  /** Errors: PROTOCOL_ERROR. */
+  onAuth(packet: AuthPacket): void {
+    if (this.#exchange === undefined) throw noMethod();
+    this.#exchange.onAuth(packet);
+  }
+
+  /** Disconnects the client when its credentials expire. */
+  expireAt(expiresAtMs: number): void {
+    const { clock } = this.#deps;
+    this.#expiry?.cancel();
+    this.#expiry = clock.setTimer(Math.max(0, expiresAtMs - clock.wallTime()), () =>
+      this.#owner.disconnect(ReasonCode.maximumConnectTime, 'the client’s credentials have expired'),
+    );
+  }
+
+  /** Properties for CONNACK. [MQTT-4.12.0-5] */
+  get properties(): Properties {
+    if (this.#exchange === undefined) return {};
+    const { method: authenticationMethod } = this.#exchange;
+    const authenticationData = this.#data;
+    return authenticationData === undefined ? { authenticationMethod } : { authenticationMethod, authenticationData };
+  }
+
+  /** Called when the connection closes. */
+  close(): void {
+    this.#expiry?.cancel();
+    this.#exchange?.close();
+  }
+
+  // Called by EnhancedAuthExchange.
+
+  pauseForAuth(): void {
+    this.#owner.pauseForAuth();
+  }
+
+  resumeAfterAuth(): void {
+    this.#owner.resumeAfterAuth();
+  }
+
+  sendAuth(packet: AuthPacket): void {
+    const bytes = encodeAuth(packet, this.#owner.profile);
+    if (bytes !== undefined) this.#owner.outbox.write(bytes);
+    else this.#owner.refuse(new MqttError('PACKET_TOO_LARGE', 'AUTH is larger than the client’s maximum packet size'));
+  }
+
+  onAuthenticated({ username, expiresAtMs, data }: Authenticated): void {
+    this.#data = data;
+    this.#owner.onAuthenticated({ username, expiresAtMs });
+  }
+
+  onReauthenticated({ expiresAtMs }: Authenticated): void {
+    countUp(this.#deps.counters.enhancedLogins, 'renewed');
+    this.#expiry?.cancel();
+    if (expiresAtMs !== undefined) this.expireAt(expiresAtMs);
+  }
+
+  onAuthRefused(reasonCode: ReasonCode, why: string): void {
+    countUp(this.#deps.counters.enhancedLogins, 'refused');
+    this.#owner.onAuthRefused(reasonCode, why);
+  }
+}
+
+/** Returns the error for an AUTH packet from a client whose CONNECT named no method. */
+export function noMethod(): MqttError {
+  return new MqttError('PROTOCOL_ERROR', 'AUTH without an authentication method in CONNECT', {
+    clause: 'MQTT-4.12.0-6',
+  });
+}
+
+/** Returns the authenticator for a method. Errors: PROTOCOL_ERROR if the method is unknown or has no users. */
+export function offered(by: ConnectionDeps['enhanced'], method: string): EnhancedAuthenticator {
+  const authenticator = by.get(method);
+  if (authenticator !== undefined && authenticator.knowsNobody !== true) return authenticator;
+  throw new MqttError('PROTOCOL_ERROR', 'the authentication method is not supported', {
+    clause: 'MQTT-4.12.0-1',
+    reasonCode: ReasonCode.badAuthenticationMethod,
+  });
+}

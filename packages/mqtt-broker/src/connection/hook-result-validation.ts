@@ -1,0 +1,93 @@
+// Validates a hook's result and applies it to a packet. These functions return undefined for an invalid result.
+//
+//   - A change must be a plain object that contains only packet fields and modifies only the changeable ones. For
+//     example, `{ allow: false }` is invalid rather than an empty change, because its author meant to deny.
+//   - Every value must be one that a client could have sent. Otherwise storage or delivery would fail later.
+
+import { isDeepStrictEqual } from 'node:util';
+import { lowerQoS } from '../delivery/effective-qos.js';
+import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
+import { decodeProperties } from '../protocol/decode-properties.js';
+import { PacketReader } from '../protocol/packet-field-reader.js';
+import { PacketWriter } from '../protocol/packet-writer.js';
+import type { Properties, PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
+import { PropertyScope } from '../protocol/property-rules.js';
+import { checkTopicName, parseTopicFilter } from '../protocol/topic-filter.js';
+
+const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
+
+export function changedPacket(packet: PublishPacket, answer: unknown): PublishPacket | 'deny' | undefined {
+  // Copy the packet, because the hook may have modified it in place.
+  if (answer === undefined || answer === 'allow') return { ...packet };
+  if (answer === 'deny') return answer;
+  if (!isChangeOf(packet, answer, ['topicName', 'payload', 'retain', 'properties'])) return undefined;
+  const { topicName, payload, retain, properties } = { ...packet, ...answer };
+  if (typeof topicName !== 'string' || !Buffer.isBuffer(payload) || typeof retain !== 'boolean') return undefined;
+  if (topicName !== packet.topicName && checkTopicName(topicName, LIMITS) !== undefined) return undefined;
+  if (properties !== packet.properties && !canBeSent(properties)) return undefined;
+  return { ...packet, topicName, payload, retain, properties };
+}
+
+export function changedRequest(
+  request: SubscriptionRequest,
+  answer: unknown,
+): SubscriptionRequest | 'deny' | undefined {
+  if (answer === undefined || answer === 'allow') return request;
+  if (answer === 'deny') return answer;
+  if (!isChangeOf(request, answer, ['topicFilter', 'qos', 'noLocal', 'retainAsPublished', 'retainHandling']))
+    return undefined;
+  const { topicFilter, qos, noLocal, retainAsPublished, retainHandling } = { ...request, ...answer };
+  if (typeof topicFilter !== 'string' || !isFilter(topicFilter)) return undefined;
+  if (typeof noLocal !== 'boolean' || typeof retainAsPublished !== 'boolean') return undefined;
+  if (!isUpToTwo(qos) || !isUpToTwo(retainHandling)) return undefined;
+  return { topicFilter, qos: lowerQoS(qos, request.qos), noLocal, retainAsPublished, retainHandling };
+}
+
+/**
+ * Returns whether a result modifies only changeable fields. Other fields may be present if they are unchanged, because
+ * hooks often return `{ ...message, payload }`.
+ */
+function isChangeOf<Packet extends object>(
+  packet: Packet,
+  answer: unknown,
+  changeable: readonly (keyof Packet)[],
+): answer is Partial<Packet> {
+  if (typeof answer !== 'object' || answer === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(answer);
+  // Reject errors, arrays and other class instances.
+  if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return false;
+  return Object.entries(answer).every(
+    ([name, value]) =>
+      changeable.some((one) => one === name) || (name in packet && Reflect.get(packet, name) === value),
+  );
+}
+
+/** Returns an onDeliver hook's validated changes to a message. */
+export function changedDelivery(message: DeliveredMessage, answer: unknown): DeliveryChange | undefined {
+  if (!isChangeOf<DeliveryChange>(message, answer, ['topicName', 'payload', 'retain'])) return undefined;
+  const { topicName = message.topicName, payload = message.payload, retain = message.retain } = answer;
+  if (typeof topicName !== 'string' || !Buffer.isBuffer(payload) || typeof retain !== 'boolean') return undefined;
+  if (topicName !== message.topicName && checkTopicName(topicName, LIMITS) !== undefined) return undefined;
+  return { topicName, payload, retain };
+}
+
+const isFilter = (text: string): boolean => parseTopicFilter(text, LIMITS).kind !== 'invalid';
+
+const isUpToTwo = (value: unknown): boolean => value === 0 || value === 1 || value === 2;
+
+/** Returns whether a client could have sent these properties, by checking that they survive encoding and decoding. */
+export function canBeSent(properties: Properties | undefined): boolean {
+  if (properties === undefined) return true;
+  const given = Object.fromEntries(Object.entries(properties).filter(([, value]) => value !== undefined));
+  const reader = new PacketReader();
+  try {
+    reader.buffer = new PacketWriter().begin().properties(properties, PropertyScope.publishFromClient).body();
+    reader.end = reader.buffer.length;
+    return isDeepStrictEqual(
+      decodeProperties(reader, PropertyScope.publishFromClient, Number.POSITIVE_INFINITY) ?? {},
+      given,
+    );
+  } catch {
+    return false; // rejected by the encoder or decoder
+  }
+}

@@ -1,0 +1,89 @@
+// The in-process connection between a bridge and its own broker. A bridge is an ordinary client with a persistent
+// session, except that it skips authentication and is exempt from the limits and rules for external clients.
+
+import { bridgeAuthorizer } from '../access/authorizer.js';
+import { Permission } from '../access/fail-closed-authorizer.js';
+import type { DeliveredAs, DeliveredMessage } from '../delivery/in-process-message-types.js';
+import type { DeliveryContext } from '../delivery/session-connection-interface.js';
+import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
+import type { ConnectionDeps } from './connection-deps.js';
+import { TopicResolver } from './effective-topic-resolver.js';
+import { HookRunner, type HookRunnerDeps, type Recipient } from './hook-runner.js';
+
+/** User property with the publish time, in Unix milliseconds. */
+const PUBLISHED_AT = 'published-at';
+/** User property with the log position. It distinguishes identical messages published in the same millisecond. */
+const STORED_AT = 'stored-at';
+
+/** Bridges may have more messages in flight than other clients, which high-latency connections need. */
+const RECEIVE_MAXIMUM = 65_535;
+
+/**
+ * Headroom for the data that a bridge adds to a maximum-size message: its path, or a dead letter's topic and reason.
+ */
+const ADDED = { bytes: 128 * 1024, properties: 16 } as const;
+
+export interface LinkOptions {
+  /**
+   * Whether to append the user properties `stored-at` and `published-at` to each message. The first distinguishes
+   * identical messages, and the second gives the publish time, because a backlog can arrive hours late. Default: true.
+   * Turning this off reduces the cost per message.
+   */
+  readonly publishedAt?: boolean;
+}
+
+/** Returns the connection dependencies, adjusted for a bridge. */
+export function bridgeLinkDeps(
+  deps: ConnectionDeps,
+  hooks: HookRunnerDeps,
+  { publishedAt = true }: LinkOptions,
+): ConnectionDeps {
+  const { clock, logger, limits } = deps;
+  return {
+    ...deps,
+    serves: 'a bridge',
+    permission: new Permission({ authorizer: bridgeAuthorizer, clock, logger, timeoutMs: hooks.timeoutMs }),
+    hooks: publishedAt ? new TimestampHooks(hooks) : new BridgeHooks(hooks),
+    topics: new TopicResolver({ rewrite: undefined, autoSubscribe: undefined, delayMaxSeconds: 0 }),
+    bans: undefined,
+    limits: {
+      ...limits,
+      rates: { ...limits.rates, messagesPerSecond: 0, bytesPerSecond: 0 },
+      sessionExpirySecondsMax: SESSION_NEVER_EXPIRES,
+      keepAliveSecondsMax: undefined,
+      receiveMaximum: RECEIVE_MAXIMUM,
+      decoder: {
+        ...limits.decoder,
+        packetBytesMax: limits.decoder.packetBytesMax + ADDED.bytes,
+        propertyCountMax: limits.decoder.propertyCountMax + ADDED.properties,
+      },
+    },
+  };
+}
+
+/** The application's hooks see a bridge's traffic, but cannot redirect the bridge. */
+class BridgeHooks extends HookRunner {
+  override readonly mayRedirect = false;
+}
+
+/** Adds the log position and the publish time to each delivered message. */
+class TimestampHooks extends BridgeHooks {
+  readonly #now: () => number;
+  override readonly seesDeliver = true;
+
+  constructor(deps: HookRunnerDeps) {
+    super(deps);
+    this.#now = () => deps.clock.wallTime();
+  }
+
+  override maySend(client: Recipient, message: DeliveredMessage, context: DeliveryContext): boolean | DeliveredAs {
+    const answer = super.maySend(client, message, context);
+    if (answer === false) return answer;
+    const publishedAt = String(message.publishedAtMs || this.#now());
+    const { userProperties: given = [] } = message.properties ?? {};
+    const { at } = context;
+    const place = at === undefined ? [] : [[STORED_AT, `${at.shard}-${at.offset}`] as const];
+    const userProperties = [...given, ...place, [PUBLISHED_AT, publishedAt] as const];
+    return { ...(answer === true ? {} : answer), properties: { ...message.properties, userProperties } };
+  }
+}

@@ -1,0 +1,206 @@
+// Delivers messages to a clean session.
+//
+// No state outlives the connection, so only the packet ids of in-flight messages are tracked. Messages that exceed the
+// send window go into a bounded per-session queue (subscriber-queue.ts), so that a slow client does not delay
+// publishers for long.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { StoredAt } from '../log/message-position.js';
+import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import type { ReasonCode } from '../protocol/reason-codes.js';
+import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from './delivery-interfaces.js';
+import { lowerQoS } from './effective-qos.js';
+import { type Handshakes, type Sending, sendPublish } from './send-publish.js';
+import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
+import { SubscriberQueue, type SubscriberQueueDeps } from './subscriber-queue.js';
+
+export interface TransientDeliveryDeps<Session> extends SubscriberQueueDeps {
+  readonly options: SubscriberQueueDeps['options'] & { readonly inflightMax: number };
+  readonly clock: Clock;
+  /** Called when the session has capacity again, so that retained messages and share groups can resume. */
+  readonly onCapacity: (session: Session) => void;
+}
+
+interface Waiting extends Sending {
+  /** The share group assignment. Undefined for a non-shared subscription. */
+  readonly assignment: Assignment | undefined;
+}
+
+export class TransientDelivery<Session extends { readonly clientId: string }>
+  implements SessionDelivery, Handshakes<Waiting>
+{
+  readonly #session: Session;
+  readonly #deps: TransientDeliveryDeps<Session>;
+  readonly #window: SendWindow;
+  #link: DeliveryLink | undefined;
+  #queue: SubscriberQueue<Waiting> | undefined;
+  /** In-flight share group messages, by packet id. */
+  #assignments: Map<number, Assignment> | undefined;
+  /** Bytes of assigned messages, which stay in memory because they may be reassigned. */
+  #assignedBytes = 0;
+
+  /** `deps` is shared by all sessions, to keep idle connections small. */
+  constructor(session: Session, deps: TransientDeliveryDeps<Session>) {
+    this.#session = session;
+    this.#deps = deps;
+    this.#window = new SendWindow(deps.options.inflightMax, deps.stats);
+  }
+
+  get capacity(): number {
+    if (this.#link === undefined || this.#link.port.congested || this.#waiting > 0) return 0;
+    return this.#window.quota;
+  }
+
+  get assignmentCapacity(): number {
+    return this.#assignedBytes > this.#deps.options.queuedBytesMax ? 0 : this.capacity;
+  }
+
+  get inflight(): number {
+    return this.#window.ids.inUse;
+  }
+
+  get waiting(): SessionDelivery['waiting'] {
+    return { messages: this.#waiting, isFull: this.#queue?.isFull === true };
+  }
+
+  async oldestWaiting(): Promise<number | undefined> {
+    return this.#queue?.peek()?.message.publishedAtMs;
+  }
+
+  get #waiting(): number {
+    return this.#queue === undefined ? 0 : this.#queue.length;
+  }
+
+  start(link: DeliveryLink): void {
+    assert(this.#link === undefined, 'the previous connection must be detached');
+    assert(this.#window.ids.inUse === 0, 'a transient session must start with nothing in flight');
+    this.#link = link;
+    this.#window.open(link.port.receiveMaximum);
+  }
+
+  leave(): void {
+    this.#queue?.clear();
+    this.#queue = undefined;
+  }
+
+  detach(): void {
+    this.#link = undefined;
+  }
+
+  end(): void {
+    this.#link = undefined;
+    this.leave();
+    const assignments = this.#assignments;
+    this.#assignments = undefined;
+    for (const assignment of assignments?.values() ?? []) {
+      // A message that may have been received at QoS 2 must not be reassigned. [MQTT-4.8.2-5]
+      if (lowerQoS(assignment.message.qos, assignment.terms.qos) === 2) assignment.owner.settled(assignment.at);
+      else assignment.owner.returned(assignment);
+    }
+  }
+
+  deliver(message: OutgoingMessage, terms: SubscriptionGrant): void {
+    assert(message.qos > 0 && terms.qos > 0, 'an acknowledged delivery must have QoS 1 or 2');
+    const link = this.#link;
+    if (link === undefined || link.port.isLeaving) return;
+    const sending = { message, terms, assignment: undefined };
+    if (this.#window.quota === 0 || this.#waiting > 0 || link.port.congested) this.#wait(sending);
+    else sendPublish(link.port, sending, this.#deps.stats, this);
+  }
+
+  deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, _at: StoredAt): void {
+    this.deliver(message, terms);
+  }
+
+  deliverAssigned(assignment: Assignment): 'taken' | 'refused' {
+    const link = this.#link;
+    if (link === undefined || this.assignmentCapacity === 0) return 'refused';
+    const { message, terms } = assignment;
+    assert(lowerQoS(message.qos, terms.qos) !== 0, 'an assignment must have QoS 1 or 2');
+    message.own(); // may be reassigned later
+    const outcome = sendPublish(link.port, { message, terms, assignment }, this.#deps.stats, this);
+    if (outcome === 'dropped') assignment.owner.settled(assignment.at); // dropped for the whole group
+    return 'taken';
+  }
+
+  beginHandshake({ message, assignment }: Waiting, qos: 1 | 2): number {
+    const packetId = this.#window.begin(qos);
+    if (assignment !== undefined) {
+      this.#assignments ??= new Map();
+      this.#assignments.set(packetId, assignment);
+      this.#assignedBytes += message.heldBytes;
+    }
+    return packetId;
+  }
+
+  revoke(mayRead: (topicName: string) => boolean): void {
+    const dropped = this.#queue?.retainWhere(({ message }) => mayRead(message.topicName)) ?? 0;
+    if (dropped > 0) this.#deps.stats.drop('revoked', { client: this.#session.clientId }, dropped);
+  }
+
+  onPuback(packetId: number, _reason: ReasonCode): void {
+    const effect = this.#link && this.#window.puback(packetId, this.#link);
+    if (effect === 'settled' || effect === 'cut-short') this.#settled(packetId);
+  }
+
+  onPubrec(packetId: number, reason: ReasonCode): void {
+    const link = this.#link;
+    if (link === undefined) return;
+    const effect = this.#window.pubrec(packetId, reason, link);
+    if (effect === 'unknown' || effect === 'cut-short') sendPubrelForUnknown(link, packetId);
+    if (effect === 'settled' || effect === 'cut-short') this.#settled(packetId);
+    else if (effect === 'released' || effect === 'repeated') sendPubrel(link, packetId);
+  }
+
+  onPubcomp(packetId: number): void {
+    const effect = this.#link && this.#window.pubcomp(packetId, this.#link);
+    if (effect === 'settled' || effect === 'cut-short') this.#settled(packetId);
+  }
+
+  onWritable(): void {
+    this.#drain();
+    if (this.capacity > 0) this.#deps.onCapacity(this.#session);
+  }
+
+  #settled(packetId: number): void {
+    if (this.#assignments !== undefined) {
+      const assignment = this.#assignments.get(packetId);
+      if (assignment !== undefined) {
+        this.#assignments.delete(packetId);
+        this.#assignedBytes -= assignment.message.heldBytes;
+        assert(this.#assignedBytes >= 0, 'assigned bytes must not be negative');
+        assignment.owner.settled(assignment.at);
+      }
+    }
+    if (this.#waiting > 0) this.#drain();
+    this.#deps.onCapacity(this.#session);
+  }
+
+  #drain(): void {
+    const link = this.#link;
+    const queue = this.#queue;
+    if (link === undefined || queue === undefined) return;
+    const nowMs = this.#deps.clock.wallTime();
+    while (this.#window.quota > 0 && !link.port.congested) {
+      const waiting = queue.shift();
+      if (waiting === undefined) {
+        this.#queue = undefined; // free the queue once caught up
+        return;
+      }
+      const { message } = waiting;
+      if (message.isExpiredAt(nowMs))
+        this.#deps.stats.drop('expired', { client: this.#session.clientId, topic: message.topicName });
+      else {
+        message.ageTo(nowMs);
+        sendPublish(link.port, waiting, this.#deps.stats, this);
+      }
+    }
+  }
+
+  #wait(waiting: Waiting): void {
+    this.#queue ??= new SubscriberQueue(this.#deps);
+    this.#queue.push(waiting, { clientId: this.#session.clientId });
+    if (this.#queue.isCrowded) this.#link?.port.outbox.expedite();
+  }
+}

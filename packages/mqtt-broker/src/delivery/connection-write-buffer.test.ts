@@ -1,0 +1,386 @@
+import { Duplex } from 'node:stream';
+import { describe, expect, it } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
+import fc from 'fast-check';
+import { encodePublishFrame } from '../protocol/publish-frame.js';
+import { StreamTransport } from '../transport/stream-transport.js';
+import type { ClientTransport } from '../transport/transport.js';
+import { BY_REFERENCE_BYTES, Outbox } from './connection-write-buffer.js';
+import { SharedBatch } from './fan-out-frame-buffer.js';
+import { FlushScheduler } from './flush-scheduler.js';
+import { BLOCK_BYTES, OutboundMemory } from './outbound-memory-pool.js';
+import type { OutboxOwner } from './write-buffer-types.js';
+
+class RecordingTransport implements ClientTransport {
+  readonly kind = 'memory';
+  readonly peer = { address: 'memory', port: 0, scope: 'loopback' } as const;
+  readonly writes: (readonly Buffer[])[] = [];
+  /** Copies, because memory may be used again once nothing is pending. */
+  readonly #taken: Buffer[] = [];
+  pendingBytes = 0;
+  unsentBytes = 0;
+  /** Whether the kernel takes what is written. */
+  stuck: 'yes' | 'no' = 'no';
+
+  get bytes(): Buffer {
+    return Buffer.concat(this.#taken);
+  }
+
+  open(): void {}
+  pause(): void {}
+  resume(): void {}
+  end(): void {}
+  destroy(): void {}
+
+  write(bytes: Buffer): void {
+    this.writeAll([bytes]);
+  }
+
+  writeAll(chunks: readonly Buffer[]): void {
+    this.writes.push(chunks);
+    this.#taken.push(...chunks.map((chunk) => Buffer.from(chunk)));
+    if (this.stuck === 'yes') for (const chunk of chunks) this.pendingBytes += chunk.length;
+  }
+}
+
+const NO_BURST = { burstBytes: 0, burstMs: 0 };
+
+class RecordingOwner implements OutboxOwner {
+  readonly clientId = 'c';
+  readonly events: string[] = [];
+  onWritable = () => this.events.push('writable');
+  onCongested = () => this.events.push('congested');
+  onResponsesPileUp = () => {};
+  onResponsesSent = () => {};
+  onOverflow = (pending: number) => this.events.push(`overflow ${pending}`);
+}
+
+function setUp(limits = { highWaterBytes: 1000, bytesMax: 5000, ...NO_BURST }) {
+  const turn = new FlushScheduler(new ManualClock());
+  const transport = new RecordingTransport();
+  const owner = new RecordingOwner();
+  return { turn, transport, owner, outbox: new Outbox(transport, { turn, limits, owner }) };
+}
+
+const frameOf = (text: string) => ({ source: Buffer.from(text), start: 0, headBytes: text.length });
+
+const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
+
+describe('Outbox', () => {
+  it('goes on after a small write that was late, where the node had no memory left', async () => {
+    let taken = () => {};
+    const socket = new Duplex({
+      read() {},
+      write(_bytes, _encoding, done) {
+        taken = done;
+      },
+    });
+    const transport = new StreamTransport(socket, 'tls', { address: '192.0.2.1', port: 1, scope: 'remote' });
+    const clock = new ManualClock();
+    const turn = new FlushScheduler(clock, new OutboundMemory(clock, 0));
+    const owner = new RecordingOwner();
+    const outbox = new Outbox(transport, {
+      turn,
+      limits: { highWaterBytes: 1000, bytesMax: 5000, ...NO_BURST },
+      owner,
+    });
+    transport.open({ onBytes: () => {}, onEnd: () => {}, onClose: () => {}, onDrain: () => outbox.drained() });
+    outbox.write(Buffer.from('small'));
+    outbox.flush();
+    expect(owner.events).toEqual(['congested']);
+    taken(); // the small write, and then the one that asks for the news
+    await nextTurn();
+    taken();
+    await nextTurn();
+    expect(owner.events).toEqual(['congested', 'writable']);
+    expect(outbox.congested).toBe(false);
+  });
+
+  it('writes once per turn, whatever was gathered in it', async () => {
+    const { outbox, transport } = setUp();
+    for (let i = 0; i < 100; i++) outbox.write(Buffer.from(`packet ${i} `));
+    expect(transport.writes).toHaveLength(0);
+    await nextTurn();
+    expect(transport.writes).toHaveLength(1);
+    expect(transport.bytes.toString()).toContain('packet 0 packet 1 ');
+    await nextTurn();
+    expect(transport.writes).toHaveLength(1);
+  });
+
+  it('copies small packets, so that their buffers may be used again', async () => {
+    const { outbox, transport } = setUp();
+    const scratch = Buffer.from('first');
+    outbox.writeRange(scratch, 0, 5);
+    scratch.write('other');
+    await nextTurn();
+    expect(transport.bytes.toString()).toBe('first');
+  });
+
+  it('writes large packets from where they lie, between the small ones', async () => {
+    const { outbox, transport } = setUp();
+    const large = Buffer.alloc(BY_REFERENCE_BYTES, 'L');
+    outbox.write(Buffer.from('a'));
+    outbox.write(large);
+    outbox.write(Buffer.from('b'));
+    await nextTurn();
+    expect(transport.writes).toHaveLength(1);
+    expect(transport.writes[0]?.[1]?.buffer).toBe(large.buffer);
+    expect(transport.bytes).toEqual(Buffer.concat([Buffer.from('a'), large, Buffer.from('b')]));
+  });
+
+  it('puts the packet id of the client into a frame that many share', async () => {
+    const { outbox, transport } = setUp();
+    const message = { topicName: 'a/b', payload: Buffer.from('x') };
+    const frame = encodePublishFrame(message, { version: 4, qos: 1, retain: false });
+    outbox.writeFrame(frame, 0x1234);
+    outbox.writeFrame(frame, 0x5678);
+    outbox.writeAck(0x40, 0x0102);
+    await nextTurn();
+    const expected = '3208 0003 612f62 1234 78 3208 0003 612f62 5678 78 4002 0102';
+    expect(transport.bytes.toString('hex')).toBe(expected.replaceAll(' ', ''));
+    expect(frame.head.readUInt16BE(frame.packetIdAt)).toBe(0);
+  });
+
+  it('keeps a large payload by reference', async () => {
+    const { outbox, transport } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
+    const payload = Buffer.alloc(20_000, 'p');
+    const frame = encodePublishFrame({ topicName: 't', payload }, { version: 4, qos: 1, retain: false });
+    outbox.writeFrame(frame, 7);
+    await nextTurn();
+    expect(transport.bytes).toHaveLength(frame.bytes);
+    expect(transport.writes[0]?.some((chunk) => chunk.buffer === payload.buffer)).toBe(true);
+  });
+
+  it('gives all receivers of a large packet one and the same buffer behind their packet id', async () => {
+    const { outbox, transport } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
+    const message = { topicName: 't', payload: Buffer.alloc(1100, 'p') };
+    const frame = encodePublishFrame(message, { version: 4, qos: 1, retain: false });
+    outbox.writeFrame(frame, 7);
+    outbox.writeFrame(frame, 8);
+    await nextTurn();
+    const [first, shared, second, again] = transport.writes[0] ?? [];
+    expect([first?.at(-1), second?.at(-1)]).toEqual([7, 8]);
+    expect(shared).toBe(again);
+    expect(shared).toEqual(message.payload);
+  });
+
+  it('hands over early what would grow too large within one turn', () => {
+    const { outbox, transport } = setUp();
+    const packet = Buffer.alloc(3000);
+    for (let i = 0; i < 100; i++) outbox.write(packet);
+    expect(transport.writes.length).toBeGreaterThan(0);
+    expect(outbox.pendingBytes).toBeLessThan(300_000);
+  });
+
+  it('is congested above the high-water mark until everything has left', async () => {
+    const { outbox, transport, owner } = setUp();
+    transport.stuck = 'yes';
+    outbox.write(Buffer.alloc(1001));
+    await nextTurn();
+    expect(outbox.congested).toBe(true);
+    outbox.drained(); // not everything has left: nothing happens
+    expect(owner.events).toEqual(['congested']);
+    transport.pendingBytes = 0;
+    outbox.drained();
+    expect(outbox.congested).toBe(false);
+    expect(owner.events).toEqual(['congested', 'writable']);
+  });
+
+  it('gives a client up that leaves more than the limit unread', async () => {
+    const { outbox, transport, owner } = setUp();
+    transport.stuck = 'yes';
+    for (let i = 0; i < 2; i++) outbox.write(Buffer.alloc(3000));
+    await nextTurn();
+    expect(owner.events).toEqual(['congested', 'overflow 6000']);
+  });
+
+  it('gives nobody up for one message that is larger than the limit', async () => {
+    const { outbox, transport, owner } = setUp();
+    transport.stuck = 'yes';
+    outbox.write(Buffer.alloc(6000));
+    await nextTurn();
+    outbox.writeAck(0x40, 1); // of what the client has published before
+    await nextTurn();
+    expect(owner.events).toEqual(['congested']);
+  });
+
+  it('holds for a client that does not read what it needs, not the chunks it came in, and gives all of it back', async () => {
+    const { outbox, transport, turn } = setUp({ highWaterBytes: 1e6, bytesMax: 1e7, ...NO_BURST });
+    transport.stuck = 'yes';
+    outbox.write(Buffer.from('taken by the socket;'));
+    await nextTurn();
+    const sent: Buffer[] = [];
+    for (let i = 0; i < 50; i++) {
+      const chunk = Buffer.alloc(65_536, `${i};`);
+      const payload = chunk.subarray(100, 100 + 200 * (i + 1));
+      const frame = encodePublishFrame({ topicName: 't', payload }, { version: 4, qos: 0, retain: false });
+      outbox.writeFrame(frame, 0);
+      sent.push(frame.head, frame.payload ?? Buffer.alloc(0));
+      await nextTurn();
+    }
+    const waiting = Buffer.concat(sent);
+    expect(transport.writes).toHaveLength(1);
+    expect(outbox.pendingBytes).toBe(waiting.length + transport.pendingBytes);
+    expect(turn.waiting.bytes).toBeGreaterThanOrEqual(waiting.length);
+    expect(turn.waiting.bytes).toBeLessThan(waiting.length + 2 * BLOCK_BYTES);
+
+    transport.stuck = 'no';
+    transport.pendingBytes = 0;
+    outbox.drained();
+    expect(transport.bytes.equals(Buffer.concat([Buffer.from('taken by the socket;'), waiting]))).toBe(true);
+    expect(turn.waiting.bytes).toBe(0);
+  });
+
+  it('counts what a socket holds of a payload it has not taken whole', async () => {
+    const { outbox, transport, turn } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
+    transport.stuck = 'yes';
+    outbox.write(Buffer.alloc(60_000));
+    await nextTurn();
+    expect(turn.waiting.bytes).toBe(60_000);
+    transport.pendingBytes = 0;
+    outbox.drained();
+    expect(turn.waiting.bytes).toBe(0);
+  });
+
+  it('keeps the order whenever the socket takes something', async () => {
+    const step = fc.record({
+      size: fc.oneof(fc.integer({ min: 1, max: 9000 }), fc.integer({ min: 100_000, max: 200_000 })),
+      stuck: fc.constantFrom('yes', 'no', 'no'),
+      turn: fc.boolean(),
+    });
+    await fc.assert(
+      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+        const { outbox, transport, turn } = setUp({ highWaterBytes: 1e9, bytesMax: 1e9, ...NO_BURST });
+        const expected: Buffer[] = [];
+        for (const [n, { size, stuck, turn: isOver }] of steps.entries()) {
+          const bytes = Buffer.alloc(size, `${n},`);
+          outbox.write(bytes);
+          expected.push(bytes);
+          if (!isOver) continue;
+          transport.stuck = stuck;
+          await nextTurn();
+          if (stuck === 'yes') continue;
+          transport.pendingBytes = 0;
+          outbox.drained();
+        }
+        transport.stuck = 'yes';
+        await nextTurn();
+        while (outbox.pendingBytes > 0) {
+          transport.pendingBytes = 0;
+          outbox.drained();
+        }
+        expect(transport.bytes.equals(Buffer.concat(expected))).toBe(true);
+        expect(turn.waiting.bytes).toBe(0);
+        expect(turn.waiting.behind.size).toBe(0);
+      }),
+      { numRuns: 100 },
+    );
+  });
+
+  it('gathers nothing after close', async () => {
+    const { outbox, transport, turn } = setUp();
+    outbox.write(Buffer.from('dropped'));
+    outbox.close();
+    outbox.write(Buffer.from('x'));
+    outbox.writeAck(0x40, 1);
+    new SharedBatch(turn, { members: [outbox] }).append(frameOf('y'));
+    await nextTurn();
+    expect(transport.writes).toHaveLength(0);
+  });
+});
+
+describe('SharedBatch', () => {
+  it('gives every member a view of the same memory', async () => {
+    const turn = new FlushScheduler(new ManualClock());
+    const limits = { highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST };
+    const transports = Array.from({ length: 20 }, () => new RecordingTransport());
+    const members = transports.map((transport) => new Outbox(transport, { turn, limits, owner: new RecordingOwner() }));
+    const batch = new SharedBatch(turn, { members });
+    for (let i = 0; i < 3; i++) {
+      batch.append(frameOf(`frame ${i};`));
+      batch.append(frameOf('and more;'));
+      await nextTurn();
+    }
+    for (const { bytes } of transports) {
+      expect(bytes.toString()).toBe('frame 0;and more;frame 1;and more;frame 2;and more;');
+    }
+    expect(new Set(transports.map(({ writes }) => writes[0]?.[0])).size).toBe(1);
+  });
+
+  it('passes over members whose sockets are congested, and says so', async () => {
+    const turn = new FlushScheduler(new ManualClock());
+    const limits = { highWaterBytes: 10, bytesMax: 1e6, ...NO_BURST };
+    const slow = new RecordingTransport();
+    slow.stuck = 'yes';
+    const fast = new RecordingTransport();
+    const members = [slow, fast].map(
+      (transport) => new Outbox(transport, { turn, limits, owner: new RecordingOwner() }),
+    );
+    let dropped = 0;
+    const batch = new SharedBatch(turn, { members, onSkipped: (passed) => (dropped += passed.length) });
+    for (const text of ['0123456789+', 'second', 'third']) {
+      batch.append(frameOf(text));
+      await nextTurn();
+    }
+    expect(fast.bytes.toString()).toBe('0123456789+secondthird');
+    expect(slow.bytes.toString()).toBe('0123456789+');
+    expect(dropped).toBe(2);
+    slow.pendingBytes = 0;
+    members[0]?.drained();
+    batch.append(frameOf('again'));
+    await nextTurn();
+    expect(slow.bytes.toString()).toBe('0123456789+again');
+  });
+
+  it('passes over more members than a call takes arguments', () => {
+    const slow = { clientId: 'c', closed: false, isDeferring: true, joinShared: () => {} };
+    let dropped = 0;
+    const options = {
+      members: Array(200_000).fill(slow),
+      onSkipped: (passed: readonly object[]) => (dropped += passed.length),
+    };
+    const batch = new SharedBatch(new FlushScheduler(new ManualClock()), options);
+    for (const text of ['first', 'second']) batch.append(frameOf(text));
+    expect(dropped).toBe(400_000);
+  });
+
+  it('keeps the order of each connection, however own and shared bytes alternate', async () => {
+    const step = fc.oneof(
+      fc.record({ kind: fc.constant('own' as const), to: fc.nat(2), size: fc.integer({ min: 1, max: 6000 }) }),
+      fc.record({ kind: fc.constant('shared' as const), to: fc.nat(1), size: fc.integer({ min: 1, max: 9000 }) }),
+      fc.record({ kind: fc.constant('turn' as const), to: fc.constant(0), size: fc.constant(0) }),
+    );
+    await fc.assert(
+      fc.asyncProperty(fc.array(step, { maxLength: 120 }), async (steps) => {
+        const turn = new FlushScheduler(new ManualClock());
+        const limits = { highWaterBytes: 1e9, bytesMax: 1e9, ...NO_BURST };
+        const transports = [0, 1, 2].map(() => new RecordingTransport());
+        const outboxes = transports.map(
+          (transport) => new Outbox(transport, { turn, limits, owner: new RecordingOwner() }),
+        );
+        const memberships = [
+          [0, 1, 2],
+          [0, 2],
+        ];
+        const batches = memberships.map(
+          (of) => new SharedBatch(turn, { members: outboxes.filter((_, i) => of.includes(i)) }),
+        );
+        const expected: Buffer[][] = [[], [], []];
+        for (const [n, { kind, to, size }] of steps.entries()) {
+          const bytes = Buffer.alloc(size, `${n},`);
+          if (kind === 'own') {
+            outboxes[to]?.write(bytes);
+            expected[to]?.push(bytes);
+          } else if (kind === 'shared') {
+            batches[to]?.append({ source: bytes, start: 0, headBytes: size });
+            for (const member of memberships[to] ?? []) expected[member]?.push(bytes);
+          } else await nextTurn();
+        }
+        await nextTurn();
+        for (const [i, { bytes }] of transports.entries())
+          expect(bytes.equals(Buffer.concat(expected[i] ?? []))).toBe(true);
+      }),
+      { numRuns: 200 },
+    );
+  });
+});

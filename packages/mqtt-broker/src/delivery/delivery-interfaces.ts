@@ -1,0 +1,93 @@
+import type { StoredAt } from '../log/message-position.js';
+import type { WireProfile } from '../protocol/encode.js';
+import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import type { QoS } from '../protocol/packets.js';
+import type { ReasonCode } from '../protocol/reason-codes.js';
+import type { SessionPort } from './session-connection-interface.js';
+
+/**
+ * The delivery options of a message for one client, merged from its matching subscriptions
+ * (routing/subscription-index.ts).
+ */
+export interface SubscriptionGrant {
+  readonly qos: QoS;
+  readonly retainAsPublished: boolean;
+  readonly subscriptionIdentifiers: readonly number[] | undefined;
+}
+
+/** Reserved number for the shard of delayed messages, which no session reads. Message shards have lower numbers. */
+export const DELAYED_SHARD = 0xffff;
+
+/** The part of a session's connection that delivery needs. */
+export interface DeliveryLink {
+  readonly port: SessionPort;
+  readonly profile: WireProfile;
+}
+
+/** Receives the outcome of messages that a share group has assigned to a member. */
+export interface AssignmentOwner {
+  /** Called when the member has received the message, or the message can never be delivered. */
+  settled(at: StoredAt | undefined): void;
+  /** Called when the member disconnected without acknowledging the message, which must be reassigned. */
+  returned(assignment: Assignment): void;
+}
+
+/** A message of a shared subscription that one member has to deliver. */
+export interface Assignment {
+  readonly owner: AssignmentOwner;
+  readonly message: OutgoingMessage;
+  readonly terms: SubscriptionGrant;
+  /** Undefined for a message that was not stored. */
+  readonly at: StoredAt | undefined;
+  /** On disconnect, either `return` the message for reassignment or `keep` it until the client reconnects. */
+  readonly onDetach: 'return' | 'keep';
+  /** True for a QoS 0 message that is dropped unless a congested member queues it. */
+  readonly isBurst?: boolean;
+}
+
+/**
+ * Delivers QoS 1 and 2 messages to one client, including packet ids, flow control and resends. Clean sessions queue in
+ * memory (clean-session-delivery.ts), and persistent sessions read from the log (persistent-session-delivery.ts).
+ */
+export interface SessionDelivery {
+  /** The part of `capacity` for share groups and replays, whose in-flight messages are also limited in bytes. */
+  readonly assignmentCapacity: number;
+  /** Attaches a new connection, after its CONNACK has been written. */
+  start(link: DeliveryLink): void;
+  /**
+   * Called when the client has closed its connection. Acks already received are still processed, but nothing more is
+   * sent.
+   */
+  leave(): void;
+  detach(): void;
+  /** Ends the session and releases all its messages. */
+  end(): void;
+  /** Delivers a message of QoS 1 or 2 that was not stored. */
+  deliver(message: OutgoingMessage, terms: SubscriptionGrant): void;
+  deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, at: StoredAt): void;
+  /** Returns `refused` if the client has no capacity. The group then tries another member. */
+  deliverAssigned(assignment: Assignment): 'taken' | 'refused';
+  /** Drops messages queued in memory that the client may no longer read. Called after an ACL change. */
+  revoke(mayRead: (topicName: string) => boolean): void;
+  onPuback(packetId: number, reason: ReasonCode): void;
+  onPubrec(packetId: number, reason: ReasonCode): void;
+  onPubcomp(packetId: number): void;
+  onWritable(): void;
+  /** Number of further QoS 1 and 2 messages that may be sent now. */
+  readonly capacity: number;
+  readonly inflight: number;
+  /** The unsent backlog. It is costly to count, so use it only for administrative queries. */
+  readonly waiting: Waiting;
+  /**
+   * Returns the publish time of the oldest queued message, in Unix milliseconds. Returns undefined if the backlog is
+   * empty or its first records do not match the client. Errors: StorageError.
+   */
+  oldestWaiting(): Promise<number | undefined>;
+}
+
+export interface Waiting {
+  /** Number of queued messages. For messages in the log this is an upper bound. */
+  readonly messages: number;
+  /** True if the next message would be dropped. */
+  readonly isFull: boolean;
+}

@@ -1,0 +1,86 @@
+import { describe, expect, it } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { OutboundMemory } from './outbound-memory-pool.js';
+import { UnsentBytes } from './unsent-byte-queue.js';
+
+const MIB = 1024 * 1024;
+const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
+
+function start(bytesMax: number) {
+  const clock = new ManualClock();
+  const memory = new OutboundMemory(clock, bytesMax);
+  const givenUp: number[] = [];
+  const clients: UnsentBytes[] = [];
+  const client = () => {
+    const index = clients.length;
+    const made = new UnsentBytes(memory, () => givenUp.push(index));
+    clients.push(made);
+    return made;
+  };
+  return { clock, memory, givenUp, client };
+}
+
+describe('WaitingMemory', () => {
+  it('allows a client less, the more others have, and all together less than there is', () => {
+    const { memory, client } = start(64 * MIB);
+    const before = memory.share;
+    for (let clients = 0; clients < 1000; clients++) {
+      const one = client();
+      while (one.bytes < memory.share) one.add(Buffer.alloc(8000));
+    }
+    expect(before).toBeCloseTo((64 * MIB) / 12);
+    expect(memory.bytes).toBeLessThanOrEqual(64 * MIB);
+    expect(memory.bytes).toBeGreaterThan(40 * MIB);
+  });
+
+  it('leaves others their ordinary share after the bursts of clients that never read', () => {
+    const { memory, client } = start(64 * MIB);
+    for (let clients = 0; clients < 50; clients++) {
+      const one = client();
+      while (one.bytes < memory.deferredShare(MIB / 4)) one.add(Buffer.alloc(8000));
+    }
+    expect(memory.share).toBeGreaterThan(MIB / 4);
+  });
+
+  it('counts what many wait for once', () => {
+    const { memory, client } = start(64 * MIB);
+    const large = Buffer.alloc(MIB);
+    const all = Array.from({ length: 100 }, client);
+    for (const one of all) one.add(large);
+    expect(memory.bytes).toBe(MIB);
+    for (const one of all) one.close();
+    expect(memory.bytes).toBe(0);
+  });
+
+  it('keeps what many were sent in a turn once, however small', async () => {
+    const { memory, client } = start(64 * MIB);
+    const all = Array.from({ length: 100 }, client);
+    const sent = [Buffer.alloc(5000, 'a'), Buffer.alloc(50_000, 'b')];
+    for (const one of all) for (const bytes of sent) one.add(bytes);
+    expect(memory.bytes).toBeLessThan(200_000);
+    const expected = Buffer.concat(sent);
+    for (const one of all) expect(Buffer.concat(one.next()).equals(expected)).toBe(true);
+    for (const one of all) one.close();
+    expect(memory.bytes).toBe(0);
+    await nextTurn();
+  });
+
+  it('gives up who has been behind for longest, and no more than it must', async () => {
+    const { givenUp, client } = start(10 * MIB);
+    for (let clients = 0; clients < 13; clients++) client().add(Buffer.alloc(MIB));
+    await nextTurn();
+    expect(givenUp).toEqual([0, 1, 2, 3, 4]);
+  });
+
+  it('forgets memory that nobody uses', () => {
+    const { memory, clock, client } = start(64 * MIB);
+    const all = Array.from({ length: 40 }, client);
+    for (const one of all) one.add(Buffer.alloc(100_000));
+    for (const one of all) for (let times = 0; times < 8; times++) one.add(Buffer.alloc(100_000));
+    expect(memory.slabs).toBeGreaterThan(30);
+    for (const one of all) one.close();
+    expect(memory.slabs).toBeLessThanOrEqual(2);
+    expect(clock.pendingTimers).toBe(1);
+    memory.close();
+  });
+});

@@ -1,0 +1,601 @@
+// Delivers messages from the log to a persistent session.
+//
+// The session tracks offsets, not messages (unread-offset-tracker.ts). A session that is caught up receives a message in the
+// event-loop iteration in which the message becomes durable. If the send window is full or the socket is slow, the
+// session records the offset and reads the message from the log later. While the client is offline, offsets are
+// recorded per filter (offline-index.ts).
+//
+// Invariants:
+//   - Every matching stored message is in flight, acknowledged or unread. The committed cursor is the lowest in-flight
+//     or unread offset.
+//   - After a reconnect, all in-flight messages are resent before any new message, in their original order
+//     [MQTT-4.6.0-1], PUBREL before PUBLISH. [MQTT-4.4.0-1]
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { ClientIdentity } from '../access/authorizer.js';
+import type { MessageReader } from '../log/cached-page-reader.js';
+import type { CursorOwner } from '../log/cursor-owner-interface.js';
+import type { StoredAt } from '../log/message-position.js';
+import { groupByShard, type RangesByShard } from '../log/offset-ranges.js';
+import { type LogConsumer, ShardReader } from '../log/shard-reader.js';
+import { LogPositions, type LogPositionsDeps, type UnreadRange } from '../log/unread-offset-tracker.js';
+import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import type { PublishFrame } from '../protocol/publish-frame.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from './delivery-interfaces.js';
+import type { DeliveryStats } from './delivery-stats.js';
+import { checkExpiry } from './message-expiry.js';
+import { oldestPublishTime } from './oldest-queued-message.js';
+import { PacketIdState } from './packet-id-table.js';
+import {
+  DurableInflight,
+  type DurableInflightDeps,
+  type Inflight,
+  type RestoredDelivery,
+} from './persistent-session-inflight.js';
+import { sourceOf } from './qos2-log-position-codec.js';
+import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
+import { applyDeliveryHook, type Handshakes, type Sending, sendPublish, shapeFor } from './send-publish.js';
+import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
+import { withStreamOffset } from './stream-offset-property.js';
+
+export interface DurableDeliveryDeps {
+  /** The consumer group under which the session's cursors are committed. */
+  readonly consumer: string;
+  readonly generation: () => number | undefined;
+  readonly options: { readonly inflightMax: number; readonly queuedBytesMax: number };
+  readonly stats: DeliveryStats;
+  readonly clock: Clock;
+  readonly reader: MessageReader;
+  readonly logStep: DurableInflightDeps['logStep'];
+  readonly log: LogPositionsDeps;
+  /** Returns the delivery options for a stored message, or undefined if no subscription matches. */
+  readonly grantFor: (message: OutgoingMessage, at: StoredAt) => SubscriptionGrant | undefined;
+  /** Returns the delivery options for a message that a share group assigned before a restart. */
+  readonly groupGrantFor: (message: OutgoingMessage) => SubscriptionGrant | undefined;
+  /** Returns the delivery options for a message that a replay sent before a restart. */
+  readonly replayGrantFor: (message: OutgoingMessage) => SubscriptionGrant | undefined;
+  /** Checks read permission before a resend, because the permission may have been revoked. */
+  readonly mayRead: (client: ClientIdentity, topicName: string) => boolean;
+  /** Returns true if the broker crashed while the client was connected, and may have sent this message. */
+  readonly mayHaveBeenSent: (at: StoredAt) => boolean;
+  readonly onCapacity: () => void;
+  /** Called when a message outside the message shards (a retained message) is acknowledged. */
+  readonly onRetainedTaken: () => void;
+  /** Called when the cursor of a message shard has advanced since the last commit. */
+  readonly onProgress: (shard: number) => void;
+}
+
+export interface DeliveryOrigin {
+  /** The start offsets, by message shard. */
+  readonly positions: readonly number[];
+  readonly deliveries: readonly RestoredDelivery[];
+  /** QoS 2 messages above `positions` that the client has already received. */
+  readonly done: readonly StoredAt[];
+  /** Ranges below `positions` that the previous broker had not dispatched to the session. */
+  readonly unread?: readonly UnreadRange[];
+}
+
+interface DurableSending extends Sending {
+  readonly at: StoredAt | undefined;
+  readonly assignment: Assignment | undefined;
+}
+
+/** The send window and its in-flight messages. */
+interface Flight {
+  readonly window: SendWindow;
+  readonly inflight: DurableInflight;
+}
+
+/** Immutable list shared by all offline sessions. start() creates a new list. */
+const NOTHING_TO_RESEND = Object.freeze([] as Inflight[]) as Inflight[];
+const NOTHING = { deliveries: [], done: [] } as const;
+const PLAIN_GRANT = { retainAsPublished: false, subscriptionIdentifiers: undefined } as const;
+/** Maximum ranges per shard that migrate with a session, which amounts to a few kilobytes. */
+const RANGES_MOVED_MAX = 256;
+/** Limit of received QoS 2 messages tracked after an unacknowledged message, as a multiple of `inflightMax`. */
+const WINDOWS_DONE_MAX = 64;
+/** Below this send quota, a read waits for the remaining acks of the current event-loop iteration. */
+const IMMEDIATE_READ_QUOTA = 64;
+
+/** Delivery state of one persistent session, online or offline. */
+export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsumer, Handshakes<DurableSending> {
+  cursorState: CursorOwner['cursorState'] = 'kept';
+  committedAt: CursorOwner['committedAt'];
+  readonly #deps: DurableDeliveryDeps;
+  /** Undefined while the client is offline and no message is in flight. */
+  #flight: Flight | undefined;
+  readonly #positions: LogPositions;
+  /** Undefined while the client is offline. */
+  #link: DeliveryLink | undefined;
+  #resend: Inflight[] = NOTHING_TO_RESEND;
+  /** Created on the first read. */
+  #reader: ShardReader | undefined;
+  #start: 'none' | 'scheduled' = 'none';
+  /** While true, non-shared messages stay in the log, so that a bridge can receive an older backlog first. */
+  isDeferred = false;
+
+  constructor(deps: DurableDeliveryDeps, from: DeliveryOrigin) {
+    this.#deps = deps;
+    this.#positions = new LogPositions(from.positions, deps.log);
+    for (const range of from.unread ?? []) this.#positions.takeOver(range);
+    if (from.deliveries.length + from.done.length > 0) this.#flight = this.#begin(from);
+  }
+
+  get consumer(): string {
+    return this.#deps.consumer;
+  }
+
+  #begin(from: Pick<DeliveryOrigin, 'deliveries' | 'done'>): Flight {
+    const logStep: DurableInflightDeps['logStep'] = (step, outcome) => this.#deps.logStep(step, outcome);
+    const onPacketIdStored = (entry: Inflight) => this.#onPacketIdStored(entry);
+    const onReleased = (entry: Inflight) => this.#onReleased(entry);
+    const inflight = new DurableInflight({ logStep, onPacketIdStored, onReleased }, from);
+    const window = new SendWindow(this.#deps.options.inflightMax, this.#deps.stats);
+    for (const { packetId, stage, qos } of inflight.values())
+      window.ids.occupy(packetId, PacketIdState[stage === 'sent' ? (`qos${qos}` as const) : 'released']);
+    return { window, inflight };
+  }
+
+  get #window(): SendWindow {
+    this.#flight ??= this.#begin(NOTHING);
+    return this.#flight.window;
+  }
+
+  get #inflight(): DurableInflight {
+    this.#flight ??= this.#begin(NOTHING);
+    return this.#flight.inflight;
+  }
+
+  get generation(): number | undefined {
+    return this.#deps.generation();
+  }
+
+  get capacity(): number {
+    if (this.#link === undefined || this.#resend.length > 0 || this.#link.port.congested) return 0;
+    return this.#window.quota;
+  }
+
+  get assignmentCapacity(): number {
+    const { capacity } = this;
+    return capacity > 0 && this.#inflight.assignedBytes > this.#deps.options.queuedBytesMax ? 0 : capacity;
+  }
+
+  get inflight(): number {
+    return this.#flight === undefined ? 0 : this.#flight.inflight.size;
+  }
+
+  get waiting(): SessionDelivery['waiting'] {
+    return { messages: this.#positions.waiting(), isFull: false };
+  }
+
+  oldestWaiting(): Promise<number | undefined> {
+    return oldestPublishTime(this.#positions.firstWaiting(), this.#deps, this.consumer);
+  }
+
+  /** Whether any in-flight message is outside the message shards. */
+  get hasRetained(): boolean {
+    for (const { at, assignment } of this.#flight?.inflight.values() ?? [])
+      if (at === undefined && assignment === undefined) return true;
+    return false;
+  }
+
+  /** Whether a replay is waiting for the session log to record a message before it can advance. */
+  get holdsReplays(): boolean {
+    for (const { source, stage, step } of this.#flight?.inflight.values() ?? [])
+      if (source === 'replay' && stage === 'unsent' && step === 'fine') return true;
+    return false;
+  }
+
+  /** Returns the offsets of QoS 2 messages that a share group or replay assigned before a restart or migration. */
+  resentOffsets(shard: number): ReadonlySet<number> {
+    return new Set(this.#flight?.inflight.restoredAssignments(shard));
+  }
+
+  /** Returns the lowest in-flight or unread offset of each shard. Delivery resumes there after a crash. */
+  cursors(): number[] {
+    const lowest = this.#positions.lowest();
+    this.#flight?.inflight.lower(lowest, 'own');
+    return lowest;
+  }
+
+  /** Returns the positions below which the client still has unacknowledged messages. */
+  waitingBelow(positionsByShard: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
+    const cursors = this.cursors();
+    return new Map(Array.from(positionsByShard).filter(([shard, offset]) => (cursors[shard] ?? 0) < offset));
+  }
+
+  /** Reads everything below these offsets, because the offline index covers only current QoS 1 and 2 grants. */
+  readBelow(offsets: ReadonlyMap<number, number>): void {
+    this.#positions.readBelow(offsets);
+  }
+
+  needed(): number[] {
+    const lowest = this.cursors();
+    this.#flight?.inflight.lower(lowest, 'group'); // the session log refers to these offsets
+    return lowest;
+  }
+
+  committed(cursors: readonly number[]): void {
+    if (this.#flight === undefined) return;
+    this.#flight.inflight.committed(cursors);
+    if (this.#link === undefined && this.#flight.inflight.isEmpty) this.#flight = undefined;
+  }
+
+  /** Returns the ranges that contain all unacknowledged messages, for a migration. The client must be offline. */
+  unackedRanges(): readonly UnreadRange[] {
+    assert(this.#link === undefined, 'a migrating session must be disconnected');
+    const byShard = groupByShard([...this.#positions.unreadRanges(), ...(this.#flight?.inflight.ownRanges() ?? [])]);
+    return [...byShard].flatMap(([shard, ranges]) => {
+      ranges.thin(RANGES_MOVED_MAX);
+      return Array.from(ranges.values(), ({ from, to }) => ({ shard, offset: from, to }));
+    });
+  }
+
+  /** Returns the ranges of the unacknowledged messages for which the session does not rely on the offline index. */
+  unindexedRanges(): RangesByShard {
+    const unread = [...this.#positions.unindexedRanges()];
+    const inflight = this.#flight?.inflight.ownRanges() ?? [];
+    return groupByShard([...unread, ...inflight.filter(({ shard, to }) => to <= (this.offlineSince(shard) ?? to))]);
+  }
+
+  /** Returns, by shard, the offset below which unacknowledged QoS 1 messages may have been sent. */
+  sentBelow(): number[] {
+    const below: number[] = [];
+    for (const { qos, source, at } of this.#inflight.values())
+      if (qos === 1 && source === 'own' && at !== undefined)
+        below[at.shard] = Math.max(below[at.shard] ?? 0, at.offset + 1);
+    return Array.from(below, (offset) => offset ?? 0);
+  }
+
+  /** Returns the QoS 2 deliveries for a session log snapshot. */
+  qos2Snapshot(): Iterable<QoS2SnapshotEntry> {
+    return this.#flight?.inflight.qos2Snapshot() ?? [];
+  }
+
+  /** Returns the offset from which the session relies on the offline index, or undefined if it is online. */
+  offlineSince(shard: number): number | undefined {
+    return this.#positions.offlineSince(shard);
+  }
+
+  /** Called when the backlog scan that follows broker startup has finished. */
+  onSearched(): void {
+    if (this.#link === undefined || !this.#positions.isOffline || this.#positions.awaitsScan) return;
+    this.#positions.arrive();
+    this.#maybeRead();
+  }
+
+  start(link: DeliveryLink): void {
+    assert(this.#link === undefined, 'the previous connection must be detached');
+    assert(this.#resend === NOTHING_TO_RESEND, 'the resend list must be empty after detach');
+    this.#link = link;
+    if (!this.#positions.awaitsScan) this.#positions.arrive();
+    this.#window.open(link.port.receiveMaximum);
+    assert(this.#window.ids.inUse === this.#inflight.size, 'each in-flight message must have a packet id');
+    this.#resend = [];
+    for (const entry of [...this.#inflight.values()]) {
+      if (entry.stage === 'released') sendPubrel(link, entry.packetId); // PUBREL before PUBLISH
+      if (entry.stage === 'released' || entry.stage === 'releasing')
+        this.#window.spend(); // an unfinished handshake uses send quota
+      else this.#resend.push(entry);
+      if (entry.step === 'failed') this.#inflight.logStage(entry);
+    }
+    this.#maybeRead();
+  }
+
+  leave(): void {
+    // Nothing to do: the log is read when the client reconnects.
+  }
+
+  detach(): void {
+    if (this.#link !== undefined) this.#link.port.lineUp = undefined;
+    this.#link = undefined;
+    this.#positions.leave();
+    this.#resend = NOTHING_TO_RESEND;
+    this.#reader?.cancelRetry();
+    if (this.#flight === undefined) return;
+    const { window, inflight } = this.#flight;
+    inflight.clearOutgoing();
+    for (const { packetId, assignment } of inflight.takeReturnable()) {
+      window.forget(packetId);
+      assignment.owner.returned(assignment);
+    }
+    assert(window.ids.inUse === inflight.size, 'a reassigned message must release its packet id');
+    if (inflight.isEmpty) this.#flight = undefined;
+  }
+
+  end(): void {
+    this.detach();
+    // A QoS 2 message of a share group must not be reassigned. [MQTT-4.8.2-5]
+    for (const { assignment, at } of this.#flight?.inflight.values() ?? []) assignment?.owner.settled(at);
+    this.#flight?.inflight.clear();
+  }
+
+  deliver(message: OutgoingMessage, terms: SubscriptionGrant): void {
+    assert(message.qos > 0 && terms.qos > 0, 'an acknowledged delivery must have QoS 1 or 2');
+    const link = this.#link;
+    if (link === undefined || link.port.isLeaving) return;
+    if (this.capacity === 0) {
+      const { clientId: client } = link.port;
+      const { topicName: topic } = message;
+      this.#deps.stats.onQueueFull('queue', { client, topic }, () => ({ consumer: this.#deps.consumer, topic }));
+      return;
+    }
+    message.own();
+    this.#send(link, { message, terms, at: undefined, assignment: undefined });
+  }
+
+  deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, at: StoredAt): void {
+    const link = this.#link;
+    if (message.qos === 0 || terms.qos === 0) return;
+    if (link === undefined || this.#positions.isOffline) {
+      // The offline index records offsets for offline clients (offline-index.ts). If this client disconnected during
+      // the dispatch of this message, the session must record the offset itself.
+      if (at.offset < (this.offlineSince(at.shard) ?? 0)) this.#positions.markUnread(at);
+    } else if (this.capacity === 0 || this.isDeferred || !this.#positions.isLive(at.shard))
+      this.#positions.markUnread(at);
+    else this.#send(link, { message, terms, at, assignment: undefined });
+  }
+
+  deliverAssigned(assignment: Assignment): 'taken' | 'refused' {
+    const link = this.#link;
+    if (link === undefined || this.assignmentCapacity === 0) return 'refused';
+    const { message, terms, at } = assignment;
+    message.own(); // may be reassigned later
+    if (this.#send(link, { message, terms, at, assignment }) === 'dropped') assignment.owner.settled(at);
+    return 'taken';
+  }
+
+  revoke(): void {
+    // Nothing to do: reads use the current subscriptions, and resends check permissions.
+  }
+
+  onPuback(packetId: number, _reason: ReasonCode): void {
+    const effect = this.#link && this.#window.puback(packetId, this.#link);
+    if (effect === 'settled') this.#settled(packetId);
+    else if (effect === 'cut-short') this.#completed(packetId);
+  }
+
+  onPubrec(packetId: number, reason: ReasonCode): void {
+    const link = this.#link;
+    if (link === undefined) return;
+    const entry = this.#inflight.get(packetId);
+    if (entry?.stage === 'unsent') {
+      link.port.disconnect(ReasonCode.protocolError, `PUBREC for packet id ${packetId}, which was not sent yet`);
+      return;
+    }
+    const effect = this.#window.pubrec(packetId, reason, link);
+    if (effect === 'unknown' || effect === 'cut-short') sendPubrelForUnknown(link, packetId);
+    if (entry === undefined) return;
+    if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId);
+    else if (effect === 'released') {
+      this.#inflight.release(entry);
+      this.#endIfOverdue(link, entry);
+    } else if (effect === 'repeated' && entry.stage === 'released') sendPubrel(link, packetId); // duplicate PUBREC
+  }
+
+  /** Disconnects a client that has skipped an ack for too long, which forces a resend. [MQTT-4.6.0-3] */
+  #endIfOverdue({ port }: DeliveryLink, { at }: Inflight): void {
+    const doneMax = WINDOWS_DONE_MAX * this.#deps.options.inflightMax;
+    const overdue = at && this.#inflight.overdue(at.shard, doneMax);
+    if (overdue === undefined) return;
+    const text = `packet id ${overdue.packetId} is not acknowledged, and ${doneMax} later messages are`;
+    port.disconnect(ReasonCode.quotaExceeded, text);
+  }
+
+  onPubcomp(packetId: number): void {
+    const effect = this.#link && this.#window.pubcomp(packetId, this.#link);
+    if (effect === 'settled' || effect === 'cut-short') this.#completed(packetId);
+  }
+
+  #completed(packetId: number): void {
+    const entry = this.#inflight.get(packetId);
+    if (entry !== undefined) this.#inflight.complete(entry);
+    this.#settled(packetId);
+  }
+
+  onWritable(): void {
+    this.#maybeRead();
+    if (this.capacity > 0) this.#deps.onCapacity();
+  }
+
+  #onPacketIdStored(entry: Inflight): void {
+    const link = this.#link;
+    if (link !== undefined) {
+      for (const next of this.#inflight.takeOutgoing()) write(link, next.entry, next.frame);
+      if (!this.#inflight.hasOutgoing) link.port.lineUp = undefined;
+    }
+    if (this.#resend[0] === entry) this.#maybeRead();
+  }
+
+  #onReleased({ packetId }: Inflight): void {
+    if (this.#link !== undefined) sendPubrel(this.#link, packetId);
+  }
+
+  #settled(packetId: number): void {
+    const entry = this.#inflight.remove(packetId);
+    if (entry?.assignment) entry.assignment.owner.settled(entry.at);
+    else if (entry?.at !== undefined) this.#deps.onProgress(entry.at.shard);
+    else if (entry !== undefined) this.#deps.onRetainedTaken();
+    if (this.#positions.hasUnread || this.#resend.length > 0) this.#maybeRead();
+    this.#deps.onCapacity();
+  }
+
+  #send({ port }: DeliveryLink, sending: DurableSending): 'sent' | 'dropped' {
+    return sendPublish(port, sending, this.#deps.stats, this);
+  }
+
+  beginHandshake({ message, terms, at, assignment }: DurableSending, qos: 1 | 2, frame: PublishFrame): number {
+    assert(this.#resend.length === 0, 'resends must precede new messages [MQTT-4.6.0-1]');
+    const packetId = this.#window.begin(qos);
+    const source = sourceOf(at, assignment);
+    const stage = qos === 1 ? 'sent' : 'unsent';
+    const attempt = this.#attemptOf({ at, assignment }, qos);
+    const entry: Inflight = { packetId, qos, source, at, message, terms, assignment, stage, attempt, step: 'fine' };
+    if (source === 'own') entry.message = undefined; // can be reread from the log
+    this.#inflight.add(entry);
+    const link = this.#link;
+    assert(link, 'a handshake requires a connection');
+    if (this.#inflight.enqueue(entry, frame) === 'later') {
+      link.port.lineUp ??= (next) => {
+        for (const leaving of this.#inflight.enqueueQoS0(next)) write(link, leaving.entry, leaving.frame);
+      };
+      return 0; // queued without a topic alias, which could be overtaken
+    }
+    if (attempt === 'first') return packetId;
+    write(link, entry, frame);
+    return 0;
+  }
+
+  /** Returns whether a crashed broker may have sent the message. The session log decides for non-shared QoS 2. */
+  #attemptOf({ at, assignment }: Pick<DurableSending, 'at' | 'assignment'>, qos: 1 | 2): Inflight['attempt'] {
+    const isKnown = assignment === undefined ? qos === 2 : assignment.onDetach === 'return';
+    return at === undefined || isKnown || !this.#deps.mayHaveBeenSent(at) ? 'first' : 'perhaps-again';
+  }
+
+  #maybeRead(): void {
+    if (this.#start === 'scheduled' || this.#reader?.isReading === true || !this.#canRead()) return;
+    if (this.#window.quota >= IMMEDIATE_READ_QUOTA) {
+      this.#read();
+      return;
+    }
+    // Acks arrive in batches, so issue one read for all acks of this event-loop iteration.
+    this.#start = 'scheduled';
+    this.#deps.clock.setImmediate(() => {
+      this.#start = 'none';
+      if (this.#canRead()) this.#read();
+    });
+  }
+
+  #read(): void {
+    this.#reader ??= new ShardReader(this.#deps.reader, this);
+    this.#reader.start();
+  }
+
+  /** Returns whether there is something to resend or read, and the client can accept it. */
+  #canRead(): boolean {
+    if (this.#link === undefined || this.#window.quota === 0 || this.#link.port.congested) return false;
+    const [first] = this.#resend;
+    // An unsent entry is waiting for the session log.
+    return first === undefined ? this.#positions.hasUnread && !this.isDeferred : first.stage !== 'unsent';
+  }
+
+  beforeReading(): Promise<void> | undefined {
+    const [first] = this.#resend;
+    if (first === undefined || this.#link === undefined || !this.#canRead()) return undefined;
+    return this.#resendOne(this.#link, first);
+  }
+
+  next(): UnreadRange | undefined {
+    return this.#resend.length === 0 && this.#canRead() ? this.#positions.next() : undefined;
+  }
+
+  endOfRange(range: UnreadRange): number | undefined {
+    return this.#link === undefined ? undefined : this.#positions.endOfRange(range);
+  }
+
+  moveTo(at: StoredAt): void {
+    this.#positions.moveTo(at);
+    if (this.#positions.isLive(at.shard)) this.#deps.onProgress(at.shard);
+  }
+
+  onIdle(): void {
+    if (this.#canRead())
+      this.#maybeRead(); // the client reconnected during the read
+    else if (this.capacity > 0) this.#deps.onCapacity();
+  }
+
+  #mayRead({ port }: DeliveryLink, { topicName }: OutgoingMessage): boolean {
+    const isAllowed = this.#deps.mayRead(port, topicName);
+    if (!isAllowed) this.#deps.stats.drop('revoked', { client: port.clientId, topic: topicName });
+    return isAllowed;
+  }
+
+  async #resendOne(link: DeliveryLink, entry: Inflight): Promise<void> {
+    const { at, packetId, qos } = entry;
+    const found = entry.message ?? (at && (await this.#deps.reader.readAt(at, this.consumer)));
+    if (this.#link !== link || this.#resend[0] !== entry) return; // disconnected meanwhile
+    this.#resend.shift();
+    if (this.#inflight.get(packetId) !== entry || entry.stage !== 'sent') return; // acknowledged meanwhile
+    if (found === undefined || !this.#mayRead(link, found)) {
+      this.#abandon(entry); // deleted by retention, or the permission was revoked
+      return;
+    }
+    const { message: asPublished, terms } = this.#asSent(found, entry, link);
+    const message = applyDeliveryHook(link.port, { message: asPublished, terms, at: entry.at }, this.#deps.stats);
+    if (message === undefined) {
+      this.#abandon(entry);
+      return;
+    }
+    message.ageTo(this.#deps.clock.wallTime());
+    const frame = message.frame(shapeFor(link.port, { message, terms }, qos));
+    if (frame.bytes > link.port.maximumPacketSize) {
+      // This connection has a smaller Maximum Packet Size than the previous connection. [MQTT-3.1.2-25]
+      this.#deps.stats.drop('tooLarge', { client: link.port.clientId, topic: found.topicName });
+      this.#abandon(entry);
+      return;
+    }
+    this.#window.spend();
+    link.port.outbox.resendFrame(frame, packetId);
+  }
+
+  /**
+   * Rebuilds a message that was sent before a restart, using the current subscriptions. An in-flight message is resent
+   * even if its subscription was removed [MQTT-3.10.4-3] or the message has expired. [MQTT-4.3.3-7]
+   */
+  #asSent(
+    found: OutgoingMessage,
+    entry: Inflight,
+    { port }: DeliveryLink,
+  ): { readonly message: OutgoingMessage; readonly terms: SubscriptionGrant } {
+    const { source, at, qos } = entry;
+    const isRestored = source === 'group' && entry.terms === undefined;
+    const replayed = isRestored ? this.#deps.replayGrantFor(found) : undefined;
+    const terms = entry.terms ?? replayed ?? this.#grantForResend(found, entry) ?? { ...PLAIN_GRANT, qos };
+    const wasNumbered = (source === 'replay' || replayed !== undefined) && port.version === 5;
+    if (entry.message !== undefined || at === undefined || !wasNumbered) return { message: found, terms };
+    return { message: withStreamOffset(found, at.offset, this.#deps.clock.wallTime()), terms };
+  }
+
+  #grantForResend(message: OutgoingMessage, { source, at }: Inflight): SubscriptionGrant | undefined {
+    if (source === 'group') return this.#deps.groupGrantFor(message);
+    return at && this.#deps.grantFor(message, at);
+  }
+
+  /**
+   * Abandons an in-flight message that cannot be resent. At QoS 2 the client may have received it, and treats the
+   * packet id as a duplicate until PUBREL. So the broker sends PUBREL as if PUBREC had arrived.
+   */
+  #abandon(entry: Inflight): void {
+    assert(entry.stage === 'sent', 'only a sent message can be abandoned');
+    if (entry.qos === 2) {
+      this.#window.spend(); // restored by PUBCOMP [MQTT-3.3.4-9]
+      this.onPubrec(entry.packetId, ReasonCode.success);
+    } else {
+      this.#window.ids.release(entry.packetId);
+      this.#settled(entry.packetId);
+    }
+  }
+
+  /** Handles a message read from the log. No SUBSCRIBE has checked the permission for an imported message. */
+  offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {
+    const terms = this.#inflight.isKnown(at) ? undefined : this.#deps.grantFor(message, at);
+    const isImported = at.shard === 0 && at.offset < (this.#deps.log.importedEnd ?? 0);
+    if (terms === undefined || (!isImported && (terms.qos === 0 || message.qos === 0))) return 'taken'; // not for it
+    const link = this.#link;
+    if (!checkExpiry(message, nowMs, this.#deps.stats, link?.port.clientId)) return 'taken';
+    if (link === undefined || this.capacity === 0) return 'refused';
+    if (!isImported || this.#mayRead(link, message)) this.#send(link, { message, terms, at, assignment: undefined });
+    return 'taken';
+  }
+}
+
+function write(
+  { port }: DeliveryLink,
+  { attempt, packetId }: Pick<Inflight, 'attempt' | 'packetId'>,
+  frame: PublishFrame,
+): void {
+  if (attempt === 'first') port.outbox.writeFrame(frame, packetId);
+  else port.outbox.resendFrame(frame, packetId);
+}

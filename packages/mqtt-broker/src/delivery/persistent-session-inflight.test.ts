@@ -1,0 +1,38 @@
+import { expect, it } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { encodePublishFrame } from '../protocol/publish-frame.js';
+import { Outbox } from './connection-write-buffer.js';
+import { FlushScheduler } from './flush-scheduler.js';
+import { DurableInflight, type Inflight } from './persistent-session-inflight.js';
+
+const unused = () => {};
+const deps = { logStep: unused, onPacketIdStored: unused, onReleased: unused };
+
+it.each([
+  ['completed', [], false],
+  ['still in flight', [{ packetId: 1, at: { shard: 0, offset: 5 }, stage: 'sent' }], true],
+] as const)(
+  'Below a committed place the messages that a client has are forgotten where the one before them is %s',
+  (_, deliveries, isRemembered) => {
+    const done = [6, 10].map((offset) => ({ shard: 0, offset }));
+    const inflight = new DurableInflight(deps, { deliveries, done });
+    inflight.committed([10]); // the step that completed the first one may be lost with a kill, and the place not
+    expect(done.map((at) => inflight.isKnown(at))).toEqual([isRemembered, true]);
+  },
+);
+
+it('a large payload holds nothing of its page while it waits for the session log, or is sent again', () => {
+  const payload = Buffer.alloc(65_536).subarray(0, 5000);
+  const frameOf = () => encodePublishFrame({ topicName: 't', payload }, { version: 5, qos: 2, retain: false });
+  const unsent = frameOf();
+  const inflight = new DurableInflight(deps, { deliveries: [], done: [] });
+  const entry = { packetId: 1, qos: 2, source: 'own', at: { shard: 0, offset: 0 }, stage: 'unsent' } as Inflight; // as far as it is asked
+  inflight.add(entry);
+  expect(inflight.enqueue(entry, unsent)).toBe('later');
+  const written: Buffer[] = [];
+  const transport = { pendingBytes: 0, writeAll: (chunks: Buffer[]) => written.push(...chunks.slice(1)) };
+  const outbox = new Outbox(transport as never, { turn: new FlushScheduler(new ManualClock()) } as never); // all that is asked
+  outbox.resendFrame(frameOf(), 1);
+  outbox.flush();
+  expect([unsent.payload, ...written].map((bytes) => bytes?.buffer.byteLength)).toEqual([5000, 5000]);
+});

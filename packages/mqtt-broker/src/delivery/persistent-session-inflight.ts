@@ -1,0 +1,359 @@
+// Tracks the in-flight messages of a persistent session and their handshake stages.
+//
+// Invariants:
+//   - At QoS 2 the packet id is written to the session log before PUBLISH is sent, and PUBREC is logged before PUBREL
+//     is sent. After a restart the broker therefore resends with the same packet id, and never resends a released
+//     message. A message that cannot be resent is released, because the client would otherwise treat the next message
+//     with that id as a duplicate [MQTT-4.3.3-10].
+//   - Messages are sent in log order, even while one waits for the session log (publish-path.ts). QoS 0 messages queue
+//     after them, so that the client never sees older state last.
+//   - If a session log write fails, the connection is closed and the write is retried on the next connection.
+//   - A stored QoS 2 message of a share group or replay belongs to the session once it is logged. It stays with this
+//     client [MQTT-4.8.2-4] across restarts, and the group or replay advances past it.
+
+import { assert } from '@robustmq/stdx/assert';
+import { ChurnMap } from '@robustmq/stdx/churn-map';
+import type { StoredAt } from '../log/message-position.js';
+import { OffsetSets } from '../log/offset-sets.js';
+import type { UnreadRange } from '../log/unread-offset-tracker.js';
+import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import type { PublishFrame } from '../protocol/publish-frame.js';
+import type { Assignment, SubscriptionGrant } from './delivery-interfaces.js';
+import {
+  type DeliverySource,
+  fromLoggedPosition,
+  type LoggedPosition,
+  NO_POSITION,
+  toLoggedPosition,
+} from './qos2-log-position-codec.js';
+import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
+
+export type OutboundStep = 'sent' | 'received' | 'completed';
+
+/** Callbacks for a session log write. Exactly one is called. */
+export interface StepOutcome {
+  readonly then: () => void;
+  readonly failed: () => void;
+}
+
+export interface Inflight {
+  readonly packetId: number;
+  readonly qos: 1 | 2;
+  readonly source: DeliverySource;
+  /** Undefined for a message outside the message shards (a retained message), which `message` then holds. */
+  readonly at: StoredAt | undefined;
+  message: OutgoingMessage | undefined;
+  /**
+   * Delivery options for a resend. Undefined for an entry restored after a restart, whose options are looked up again.
+   */
+  readonly terms: SubscriptionGrant | undefined;
+  /** The share group or replay assignment. Cleared when it is settled or the session takes ownership of the message. */
+  assignment: Assignment | undefined;
+  /** unsent → sent → releasing → released; `unsent` and `releasing` wait for the session log. */
+  stage: 'unsent' | 'sent' | 'releasing' | 'released';
+  /**
+   * `perhaps-again`: a crashed broker may have sent the message under another packet id, so DUP is set. [MQTT-3.3.1-1]
+   */
+  readonly attempt: 'first' | 'perhaps-again';
+  /** `failed`: the session log write for the current stage failed. */
+  step: 'fine' | 'failed';
+}
+
+/** A delivery restored after a restart. */
+export interface RestoredDelivery {
+  readonly packetId: number;
+  readonly at: LoggedPosition;
+  readonly stage: 'sent' | 'released';
+  /** Default: 2. Only imported deliveries have QoS 1. */
+  readonly qos?: 1 | 2;
+}
+
+export interface DurableInflightDeps {
+  /** Writes a handshake step to the session log. If the write fails, the client is disconnected. */
+  readonly logStep: (
+    step: { readonly kind: OutboundStep; readonly packetId: number; readonly at: LoggedPosition },
+    outcome?: StepOutcome,
+  ) => void;
+  /** Called when the packet id is persisted, so PUBLISH may be sent or resent. */
+  readonly onPacketIdStored: (entry: Inflight) => void;
+  /** Called when PUBREC is persisted, so PUBREL may be sent. */
+  readonly onReleased: (entry: Inflight) => void;
+}
+
+/** A frame that is queued until it, or an earlier QoS 2 message, is in the session log. */
+interface Outgoing {
+  readonly entry: Pick<Inflight, 'packetId' | 'stage' | 'attempt'>;
+  readonly frame: PublishFrame;
+}
+
+/** Placeholder entry for all queued QoS 0 frames. */
+const QOS_0: Outgoing['entry'] = { packetId: 0, stage: 'sent', attempt: 'first' };
+/** Above this limit, queued QoS 0 frames are sent without waiting for the session log, which may be slow. */
+const QOS_0_BYTES_MAX = 256 * 1024;
+
+export class DurableInflight {
+  readonly #deps: DurableInflightDeps;
+  /** Entries by packet id, in send order. PUBREC moves an entry to the end. */
+  readonly #entries = new ChurnMap<number, Inflight>();
+  /**
+   * QoS 2 messages at or above the committed cursor that the client has received. They must not be redelivered after a
+   * restart.
+   */
+  readonly #done = new OffsetSets();
+  /** Messages that were in flight before a restart. Log reads skip them. */
+  readonly #restored = new OffsetSets();
+  /** Frames blocked by a pending session log write. Usually empty. */
+  #outgoing: Outgoing[] = [];
+  /** Bytes of QoS 0 in `#outgoing`. */
+  #outgoingBytes = 0;
+  /** Bytes of assigned messages, which stay in memory because they may be reassigned. */
+  assignedBytes = 0;
+
+  constructor(
+    deps: DurableInflightDeps,
+    from: { readonly deliveries: readonly RestoredDelivery[]; readonly done: readonly StoredAt[] },
+  ) {
+    this.#deps = deps;
+    for (const at of from.done) this.#done.add(at);
+    for (const { packetId, at: logged, stage: noted, qos = 2 } of from.deliveries) {
+      const { source, at } = fromLoggedPosition(logged);
+      const unknown = { message: undefined, terms: undefined, assignment: undefined, attempt: 'first' } as const;
+      const stage = at === undefined ? 'released' : noted; // release it if it cannot be resent
+      this.#entries.set(packetId, { packetId, qos, source, at, ...unknown, stage, step: 'fine' });
+      if (source === 'own' && at !== undefined) this.#restored.add(at);
+    }
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  /** True if no message is in flight or tracked for deduplication. */
+  get isEmpty(): boolean {
+    return this.#entries.size === 0 && this.#done.isEmpty && this.#restored.isEmpty;
+  }
+
+  values(): IterableIterator<Inflight> {
+    return this.#entries.values();
+  }
+
+  get(packetId: number): Inflight | undefined {
+    return this.#entries.get(packetId);
+  }
+
+  /** Returns whether a stored message was restored as in flight, or was already received by the client. */
+  isKnown(at: StoredAt): boolean {
+    return this.#done.has(at) || this.#restored.has(at);
+  }
+
+  /** Yields the offsets of messages that a share group or replay assigned before a restart. */
+  *restoredAssignments(shard: number): Generator<number> {
+    for (const { source, at, terms } of this.#entries.values())
+      if (source === 'group' && terms === undefined && at?.shard === shard) yield at.offset;
+  }
+
+  add(entry: Inflight): void {
+    const before = this.#entries.size;
+    this.#entries.set(entry.packetId, entry);
+    assert(this.#entries.size > before, 'an in-flight packet id must be unique');
+    this.assignedBytes += leasedBytesOf(entry);
+  }
+
+  /** Returns `now` if the caller may write the frame immediately. Otherwise queues the frame. */
+  enqueue(entry: Inflight, frame: PublishFrame): 'now' | 'later' {
+    assert(entry.qos === 1 || entry.stage === 'unsent', 'a QoS 2 message must be logged before it is sent');
+    assert(this.#entries.get(entry.packetId) === entry, 'a queued entry must be in flight');
+    if (entry.qos === 1 && this.#outgoing.length === 0) return 'now';
+    if (frame.payload !== undefined) frame.tightPayload(frame.payload); // the session log may be slow
+    this.#outgoing.push({ entry, frame });
+    if (entry.qos === 2) this.logStage(entry);
+    return 'later';
+  }
+
+  /** Queues a QoS 0 frame. Returns the frames that must be sent now because the queue is over its limit. */
+  enqueueQoS0(frame: PublishFrame): readonly Outgoing[] {
+    assert(this.#outgoing.length > 0, 'QoS 0 is queued only after earlier messages');
+    this.#outgoing.push({ entry: QOS_0, frame });
+    this.#outgoingBytes += frame.bytes;
+    if (this.#outgoingBytes <= QOS_0_BYTES_MAX) return [];
+    const leaving = this.#outgoing.filter(({ entry }) => entry === QOS_0);
+    this.#outgoing = this.#outgoing.filter(({ entry }) => entry !== QOS_0);
+    this.#outgoingBytes = 0;
+    return leaving;
+  }
+
+  /** Dequeues the frames that are ready to be sent. */
+  *takeOutgoing(): Generator<Outgoing> {
+    for (let next = this.#outgoing[0]; next !== undefined && next.entry.stage !== 'unsent'; next = this.#outgoing[0]) {
+      this.#outgoing.shift();
+      if (next.entry === QOS_0) this.#outgoingBytes -= next.frame.bytes;
+      yield next;
+    }
+  }
+
+  get hasOutgoing(): boolean {
+    return this.#outgoing.length > 0;
+  }
+
+  /** Clears the queue on disconnect. QoS 1 and 2 messages stay in flight and are sent when the session resumes. */
+  clearOutgoing(): void {
+    this.#outgoing = [];
+    this.#outgoingBytes = 0;
+  }
+
+  /** Handles PUBREC. */
+  release(entry: Inflight): void {
+    assert(entry.qos === 2 && entry.stage === 'sent', 'PUBREC requires a sent QoS 2 PUBLISH');
+    entry.stage = 'releasing';
+    this.#entries.delete(entry.packetId); // move to the end: PUBRELs are resent in PUBREC order [MQTT-4.6.0-4]
+    this.#entries.set(entry.packetId, entry);
+    this.logStage(entry);
+    this.#rememberDone(entry);
+  }
+
+  /** Records the end of a QoS 2 handshake. */
+  complete(entry: Inflight): void {
+    if (entry.qos !== 2) return;
+    this.#deps.logStep({ kind: 'completed', packetId: entry.packetId, at: toLoggedPosition(entry) });
+    this.#rememberDone(entry);
+  }
+
+  /** Marks a message so that the session's own log reads skip it. */
+  #rememberDone({ source, at }: Inflight): void {
+    if (source === 'own' && at !== undefined) this.#done.add(at);
+  }
+
+  /**
+   * Returns a message that is still unacknowledged although the client has received `doneMax` later messages of the
+   * shard. Those must be tracked until it is acknowledged.
+   */
+  overdue(shard: number, doneMax: number): Inflight | undefined {
+    const oldestDone = this.#done.oldestOf(shard);
+    if (oldestDone === undefined || this.#done.countOf(shard) < doneMax) return undefined;
+    for (const entry of this.#entries.values()) {
+      const isAwaited = entry.source === 'own' && entry.stage === 'sent' && entry.at?.shard === shard;
+      if (isAwaited && entry.at.offset < oldestDone) return entry;
+    }
+    return undefined;
+  }
+
+  remove(packetId: number): Inflight | undefined {
+    const entry = this.#entries.get(packetId);
+    if (entry === undefined) return undefined;
+    this.#entries.delete(packetId);
+    this.assignedBytes -= leasedBytesOf(entry);
+    assert(this.assignedBytes >= 0, 'assigned bytes must not be negative');
+    assert(this.#entries.size > 0 || this.assignedBytes === 0, 'assigned messages must be in flight');
+    return entry;
+  }
+
+  clear(): void {
+    this.#entries.clear();
+    this.assignedBytes = 0;
+  }
+
+  /**
+   * Writes the current stage to the session log. PUBREC is not logged for a message that cannot be resent, because a
+   * restart releases that message anyway.
+   */
+  logStage(entry: Inflight): void {
+    entry.step = 'fine';
+    const { packetId, stage } = entry;
+    assert(stage === 'unsent' || stage === 'releasing', 'only a pending stage can be logged');
+    const at = toLoggedPosition(entry);
+    const then = () => this.#onStored(entry);
+    if (at === NO_POSITION && stage === 'releasing') {
+      then();
+      return;
+    }
+    const failed = () => {
+      entry.step = 'failed'; // retried on the next connection
+    };
+    this.#deps.logStep({ kind: stage === 'unsent' ? 'sent' : 'received', packetId, at }, { then, failed });
+  }
+
+  /**
+   * Lowers `cursors` to the oldest in-flight offsets of one source. Released messages are skipped, because the session
+   * log covers them.
+   */
+  lower(cursors: number[], source: DeliverySource): void {
+    for (const entry of this.#entries.values()) {
+      if (entry.source !== source || entry.at === undefined || entry.stage === 'released') continue;
+      const { shard, offset } = entry.at;
+      cursors[shard] = Math.min(cursors[shard] ?? offset, offset);
+    }
+  }
+
+  /**
+   * Returns the positions of the session's own unacknowledged messages. Released messages are acknowledged, and may be
+   * below the cursor, where later deliveries are no longer tracked.
+   */
+  ownRanges(): UnreadRange[] {
+    return [...this.#entries.values()].flatMap(({ source, at, stage }) =>
+      source === 'own' && at !== undefined && stage !== 'released' ? [{ ...at, to: at.offset + 1 }] : [],
+    );
+  }
+
+  /**
+   * Prunes the deduplication state below the committed cursors. Restored in-flight messages limit the pruning, because
+   * they move the next cursor back.
+   */
+  committed(cursors: readonly number[]): void {
+    if (this.#done.isEmpty) return;
+    const lowest = [...cursors];
+    this.lower(lowest, 'own');
+    for (const [shard, cursor] of lowest.entries()) this.#done.dropBelow(shard, cursor);
+  }
+
+  /** Yields the QoS 2 deliveries for a session log snapshot. */
+  *qos2Snapshot(): Generator<QoS2SnapshotEntry> {
+    for (const entry of this.#entries.values()) {
+      if (entry.qos !== 2) continue;
+      const isReleased = entry.stage === 'released' || entry.stage === 'releasing';
+      yield { kind: isReleased ? 'released' : 'sent', packetId: entry.packetId, at: toLoggedPosition(entry) };
+    }
+    for (const at of this.#done.values()) yield { kind: 'done', packetId: 0, at };
+  }
+
+  /**
+   * Removes and yields the assignments to reassign after a disconnect. QoS 2 messages stay, because the session log may
+   * already record them as sent.
+   */
+  *takeReturnable(): Generator<Inflight & { readonly assignment: Assignment }> {
+    for (const entry of this.#entries.values()) {
+      const { packetId, assignment, qos } = entry;
+      if (assignment === undefined || assignment.onDetach === 'keep' || qos === 2) continue;
+      this.remove(packetId);
+      yield { ...entry, assignment };
+    }
+  }
+
+  #onStored(entry: Inflight): void {
+    if (entry.stage === 'unsent') {
+      entry.stage = 'sent';
+      if (entry.source === 'group' || entry.source === 'replay') this.#makeOwn(entry);
+      this.#deps.onPacketIdStored(entry);
+    } else {
+      assert(entry.stage === 'releasing', 'the stored stage must be releasing');
+      entry.stage = 'released';
+      this.#deps.onReleased(entry);
+    }
+  }
+
+  /**
+   * Transfers a QoS 2 message from its share group or replay to the session, once the message is in the session log.
+   */
+  #makeOwn(entry: Inflight): void {
+    const { assignment, at, packetId } = entry;
+    if (assignment === undefined || this.#entries.get(packetId) !== entry) return; // the session has ended
+    this.assignedBytes -= leasedBytesOf(entry);
+    assert(this.assignedBytes >= 0, 'assigned bytes must not be negative');
+    entry.assignment = undefined;
+    entry.message = undefined; // reread from the log when needed
+    assignment.owner.settled(at);
+  }
+}
+
+function leasedBytesOf({ assignment }: Inflight): number {
+  return assignment === undefined ? 0 : assignment.message.heldBytes;
+}

@@ -1,0 +1,63 @@
+import type { ClientIdentity } from '../access/authorizer.js';
+import type { ProtocolCheck } from '../limits/protocol-strictness.js';
+import type { StoredAt } from '../log/message-position.js';
+import type { PublishFrame } from '../protocol/publish-frame.js';
+import type { ReasonCode } from '../protocol/reason-codes.js';
+import type { ClientObserver } from './client-event-callbacks.js';
+import type { Outbox } from './connection-write-buffer.js';
+import type { DeliveredAs, DeliveredMessage } from './in-process-message-types.js';
+import type { OutboundAliases } from './outbound-aliases.js';
+
+/** The interface through which a session uses its current connection. */
+export interface SessionPort extends ClientIdentity {
+  /** Maximum number of unacknowledged QoS 1 and 2 messages to the client. [MQTT-3.3.4-9] */
+  readonly receiveMaximum: number;
+  /** Maximum number of unacknowledged QoS 1 and 2 messages from the client. The session enforces it. [MQTT-3.3.4-7] */
+  readonly receiveMaximumOfServer: number;
+  /** Size of the largest packet that may be sent, in bytes. [MQTT-3.1.2-24] */
+  readonly maximumPacketSize: number;
+  /** Undefined if the client accepts no topic aliases. [MQTT-3.1.2-27] */
+  readonly aliases: OutboundAliases | undefined;
+  /** Buffer for encoded packets, flushed to the socket once per event-loop iteration. */
+  readonly outbox: Outbox;
+  /** Returns whether this protocol violation is tolerated. If it is not, the caller must disconnect the client. */
+  tolerates(check: ProtocolCheck): boolean;
+  /** Application hook that allows, blocks or modifies a message for this client. Undefined if no hook is installed. */
+  maySend: ((message: DeliveredMessage, context: DeliveryContext) => boolean | DeliveredAs) | undefined;
+  /** Set if the application observes this client. */
+  observer?: ClientObserver | undefined;
+  /**
+   * Per-message read authorization. Set while the client's subscriptions are being reauthorized, and while one of them
+   * is only partly readable.
+   */
+  mayRead?: ((topicName: string) => boolean) | undefined;
+  /** One-shot callback, invoked when the socket has drained or the client has disconnected. */
+  onceWritable?: (() => void) | undefined;
+  /**
+   * Set while a QoS 2 message waits for the session log. Queues QoS 0 frames so that they are sent after that message.
+   */
+  lineUp?: ((frame: PublishFrame) => void) | undefined;
+  /**
+   * True if the socket is above its high-water mark or the client is disconnecting. QoS 0 then uses the burst
+   * allowance, QoS 1 and 2 stay in the log, and shared messages go to other group members.
+   */
+  readonly congested: boolean;
+  /** True once either side has closed the connection. Packets received earlier may still be processed. */
+  readonly isLeaving: boolean;
+  /** Whether the client's input has unprocessed bytes, which may end with DISCONNECT. Default: false. */
+  readonly isBehind?: boolean;
+  /** The keep alive interval; 0 disables it. */
+  readonly keepAliveSeconds?: number;
+  /** Pauses and resumes reading from the socket, to apply backpressure to a publisher. */
+  pauseReading(): void;
+  resumeReading(): void;
+  /** Sends DISCONNECT if the protocol version allows it, then closes the connection. */
+  disconnect(reason: ReasonCode, text?: string): void;
+}
+
+export interface DeliveryContext {
+  /** Undefined for a message that is not in the log. */
+  readonly at: StoredAt | undefined;
+  /** The RETAIN flag that the client receives. */
+  readonly retain: boolean;
+}

@@ -1,0 +1,17 @@
+import type { ShareMember } from '../routing/share-strategy.js';
+import type { Assignment } from './delivery-interfaces.js';
+import type { DeliveryStats } from './delivery-stats.js';
+
+/** A member of a share group: a local session or a client of a peer broker. */
+export interface GroupMember extends ShareMember {
+  readonly lifetime: 'transient' | 'durable';
+  /** True while the client is connected to any broker. */
+  readonly isConnected: boolean;
+  /**
+   * Offers a message to the member. Returns `refused` if the member has no capacity or no read permission, and the
+   * group then tries another member. The assignment's owner gets no callback for a message sent at QoS 0.
+   */
+  take(assignment: Assignment, stats: DeliveryStats): 'taken' | 'refused';
+  /** Called when the group's queue is nearly full (inflight-byte-limiter.ts). */
+  expedite?(): void;
+}

@@ -1,0 +1,130 @@
+import { assert } from '@robustmq/stdx/assert';
+import { BLOCK_BYTES, type Block, type OutboundMemory } from './outbound-memory-pool.js';
+
+/** Buffers of at least this size are queued by reference, so that many clients can share them. */
+const SHARED_BYTES_MIN = 128 * 1024;
+/** Minimum size at which a buffer still pending in the socket is accounted for. */
+export const COUNTED_BYTES_MIN = 16 * 1024;
+/** Bytes passed to a socket in one write. */
+const WRITE_BYTES = 256 * 1024;
+
+type Piece =
+  | { readonly kind: 'block'; readonly block: Block; readonly bytes: Buffer }
+  | { readonly kind: 'shared'; readonly bytes: Buffer };
+
+/** FIFO queue of bytes that wait for one client's socket to drain, held in accounted memory. */
+export class UnsentBytes {
+  readonly #memory: OutboundMemory;
+  readonly giveUp: (bytes: number) => void;
+  #waiting: Piece[] = [];
+  /** Pieces passed to the socket and not yet fully written. */
+  #sent: Piece[] = [];
+  /** The last block, and how much of it is used. */
+  #tail: Block | undefined;
+  #tailTo = 0;
+  /** Queued bytes that have not been passed to the socket. */
+  bytes = 0;
+
+  /** `giveUp` is called when the node has no memory left for this client. */
+  constructor(memory: OutboundMemory, giveUp: (bytes: number) => void) {
+    this.#memory = memory;
+    this.giveUp = giveUp;
+    memory.behind.add(this);
+  }
+
+  /** Bytes held for the client, here and in its socket. */
+  get heldBytes(): number {
+    return this.#sent.reduce((sum, { bytes }) => sum + bytes.length, this.bytes);
+  }
+
+  add(bytes: Buffer): void {
+    assert(bytes.length > 0, 'queued bytes must not be empty');
+    this.bytes += bytes.length;
+    const shared = bytes.length >= SHARED_BYTES_MIN ? bytes : this.#memory.copyForAll(bytes);
+    if (shared !== undefined) {
+      this.#endBlock();
+      this.#memory.hold(shared);
+      this.#waiting.push({ kind: 'shared', bytes: shared });
+      return;
+    }
+    for (let at = 0; at < bytes.length; ) {
+      if (this.#tail === undefined || this.#tailTo === BLOCK_BYTES) this.#beginBlock();
+      assert(this.#tail !== undefined, 'a copy requires a block');
+      const { slab, at: from } = this.#tail;
+      const length = Math.min(bytes.length - at, BLOCK_BYTES - this.#tailTo);
+      bytes.copy(slab.memory, from + this.#tailTo, at, at + length);
+      this.#tailTo += length;
+      assert(this.#tailTo <= BLOCK_BYTES, 'a block must not overflow');
+      at += length;
+    }
+  }
+
+  /** Accounts for segments that were already passed to the socket and are still pending. */
+  holdWritten(segments: readonly Buffer[]): void {
+    for (const bytes of segments) {
+      if (bytes.length < COUNTED_BYTES_MIN) continue;
+      this.#memory.hold(bytes);
+      this.#sent.push({ kind: 'shared', bytes });
+    }
+  }
+
+  /** Returns the next bytes to write. Call only after the bytes from the previous call have been written. */
+  next(bytesMax = WRITE_BYTES): readonly Buffer[] {
+    this.freeWritten();
+    this.#endBlock();
+    let bytes = 0;
+    let pieces = 0;
+    for (const piece of this.#waiting) {
+      if (bytes >= bytesMax) break;
+      bytes += piece.bytes.length;
+      pieces++;
+    }
+    this.#sent = this.#waiting.splice(0, pieces);
+    this.bytes -= bytes;
+    assert(this.bytes >= 0, 'unsent bytes must not be negative');
+    return this.#sent.map((piece) => piece.bytes);
+  }
+
+  /** Frees the pieces that the socket has written. */
+  freeWritten(): void {
+    for (const piece of this.#sent) this.#free(piece);
+    this.#sent = [];
+  }
+
+  /** Returns all queued bytes for a socket that is about to close. The memory stays valid until close(). */
+  rest(): readonly Buffer[] {
+    const sent = this.#sent;
+    this.#sent = [];
+    const rest = this.next(Number.POSITIVE_INFINITY);
+    this.#sent = [...sent, ...this.#sent];
+    return rest;
+  }
+
+  /** Frees all memory after the socket has closed. */
+  close(): void {
+    this.freeWritten();
+    this.#endBlock();
+    for (const piece of this.#waiting.splice(0)) this.#free(piece);
+    this.bytes = 0;
+    this.#memory.behind.delete(this);
+  }
+
+  #free(piece: Piece): void {
+    if (piece.kind === 'block') this.#memory.give(piece.block);
+    else this.#memory.release(piece.bytes);
+  }
+
+  #beginBlock(): void {
+    this.#endBlock();
+    this.#tail = this.#memory.take();
+    this.#tailTo = 0;
+  }
+
+  #endBlock(): void {
+    const block = this.#tail;
+    if (block === undefined) return;
+    this.#tail = undefined;
+    const bytes = block.slab.memory.subarray(block.at, block.at + this.#tailTo);
+    this.#waiting.push({ kind: 'block', block, bytes });
+  }
+}

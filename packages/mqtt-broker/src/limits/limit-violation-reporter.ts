@@ -1,0 +1,67 @@
+// Counts and logs in one place which limits are reached, how often and by which client.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import { EventLog } from '../diagnostics/event-log.js';
+import { CountingLog } from './rate-limited-event-log.js';
+
+/** Maps each limit that a client can reach to the setting that raises it. docs/reference/limits.md lists them all. */
+export const LIMIT_SETTINGS = {
+  connections: 'mqtt.limits.max_connections',
+  listener_connections: 'mqtt.listeners.<name>.max_connections',
+  connect_rate: 'mqtt.limits.connects_per_second',
+  address_connect_rate: 'mqtt.limits.connects_per_second_per_address',
+  message_rate: 'mqtt.limits.messages_per_second',
+  byte_rate: 'mqtt.limits.bytes_per_second',
+  packet_bytes: 'mqtt.limits.max_packet_bytes, mqtt.limits.max_connect_packet_bytes',
+  node_packets: 'mqtt.limits.max_node_packet_bytes',
+  topic: 'mqtt.limits.max_topic_levels, mqtt.limits.max_topic_bytes',
+  sessions: 'mqtt.limits.max_sessions',
+  subscriptions: 'mqtt.limits.max_subscriptions',
+  node_subscriptions: 'mqtt.limits.max_node_subscriptions',
+  queue: 'mqtt.limits.max_queued_messages, mqtt.limits.max_queued_bytes',
+  burst: 'mqtt.limits.max_burst_bytes, mqtt.limits.max_burst_ms',
+  node_queue: 'mqtt.limits.max_node_queued_bytes',
+  unread: 'mqtt.limits.max_unread_bytes',
+  retention: 'journal.retention_ms, journal.retention_total_bytes, journal.retention_bytes',
+  delayed: 'mqtt.topics.max_delayed_messages, mqtt.topics.max_delayed_bytes',
+  retained: 'mqtt.limits.max_retained_messages, mqtt.limits.max_retained_bytes',
+  brokers: 'mqtt.cluster.max_unconfirmed_bytes',
+} as const;
+
+export type LimitName = keyof typeof LIMIT_SETTINGS;
+
+export const LIMIT_NAMES = Object.keys(LIMIT_SETTINGS) as readonly LimitName[]; // the object's own keys
+
+/** Counts each time a limit is reached, and logs at most one line per limit every ten seconds. */
+export class LimitReport {
+  /** The broker's event log, which records reached limits as well as all other client events. */
+  readonly events: EventLog;
+  readonly #lines: CountingLog<LimitName>;
+
+  constructor(clock: Clock, logger: Logger) {
+    this.events = new EventLog(clock);
+    this.#lines = new CountingLog(clock, (limit, fields) =>
+      logger.warn({ limit, ...fields, setting: LIMIT_SETTINGS[limit] }, `a limit is reached: ${limit}`),
+    );
+  }
+
+  /**
+   * `who` supplies log fields such as the client id, address and topic. A function is called only if a line is logged.
+   */
+  reached(limit: LimitName, who: object | (() => object)): void {
+    this.#lines.count(limit, who);
+    // dropped messages have their own events
+    if (limit === 'queue' || limit === 'node_queue' || typeof who === 'function') return;
+    // same names as the log fields
+    const { clientId, username, address, topic } = who as Readonly<Record<string, unknown>>;
+    const named = { client: textOf(clientId), user: textOf(username), address: textOf(address), topic: textOf(topic) };
+    this.events.add('limit', { ...named, reason: limit });
+  }
+
+  countOf(limit: LimitName): number {
+    return this.#lines.countOf(limit);
+  }
+}
+
+const textOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);

@@ -1,0 +1,24 @@
+// Writes a log line and records an event for each client that a listener refuses before CONNECT.
+
+import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { LimitReport } from './limit-violation-reporter.js';
+
+export interface RefusalLog {
+  say(fields: { readonly address: string; readonly [field: string]: unknown }, message: string): void;
+}
+
+/** Returns the log message for a connection whose `step` did not complete within the connect timeout. */
+export const connectTimedOut = (step: string): string =>
+  `a client was closed: ${step} was not complete in time. For slow links, raise mqtt.limits.connect_timeout_ms`;
+
+const PREFIX = 'a client was refused: ';
+
+export function refusalLog(log: LimitedLog, { events }: LimitReport): RefusalLog {
+  return {
+    say: (fields, message) => {
+      log.say(fields, message);
+      const reason = message.startsWith(PREFIX) ? message.slice(PREFIX.length) : message;
+      events.add('refused', { address: fields.address, reason });
+    },
+  };
+}

@@ -1,0 +1,137 @@
+// Reads message shards for lagging consumers.
+//
+// Sessions that fall behind together read the same offsets. So the last decoded page of each shard is cached, and
+// concurrent reads of a page are coalesced (read-coalescer.ts).
+
+import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { Logger } from '@robustmq/stdx/logger';
+import {
+  type Offset,
+  type ShardId,
+  type ShardStorage,
+  StorageError,
+  type StoredRecord,
+} from '@robustmq/storage-adapter';
+import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { type MessagePage, type MessageRange, pageFrom, type ReadMessage } from './message-page.js';
+import { SharedReads } from './read-coalescer.js';
+import { StoredMessage } from './stored-message-codec.js';
+
+/** Default page size limit, regardless of the record count. It bounds the memory of a reading session. */
+const PAGE_BYTES = 256 * 1024;
+const RESEND_PAGE_RECORDS = 64;
+
+interface CachedPage {
+  readonly from: number;
+  readonly page: MessagePage;
+}
+
+export class MessageReader {
+  readonly #storage: ShardStorage;
+  readonly clock: Clock;
+  readonly #logger: Logger;
+  readonly #reached: LimitReport;
+  readonly #onLost: (range: { readonly shard: ShardId; readonly from: number; readonly to: number }) => void;
+  readonly #shards: readonly ShardId[];
+  readonly #cache: (CachedPage | undefined)[];
+  readonly #reads: readonly SharedReads[];
+  readonly #failures: LimitedLog;
+  bytesRead = 0;
+
+  constructor(
+    deps: {
+      readonly storage: ShardStorage;
+      readonly clock: Clock;
+      readonly logger: Logger;
+      readonly reached: LimitReport;
+      /** Called when no replica has these messages any more, once for each reader that reaches them. */
+      readonly onLost: (range: { readonly shard: ShardId; readonly from: number; readonly to: number }) => void;
+    },
+    shards: readonly ShardId[],
+  ) {
+    this.#storage = deps.storage;
+    this.clock = deps.clock;
+    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#logger = deps.logger;
+    this.#reached = deps.reached;
+    this.#onLost = deps.onLost;
+    this.#shards = shards;
+    this.#cache = shards.map(() => undefined);
+    this.#reads = shards.map((_, shard) => new SharedReads((range) => this.#readPage(shard, range)));
+  }
+
+  /**
+   * Reads messages from an offset, possibly more or fewer than requested. Skips messages deleted by retention. Errors:
+   * StorageError.
+   */
+  async read(shard: number, range: MessageRange): Promise<MessagePage> {
+    const { from } = range;
+    const cached = this.#cache[shard];
+    if (cached !== undefined && from >= cached.from && from < cached.page.next) return pageFrom(cached.page, from);
+    return await at(this.#reads, shard).read(range);
+  }
+
+  /**
+   * Reads one message, or returns undefined if retention has deleted it. Reads ahead, because resends are sequential.
+   */
+  async readAt(
+    { shard, offset }: { readonly shard: number; readonly offset: number },
+    consumer: string,
+  ): Promise<OutgoingMessage | undefined> {
+    const cached = this.#cache[shard]?.page.messages.find((message) => message.offset === offset);
+    if (cached) return cached.message;
+    const page = await this.read(shard, { from: offset, maxRecords: RESEND_PAGE_RECORDS, consumer });
+    const [first] = page.messages;
+    return first?.offset === offset ? first.message : undefined;
+  }
+
+  /** Logs a consumer's read failure. */
+  onFailed(consumer: string, error: unknown): void {
+    this.#failures.say({ consumer, error: errorMessage(error) }, 'stored messages could not be read; retrying');
+  }
+
+  async #readPage(shard: number, range: MessageRange): Promise<MessagePage> {
+    const { from, maxRecords, maxBytes = PAGE_BYTES, consumer } = range;
+    const id = at(this.#shards, shard);
+    try {
+      // `from` originates from a storage offset.
+      const found = await this.#storage.read(id, { from: from as Offset, maxRecords, maxBytes });
+      const page = { messages: this.#decode(id, found.records), next: found.next };
+      this.#cache[shard] = { from, page };
+      return page;
+    } catch (error) {
+      if (!(error instanceof StorageError)) throw error;
+      if (error.goOnAt !== undefined && error.goOnAt > from) {
+        this.#onLost({ shard: id, from, to: error.goOnAt }); // skip permanently lost records
+        return { messages: [], next: error.goOnAt };
+      }
+      if (error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
+      const { logStart, end } = await this.#storage.describeShard(id);
+      if (from > end) throw error; // the shard was truncated; cannot resume
+      this.#reached.reached('retention', { consumer, shard: id, records: logStart - from });
+      return { messages: [], next: logStart };
+    }
+  }
+
+  #decode(id: ShardId, records: readonly StoredRecord[]): ReadMessage[] {
+    const nowMs = this.clock.wallTime();
+    const messages: ReadMessage[] = [];
+    for (const { offset, payload } of records) {
+      this.bytesRead += payload.length;
+      try {
+        messages.push({ offset, message: new OutgoingMessage(new StoredMessage(payload), nowMs, 'chunk') });
+      } catch (error) {
+        // A corrupt record must not block the records after it.
+        this.#logger.error(
+          { shard: id, offset, error: errorMessage(error) },
+          'a stored message cannot be read; skipped',
+        );
+      }
+    }
+    return messages;
+  }
+}

@@ -1,0 +1,69 @@
+import { expect, it } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
+import { KillableStorage } from '../testing/crash-simulating-stores.js';
+import { MirroredShard, type MirroredShardOptions } from './compacted-shard-cache.js';
+
+type OwnRecords = MirroredShardOptions['ownRecords'];
+
+/** Two brokers that have begun. Each has what its mirror was told. */
+async function twoBrokers(ownRecords: OwnRecords) {
+  const clock = new ManualClock();
+  const shards = new MemoryShards();
+  const start = async () => {
+    const storage = new KillableStorage(new MemoryShardStorage({ clock, shards }));
+    const id = await storage.createShard('mirrored', { cleanup: 'keep' }); // as a shard is before it is compacted
+    const told: string[] = [];
+    const mirror = {
+      onRecord: ({ key, payload }: { key: string; payload: Buffer }) => void told.push(`${key}=${payload}`),
+      onPage: () => {},
+      onStored: (change: string) => void told.push(`${change} is kept`),
+      onFailed: (change: string) => void told.push(`${change} failed`),
+    };
+    const deps = { storage, clock, logger: nullLogger, losses: { messagesLost: () => {} } };
+    const options = { recordsAre: 'numbers', unusedKey: '#', ownRecords, mirror };
+    const shard = new MirroredShard<string>(deps, await storage.describeShard(id), options);
+    await shard.load();
+    return { shard, told, storage };
+  };
+  return { clock, one: await start(), other: await start() };
+}
+
+function put(shard: MirroredShard<string>, key: string, value: string): void {
+  shard.append({ key, payload: Buffer.from(value) }, `${key}=${value}`);
+}
+
+it('has what others wrote before it was shared, also when its broker has written behind that', async () => {
+  const { clock, one, other } = await twoBrokers('when kept');
+  put(other.shard, 'a', '1');
+  await clock.advanceAndSettle(1);
+  put(one.shard, 'b', '2');
+  await clock.advanceAndSettle(1);
+  one.shard.share();
+  await one.shard.caughtUp();
+  expect(one.told).toContain('a=1');
+  one.shard.unshare();
+});
+
+it.each<[OwnRecords, string[]]>([
+  ['when kept', ['a=new', 'a=new is kept', 'b=1']],
+  ['in turn', ['a=new is kept', 'a=old', 'b=1', 'a=new']],
+])('gets records of its broker %s, and no older one of a key behind a newer one', async (ownRecords, expected) => {
+  const { clock, one, other } = await twoBrokers(ownRecords);
+  let goOn = () => {};
+  one.storage.readsHeldOf = 'mirrored';
+  one.storage.readsWaitFor = new Promise((resolve) => {
+    goOn = resolve;
+  });
+  one.shard.share();
+  put(other.shard, 'a', 'old');
+  put(other.shard, 'b', '1');
+  await clock.advanceAndSettle(1);
+  put(one.shard, 'a', 'new');
+  await clock.advanceAndSettle(1);
+  goOn();
+  await one.shard.caughtUp();
+  expect(one.told).toEqual(expected);
+  one.shard.unshare();
+});

@@ -1,0 +1,29 @@
+import { describe, expect, it } from '@jest/globals';
+import { systemClock } from '@robustmq/stdx/clock';
+import type { MessageReader } from './cached-page-reader.js';
+import { DispatchedOffsets } from './dispatched-offsets.js';
+import type { MessagePage } from './message-page.js';
+import { LogFollower } from './ordered-log-dispatcher.js';
+
+describe('A log to which others append as well', () => {
+  it('hands out a message of this broker once when its answer comes while it is read', async () => {
+    const reads: ((page: MessagePage) => void)[] = [];
+    const messages = { clock: systemClock, read: () => new Promise((resolve) => reads.push(resolve)) };
+    const dispatched = new DispatchedOffsets([5]);
+    const got: number[] = [];
+    const follower = new LogFollower({
+      messages: messages as unknown as MessageReader, // what a reader of one shard asks of it
+      dispatched,
+      onRead: (_, { offset }) => void got.push(offset),
+    });
+    follower.onGrown({ shard: 0, offset: 9 });
+    for (const offset of [5, 6]) expect(follower.onStored({ shard: 0, offset })).toBe('now');
+    const page = (offsets: readonly number[], next: number) =>
+      reads.shift()?.({ messages: offsets.map((offset) => ({ offset })), next } as unknown as MessagePage); // nobody looks into a message here
+    page([5], 6);
+    await new Promise((resolve) => setImmediate(resolve));
+    page([7, 8], 9);
+    await new Promise((resolve) => setImmediate(resolve));
+    expect({ got, ends: dispatched.ends() }).toEqual({ got: [7, 8], ends: [9] });
+  });
+});

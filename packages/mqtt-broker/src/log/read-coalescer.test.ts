@@ -1,0 +1,41 @@
+import { describe, expect, it } from '@jest/globals';
+import type { MessagePage, MessageRange } from './message-page.js';
+import { SharedReads } from './read-coalescer.js';
+
+/** A log of 1,000 records of which a read gives at most 100; reading from 500 on fails. */
+function log() {
+  const reads: number[] = [];
+  const readPage = async ({ from, maxRecords }: MessageRange): Promise<MessagePage> => {
+    reads.push(from);
+    await undefined;
+    if (from === 500) throw new Error('damaged');
+    const next = Math.min(1000, from + Math.min(100, maxRecords));
+    const messages = Array.from({ length: next - from }, (_, n) => ({ offset: from + n }));
+    return { messages: messages as unknown as MessagePage['messages'], next }; // nobody looks into a message here
+  };
+  return { reads, shared: new SharedReads(readPage) };
+}
+
+const one = (from: number) => ({ from, maxRecords: 1, consumer: 'test' });
+
+describe('Reads of one shard', () => {
+  it('are as large as somebody wants who is alone', async () => {
+    const { shared } = log();
+    expect(await shared.read(one(7))).toMatchObject({ messages: [{ offset: 7 }], next: 8 });
+  });
+
+  it('are shared by all who want something of a page, and give each what it asked for first', async () => {
+    const { reads, shared } = log();
+    const wanted = Array.from({ length: 1000 }, (_, n) => (n * 389) % 1000).filter((from) => from !== 500);
+    const pages = await Promise.all(wanted.map((from) => shared.read(one(from))));
+    expect(pages.map(({ messages }) => messages[0]?.offset)).toEqual(wanted);
+    expect(reads.length).toBeLessThan(20);
+  });
+
+  it('fail for whoever wants what cannot be read, and for nobody behind it', async () => {
+    const { shared } = log();
+    const [damaged, behind] = await Promise.allSettled([shared.read(one(500)), shared.read(one(501))]);
+    expect(damaged).toMatchObject({ status: 'rejected' });
+    expect(behind).toMatchObject({ value: { messages: [{ offset: 501 }] } });
+  });
+});

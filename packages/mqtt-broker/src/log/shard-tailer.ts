@@ -1,0 +1,94 @@
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import {
+  parseOffset,
+  type ShardId,
+  type ShardStorage,
+  StorageError,
+  type StoredRecord,
+} from '@robustmq/storage-adapter';
+import type { LossReport } from '../losses/data-loss-reporter.js';
+
+const RETRY_MS = 1000;
+
+export interface FollowedShardDeps {
+  readonly storage: ShardStorage;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly losses: Pick<LossReport, 'messagesLost'>;
+}
+
+/**
+ * Tails a shard that peer brokers also write, for a reader that holds the whole shard in memory. Emits new records in
+ * offset order until stop(). After a failure it resumes at the same offset, or after records that have no intact
+ * replica.
+ */
+export class FollowedShard {
+  /** All records below this offset have been emitted. */
+  next: number;
+  readonly #deps: FollowedShardDeps;
+  readonly #shard: { readonly id: ShardId; readonly holds: string };
+  readonly #onRecords: (records: readonly StoredRecord[]) => void;
+  #stop: () => void;
+
+  /**
+   * `holds` describes the shard's records in log messages. No records are emitted before the next event-loop iteration.
+   */
+  constructor(
+    deps: FollowedShardDeps,
+    shard: { readonly id: ShardId; readonly holds: string; readonly end: number },
+    onRecords: (records: readonly StoredRecord[]) => void,
+  ) {
+    this.#deps = deps;
+    this.#shard = shard;
+    this.next = shard.end;
+    this.#onRecords = onRecords;
+    this.#stop = this.#follow();
+  }
+
+  stop(): void {
+    this.#stop();
+  }
+
+  #follow(): () => void {
+    const { storage, clock, logger } = this.#deps;
+    const { id, holds } = this.#shard;
+    return storage.follow(id, parseOffset(this.next), {
+      onRecords: ({ records, next }) => {
+        assert(next >= this.next, 'the read position must not decrease');
+        this.next = next;
+        this.#onRecords(records);
+      },
+      onOver: (error) => {
+        if (error.goOnAt !== undefined && error.goOnAt > this.next) {
+          this.#skipTo(error.goOnAt);
+          return;
+        }
+        logger.warn({ error: errorMessage(error) }, `${holds} of peer brokers cannot be read; retrying`);
+        const timer = clock.setTimer(RETRY_MS, () => this.#resumeFollowing());
+        this.#stop = () => timer.cancel();
+      },
+    });
+  }
+
+  /** Skips permanently lost records. The empty batch notifies callers that are waiting for an offset. */
+  #skipTo(to: number): void {
+    this.#deps.losses.messagesLost({ shard: this.#shard.id, from: this.next, to });
+    this.next = to;
+    this.#onRecords([]);
+    this.#resumeFollowing();
+  }
+
+  /**
+   * Resumes tailing. Ignores CLOSED, because after a failover this broker's storage is closed before the broker itself.
+   */
+  #resumeFollowing(): void {
+    try {
+      this.#stop = this.#follow();
+    } catch (error) {
+      if (!(error instanceof StorageError) || error.code !== 'CLOSED') throw error;
+    }
+  }
+}

@@ -1,0 +1,182 @@
+// Assigns message shards to streams and to the storages named by storage rules. These shards are numbered after the
+// shards over which topics are hashed. Shard names:
+//   - `mqtt/<tenant>/streams/<slot>-<name>` holds the messages of a stream in the default storage.
+//   - `mqtt/<tenant>/streams/<slot>-<name>.<storage>` is an empty shard that reserves the slot for a stream in another
+//     storage. The name is empty for storage rules.
+//   - `mqtt/<tenant>/at/<storage>/<name>` holds the messages in that storage. The name is `messages` for storage rules.
+//
+// Invariants:
+//   - A slot determines the shard number, to which stored session state refers. A holder therefore keeps its slot even
+//     if it is removed from the configuration. A new holder takes the next slot.
+//   - Startup fails if a storage that holds a shard is unavailable, because the shard may contain queued messages.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { ShardConfig, ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import { RoutedShardStorage } from '@robustmq/storage-adapter/routed';
+import { MqttError } from '../protocol/errors.js';
+import type { OpenShards } from './opened-shard-types.js';
+import { DEFAULT_STORAGE } from './storage-routing-rules.js';
+
+/** A stream or storage that needs a shard. */
+export interface SlotHolder {
+  /** The stream name. Empty for the shard of storage rules. */
+  readonly name: string;
+  readonly storage: string;
+  readonly config: ShardConfig;
+}
+
+export interface ShardSlots {
+  readonly shards: OpenShards;
+  /**
+   * The slots of storage rules. Their messages are not replayed, so they are trimmed once all sessions have consumed
+   * them.
+   */
+  readonly ofRules: ReadonlySet<number>;
+  /** The storage of each slot. */
+  readonly storages: readonly string[];
+  /** Returns the holder's slot, or a negative number if none is assigned yet. */
+  slotOf(holder: Pick<SlotHolder, 'name' | 'storage'>): number;
+}
+
+/** The holder of each slot. Undefined for a free slot. */
+export type SlotLabels = readonly (string | undefined)[];
+
+/** Coordinates slot assignment between the brokers of a cluster. */
+export interface SlotAgreement {
+  /**
+   * Returns the agreed slots. `inStorage` lists the slots whose shards exist, and the number of shards before them.
+   * `assign` adds the new holders, but its result is ignored while they have to wait.
+   */
+  agree(
+    inStorage: { readonly labels: SlotLabels; readonly behind: number },
+    assign: (labels: SlotLabels) => SlotLabels,
+  ): Promise<SlotLabels>;
+}
+
+interface SlotDeps {
+  /** The combined storage from allStorages(). */
+  readonly storage: ShardStorage;
+  readonly tenant: string;
+  /** The names of the non-default storages. */
+  readonly otherStorages: readonly string[];
+  readonly agreement?: SlotAgreement | undefined;
+  /** Number of message shards before the first slot. */
+  readonly behind: number;
+}
+
+/** Returns the name prefix of all slot shards. */
+export const slotPrefix = (tenant: string): string => `mqtt/${tenant}/streams/`;
+
+/** Returns the part of a shard name that identifies the slot's holder. */
+const labelOf = ({ name, storage }: Pick<SlotHolder, 'name' | 'storage'>): string =>
+  storage === DEFAULT_STORAGE ? name : `${name}.${storage}`;
+
+/** Creates and opens the slot shards. Errors: StorageError, INVALID_OPTION. */
+export async function openSlots(holders: readonly SlotHolder[], deps: SlotDeps): Promise<ShardSlots> {
+  for (const { name, storage } of holders) {
+    if (storage === DEFAULT_STORAGE || deps.otherStorages.includes(storage)) continue;
+    const who = name === '' ? 'a storage rule' : `the stream ${name}`;
+    const given = deps.otherStorages.join(', ') || 'only the default storage';
+    throw new MqttError('INVALID_OPTION', `${who} names the storage "${storage}"; given: ${given}`);
+  }
+  const prefix = slotPrefix(deps.tenant);
+  const inStorage: string[] = [];
+  for (const shard of await deps.storage.listShards(prefix)) {
+    const [, slot, label] = /^(\d+)-(.+)$/.exec(shard.slice(prefix.length)) ?? [];
+    if (slot !== undefined && label !== undefined) hold(inStorage, { slot: Number(slot), label });
+  }
+  const assign = (known: SlotLabels) => withSlots(known, holders);
+  const labels = (await deps.agreement?.agree({ labels: inStorage, behind: deps.behind }, assign)) ?? assign(inStorage);
+  const opened = await Promise.all(
+    Array.from(labels, async (label, slot) => {
+      if (label === undefined)
+        throw new MqttError(
+          'INVALID_OPTION',
+          `the shard of the stream in slot ${slot} is missing below ${prefix}: restore it, or configure the stream with store=memory that was there`,
+        );
+      const holder = holders.find((one) => labelOf(one) === label);
+      return await openSlot({ label, id: `${prefix}${slot}-${label}`, config: holder?.config }, deps);
+    }),
+  );
+  return {
+    shards: {
+      ids: opened.map(({ shard }) => shard),
+      starts: opened.map(({ logStart }) => logStart),
+      ends: opened.map(({ end }) => end),
+    },
+    ofRules: new Set(labels.flatMap((label, slot) => (label?.startsWith('.') ? [slot] : []))),
+    storages: labels.map((label) => label?.split('.')[1] ?? DEFAULT_STORAGE),
+    slotOf: (holder) => labels.indexOf(labelOf(holder)),
+  };
+}
+
+function hold(labels: string[], { slot, label }: { readonly slot: number; readonly label: string }): void {
+  const holder = labels[slot];
+  if (holder !== undefined)
+    throw new MqttError(
+      'INVALID_OPTION',
+      `the streams ${holder} and ${label} both hold slot ${slot}: delete the empty one`,
+    );
+  labels[slot] = label;
+}
+
+/**
+ * Assigns slots to new holders. An in-memory stream leaves no shard after a restart, so it takes the first free slot. A
+ * persistent stream never reuses a slot, because sessions may have cursors there beyond its log end.
+ */
+function withSlots(known: SlotLabels, holders: readonly SlotHolder[]): SlotLabels {
+  const labels = Array.from(known); // without holes
+  const isNew = (holder: SlotHolder) => !labels.includes(labelOf(holder));
+  const isVolatile = ({ config }: SlotHolder) => config.durability?.kind === 'memory';
+  for (const holder of holders.filter(isVolatile).filter(isNew)) {
+    const free = labels.indexOf(undefined);
+    labels[free < 0 ? labels.length : free] = labelOf(holder);
+  }
+  for (const holder of holders.filter(isNew)) labels.push(labelOf(holder));
+  const isPersistent = known.every((label, slot) => label === undefined || labels[slot] === label);
+  assert(isPersistent, 'slots must not be removed: sessions have cursors in them');
+  return labels;
+}
+
+/** Opens the shard of a slot. Without `config`, the holder is no longer configured and the shard keeps its settings. */
+async function openSlot(
+  { label, id, config }: { readonly label: string; readonly id: string; readonly config: ShardConfig | undefined },
+  { storage, tenant, otherStorages }: SlotDeps,
+) {
+  const [name, elsewhere] = label.split('.');
+  if (elsewhere === undefined) {
+    if (config !== undefined) await storage.createShard(id, config);
+    else if (!(await storage.listShards(id)).includes(id as ShardId))
+      // Another starting broker has reserved the slot, but has not created the shard yet.
+      await storage.createShard(id, { cleanup: 'delete' });
+    return await storage.describeShard(id as ShardId); // was listed, or created just now
+  }
+  if (!otherStorages.includes(elsewhere))
+    throw new MqttError(
+      'INVALID_OPTION',
+      `${name === '' ? 'messages of topics' : `the stream ${name}`} are in the storage "${elsewhere}", which is no longer configured: it may hold queued messages`,
+    ); // it may hold queued messages
+  await storage.createShard(id, { cleanup: 'keep' });
+  const there = `${prefixIn(tenant, elsewhere)}${name === '' ? 'messages' : name}`;
+  const isThere = (await storage.listShards(there)).includes(there as ShardId); // only compared
+  if (config !== undefined || !isThere) await storage.createShard(there, config ?? { cleanup: 'delete' });
+  return await storage.describeShard(there as ShardId); // as above
+}
+
+/** Returns the name prefix of a tenant's shards in a non-default storage. */
+const prefixIn = (tenant: string, storage: string): string => `mqtt/${tenant}/at/${storage}/`;
+
+/** Combines the default storage and the named storages into one, which routes by shard name. */
+export function allStorages(
+  storage: ShardStorage,
+  {
+    tenant,
+    otherStorages,
+  }: { readonly tenant: string; readonly otherStorages: Readonly<Record<string, ShardStorage>> },
+): ShardStorage {
+  const routes = Object.entries(otherStorages).map(([name, other]) => ({
+    prefix: prefixIn(tenant, name),
+    storage: other,
+  }));
+  return routes.length === 0 ? storage : new RoutedShardStorage({ fallback: storage, routes });
+}

@@ -1,0 +1,67 @@
+import { expect, it, jest } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { type Changes, WatchedPrefix } from './prefix-watcher.js';
+
+it('tells all there is, and then only what has changed', async () => {
+  const meta = createMemoryMeta();
+  for (const name of ['a', 'b', 'c']) await meta.put(`p/${name}`, Buffer.from(name));
+  const told: (readonly (readonly [string, string | undefined])[])[] = [];
+  let onTold = () => {};
+  const onChange = (changes: Changes): void => {
+    told.push(Array.from(changes, ([key, value]) => [key, value?.toString()] as const));
+    onTold();
+  };
+  const next = async (change: Promise<unknown>) => {
+    const wasTold = new Promise<void>((resolve) => {
+      onTold = resolve;
+    });
+    await Promise.all([change, wasTold]);
+    return told.at(-1);
+  };
+  const watched = await WatchedPrefix.open('p/', { meta, clock: new ManualClock(), logger: nullLogger, onChange });
+  expect(told).toEqual([
+    [
+      ['a', 'a'],
+      ['b', 'b'],
+      ['c', 'c'],
+    ],
+  ]);
+  expect(await next(meta.put('p/b', Buffer.from('new')))).toEqual([['b', 'new']]);
+  expect(await next(meta.delete({ key: 'p/a' }))).toEqual([['a', undefined]]);
+  watched.close();
+});
+
+it('many entries that others write meanwhile are read although their history is short', async () => {
+  const meta = createMemoryMeta();
+  const names = Array.from({ length: 1001 }, (_, n) => String(n).padStart(4, '0'));
+  for (const name of names) await meta.put(`p/${name}`, Buffer.from('old'));
+  const range = meta.range.bind(meta);
+  const revisions: unknown[] = [];
+  jest.spyOn(meta, 'range').mockImplementation(async (selector, options) => {
+    revisions.push(options?.revision);
+    const page = await range(selector, options);
+    if (revisions.length === 1) {
+      await meta.put('p/0000', Buffer.from('new'));
+      await meta.put('p/1000', Buffer.from('new'));
+      await meta.delete({ key: 'p/0001' });
+    }
+    return page;
+  });
+  const known = new Map<string, string | undefined>();
+  let onGone = () => {};
+  const isGone = new Promise<void>((resolve) => {
+    onGone = resolve;
+  });
+  const onChange = (changes: Changes): void => {
+    for (const [key, value] of changes) known.set(key, value?.toString());
+    if (known.get('0001') === undefined) onGone();
+  };
+  const watched = await WatchedPrefix.open('p/', { meta, clock: new ManualClock(), logger: nullLogger, onChange });
+  expect([known.size, known.get('1000')]).toEqual([1001, 'new']);
+  await isGone;
+  expect(['0000', '0001', '1000'].map((key) => known.get(key))).toEqual(['new', undefined, 'new']);
+  expect(revisions).toEqual([undefined, undefined]); // an old one may be compacted, and costs a walk over all keys
+  watched.close();
+});

@@ -1,9 +1,0 @@
-import { expect, it } from '@jest/globals';
-import { parseReplayStart } from './replay-start.js';
-
-it('takes the offsets of a stream in memory, which begin at the time in microseconds', () => {
-  const offset = 1_798_232_109_175_000;
-  expect(parseReplayStart(`offset-${offset}`)).toEqual({ kind: 'offset', offset });
-  expect(parseReplayStart(`range-1-${offset}-${offset + 5}`)).toMatchObject({ offset, range: { until: offset + 5 } });
-  expect(parseReplayStart(`offset-${2 ** 53}`)).toBeUndefined();
-});

@@ -1,0 +1,112 @@
+// Handles a retransmitted QoS 2 packet without publishing its message a second time. [MQTT-4.3.3-10]
+//
+// For a `restored` packet, it is unknown whether the message was retained (retain-qos2-duplicate.ts) and whether the
+// broker that stored it forwarded it before stopping. Both steps are repeated before the acknowledgement. If either
+// fails, the client is disconnected.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
+import type { PendingAck } from '../delivery/pending-ack.js';
+import { NO_POSITION } from '../delivery/qos2-log-position-codec.js';
+import type { StoredAt } from '../log/message-position.js';
+import { reasonOfFailure } from '../log/storage-reason-code.js';
+import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import type { PublishPacket } from '../protocol/packets.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import { type RetainedDuplicateDeps, retainDuplicate } from '../retained/retain-qos2-duplicate.js';
+import type { IncomingPacket } from '../session/inbound-qos2.js';
+import type { LinkToClient } from '../session/session.js';
+import { PendingPublish } from './pending-publish.js';
+import { messageOf, type PublishPath } from './publish-path.js';
+
+export interface RepeatedPublishDeps extends RetainedDuplicateDeps {
+  readonly clock: Clock;
+  readonly path: PublishPath;
+}
+
+export class RepeatedPublish {
+  readonly #deps: RepeatedPublishDeps;
+
+  constructor(deps: RepeatedPublishDeps) {
+    this.#deps = deps;
+  }
+
+  /** Handles a retransmission. `known` is the state left by the first transmission. */
+  receive(link: LinkToClient, packet: PublishPacket, known: IncomingPacket): void {
+    assert(packet.qos === 2, 'only a QoS 2 packet can be a retransmission');
+    const isPutBack = this.#putBack(link, packet);
+    if (known.kind === 'storing') {
+      if (isPutBack !== undefined && known.ack instanceof PendingPublish)
+        this.#deps.path.settlement.waitFor(known.ack, isPutBack);
+      return; // its acknowledgement is already pending
+    }
+    const steps: Promise<unknown>[] = isPutBack === undefined ? [] : [isPutBack];
+    if (known.kind === 'restored' && isOfMessages(known.at))
+      steps.push(
+        ...this.#finish(link, packet, { at: known.at, isRetained: !packet.retain || isPutBack !== undefined }),
+      );
+    if (steps.length === 0) {
+      link.acks.acknowledge(packet.packetId, 2, ReasonCode.success);
+      return;
+    }
+    const ack: PendingAck = { packetId: packet.packetId, qos: 2, answer: undefined, acks: link.acks };
+    link.acks.push(ack);
+    Promise.all(steps).then(
+      (done) => {
+        const now = link.session.incoming.get(packet.packetId);
+        const reached = done.includes('some') ? 'some' : 'all';
+        if (now?.kind === 'restored') link.session.incoming.set(packet.packetId, { ...now, kind: 'received', reached });
+        ack.answer = ReasonCode.success;
+        link.acks.release();
+      },
+      (error: unknown) => link.port.disconnect(reasonOfFailure(error)),
+    );
+  }
+
+  /** Completes the steps that the first transmission may have left unfinished. */
+  #finish(
+    link: LinkToClient,
+    packet: PublishPacket,
+    { at, isRetained }: { readonly at: StoredAt; readonly isRetained: boolean },
+  ): Promise<unknown>[] {
+    const { path } = this.#deps;
+    const message = this.#rebuildMessage(link, packet, at.publishedAtMs);
+    const position = { ...at, id: path.log.idOf(at.shard) };
+    return [...(isRetained ? [] : [retainDuplicate(this.#deps, message, position)]), path.redispatch(message, at)];
+  }
+
+  /**
+   * Retains a retransmitted message again if the topic's current message is from an earlier retransmission by the same
+   * client. Clients retransmit in the original order [MQTT-4.6.0-1], so that message is older. It was stored later only
+   * because its first attempt was not stored. Returns undefined if nothing needs to be done.
+   */
+  #putBack(link: LinkToClient, packet: PublishPacket): Promise<void> | undefined {
+    const { retained } = this.#deps;
+    if (!packet.retain || !retained.isRepeatOf(packet.topicName, link.session.clientId)) return undefined;
+    const message = this.#rebuildMessage(link, packet, retained.timeOfNext(packet));
+    const isStored = retained.admits(message) === 'full' ? retained.removeOlder(message) : retained.store(message);
+    retained.recordRepeat(message);
+    return isStored;
+  }
+
+  #rebuildMessage(
+    link: LinkToClient,
+    packet: PublishPacket,
+    publishedAtMs = this.#deps.clock.wallTime(),
+  ): OutgoingMessage {
+    const { clock } = this.#deps;
+    const message = messageOf(link, packet, clock);
+    message.own();
+    message.stamp(publishedAtMs);
+    return message;
+  }
+}
+
+/**
+ * Returns whether the message is in a message shard. Other messages need no action: a delayed message is retained when
+ * it is due, and a message that has long been deleted is complete.
+ */
+function isOfMessages({ shard }: StoredAt): boolean {
+  return shard !== DELAYED_SHARD && shard !== NO_POSITION.shard;
+}

@@ -1,0 +1,273 @@
+// Delivers retained messages to new subscriptions.
+//
+// A wildcard may match a hundred thousand messages. They are sent in pages, at the rate that the client's send window
+// and socket allow.
+//
+//   - A delayed page is revalidated before it is sent. If a message was replaced meanwhile, the subscriber has received
+//     the new one live and must not receive the older one afterwards. A blocked client may have missed the live
+//     message, so it gets the topic's current message.
+//   - A message whose replacement is being stored is deferred, because the subscriber may already have the replacement.
+//     It is sent if the replacement fails.
+//   - A session has at most one read in progress per filter, so the number of reads is bounded by its subscriptions.
+//   - All reads share one budget per event-loop iteration, which limits messages, bytes, visited nodes and time.
+//     Sessions are served round-robin.
+
+import { assert } from '@robustmq/stdx/assert';
+import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { SubscriptionGrant } from '../delivery/delivery-interfaces.js';
+import type { DeliveryStats } from '../delivery/delivery-stats.js';
+import { lowerQoS } from '../delivery/effective-qos.js';
+import { sendQoS0 } from '../delivery/send-publish.js';
+import { StoredMessage } from '../log/stored-message-codec.js';
+import { OutgoingMessage } from '../protocol/outgoing-message.js';
+import type { ActiveSubscription, Session } from '../session/session.js';
+import type { RetainedStore } from './retained-store.js';
+import type { RetainedMatch } from './retained-trie.js';
+
+/** Trie nodes visited per event-loop iteration, whether they match or not. Takes about a millisecond. */
+const VISITS_PER_ITERATION = 8192;
+
+/** Nodes visited between two clock checks. */
+const VISITS_PER_CLOCK_CHECK = 512;
+assert(VISITS_PER_CLOCK_CHECK < VISITS_PER_ITERATION, 'the clock must be checked within an iteration');
+
+/** Message bytes written to outboxes per event-loop iteration. One message may exceed the limit. */
+const BYTES_PER_ITERATION = 1024 * 1024;
+
+/** Time limit per event-loop iteration. Needed because code that is not yet optimized runs thirty times slower. */
+const ITERATION_MS = 2;
+
+/** Messages sent to one session before the next session is served. */
+const PAGE_MESSAGES = 64;
+
+/** The remaining budget of this event-loop iteration. */
+interface Budget {
+  messages: number;
+  bytes: number;
+  visits: number;
+  readonly endsAtMs: number;
+}
+
+interface Reading {
+  /** The topic filter without a prefix such as `$share/`. */
+  readonly topicFilter: string;
+  readonly subscription: ActiveSubscription;
+  readonly match: RetainedMatch<Buffer>;
+  readonly terms: SubscriptionGrant;
+  /** The current page of matches. `at` is the index of the next message to send. */
+  page: readonly Buffer[];
+  at: number;
+  /** `later`: all remaining messages are being replaced. */
+  rest: 'more' | 'done' | 'later';
+  /** Matches that were deferred because a newer message was replacing them. */
+  replaced: Buffer[];
+  /** Whether the page was read in an earlier event-loop iteration. */
+  waited: 'no' | 'yes';
+  /** `missing`: the client was blocked or offline for a while. */
+  room: 'there' | 'missing';
+}
+
+export interface RetainedReaderDeps {
+  readonly retained: RetainedStore;
+  readonly stats: DeliveryStats;
+  readonly clock: Clock;
+  readonly options: { readonly retainedPageMessages: number };
+  /** Called when all retained messages for a subscription were sent. */
+  readonly onComplete: (session: Session, subscription: ActiveSubscription) => void;
+}
+
+export class RetainedReader {
+  readonly #deps: RetainedReaderDeps;
+  readonly #readings = new Map<Session, Reading[]>();
+  /** Sessions that are ready for their next page, in FIFO order. */
+  readonly #due = new Set<Session>();
+  #turns: 'none' | 'coming' = 'none';
+
+  constructor(deps: RetainedReaderDeps) {
+    assert(deps.options.retainedPageMessages > 0, 'the page size must be positive');
+    this.#deps = deps;
+  }
+
+  /** Starts sending the retained messages that match the subscription. SUBACK must already be in the outbox. */
+  begin(session: Session, subscription: ActiveSubscription): void {
+    const { identifier, qos } = subscription.record;
+    const { filter: topicFilter } = subscription.target;
+    const reading: Reading = {
+      topicFilter,
+      subscription,
+      match: this.#deps.retained.match(topicFilter),
+      // Messages sent because of a new subscription have RETAIN set. [MQTT-3.3.1-8]
+      terms: {
+        qos,
+        retainAsPublished: true,
+        subscriptionIdentifiers: identifier === undefined ? undefined : [identifier],
+      },
+      page: [],
+      at: 0,
+      rest: 'more',
+      replaced: [],
+      waited: 'no',
+      room: 'there',
+    };
+    const readings = this.#readings.get(session) ?? [];
+    this.#readings.set(session, readings);
+    // Subscribing again during a read restarts that read.
+    const before = readings.findIndex((other) => other.topicFilter === topicFilter);
+    if (before >= 0) readings[before] = reading;
+    else readings.push(reading);
+    this.resume(session);
+  }
+
+  /** Resumes a session that has free capacity again or has reconnected. */
+  resume(session: Session): void {
+    if (this.#readings.size === 0 || !this.#readings.has(session) || this.#due.has(session)) return;
+    this.#due.add(session);
+    this.#next();
+  }
+
+  /** Cancels the read of a subscription that was removed. */
+  stop(session: Session, topicFilter: string): void {
+    const readings = this.#readings.get(session)?.filter((reading) => reading.topicFilter !== topicFilter);
+    if (readings === undefined) return;
+    if (readings.length === 0) this.forget(session);
+    else this.#readings.set(session, readings);
+  }
+
+  forget(session: Session): void {
+    this.#readings.delete(session);
+    this.#due.delete(session);
+  }
+
+  #next(): void {
+    if (this.#turns === 'coming' || this.#due.size === 0) return;
+    this.#turns = 'coming';
+    this.#deps.clock.setImmediate(() => {
+      this.#iterate();
+      this.#turns = 'none';
+      this.#next();
+    });
+  }
+
+  #iterate(): void {
+    const { clock, options } = this.#deps;
+    const budget: Budget = {
+      messages: options.retainedPageMessages,
+      bytes: BYTES_PER_ITERATION,
+      visits: VISITS_PER_ITERATION,
+      endsAtMs: clock.now() + ITERATION_MS,
+    };
+    // A session with more to read is requeued at the end.
+    for (const session of this.#due) {
+      this.#due.delete(session);
+      if (this.#reading(session, budget) === 'more') this.#due.add(session);
+      if (this.#isSpent(budget)) return; // all sessions share the budget
+    }
+  }
+
+  #isSpent({ messages, bytes, visits, endsAtMs }: Budget): boolean {
+    return messages <= 0 || bytes <= 0 || visits <= 0 || this.#deps.clock.now() >= endsAtMs;
+  }
+
+  /**
+   * Sends one page, or as much of it as the budget allows. Returns `idle` if the session is done or waits for resume().
+   */
+  #reading(session: Session, budget: Budget): 'more' | 'idle' {
+    const readings = this.#readings.get(session);
+    const reading = readings?.find(({ rest }) => rest !== 'later');
+    if (readings === undefined || reading === undefined) return 'idle';
+    if (reading.at === reading.page.length && reading.rest === 'more') {
+      const limits = {
+        valuesMax: Math.min(PAGE_MESSAGES, budget.messages),
+        visitsMax: Math.min(VISITS_PER_CLOCK_CHECK, budget.visits),
+      };
+      const { values, visits, state } = reading.match.next(limits);
+      budget.visits -= visits;
+      assert(budget.visits >= 0, 'a page must stay within the visit budget');
+      reading.page = values;
+      reading.at = 0;
+      reading.rest = state;
+      reading.waited = 'no';
+    }
+    const outcome = this.#sendPage(session, reading, budget);
+    assert(reading.at <= reading.page.length, 'the position must be within the page');
+    if (reading.at < reading.page.length) reading.waited = 'yes';
+    if (outcome === 'blocked') {
+      reading.room = 'missing';
+      return 'idle'; // resume() is called when the client is unblocked
+    }
+    if (reading.at === reading.page.length && reading.rest === 'done') {
+      if (reading.replaced.length > 0) void this.#scheduleCheck(session, reading);
+      else {
+        readings.splice(readings.indexOf(reading), 1);
+        if (readings.length === 0) this.#readings.delete(session);
+        this.#deps.onComplete(session, reading.subscription);
+      }
+    }
+    return readings.length === 0 ? 'idle' : 'more';
+  }
+
+  async #scheduleCheck(session: Session, reading: Reading): Promise<void> {
+    reading.rest = 'later';
+    if ((await this.#deps.retained.allKnown()) === 'closed') return;
+    if (this.#readings.get(session)?.includes(reading) !== true) return; // the subscription was removed
+    reading.page = reading.replaced;
+    reading.at = 0;
+    reading.replaced = [];
+    reading.waited = 'yes';
+    reading.rest = 'done';
+    this.resume(session);
+  }
+
+  #sendPage(session: Session, reading: Reading, budget: Budget): 'through' | 'blocked' {
+    const nowMs = this.#deps.clock.wallTime();
+    while (reading.at < reading.page.length) {
+      const stored = this.#stillDue(reading);
+      if (stored !== undefined) {
+        if (this.#sendNext(session, reading, { stored, nowMs }) === 'blocked') return 'blocked';
+        budget.bytes -= stored.bytes.length;
+      }
+      reading.at++;
+      budget.messages--;
+      if (this.#isSpent(budget)) return 'through'; // checked last, to guarantee progress
+    }
+    return 'through';
+  }
+
+  /**
+   * Returns the next message to send. A match from an earlier event-loop iteration is sent only if it is still
+   * retained. If the client was blocked meanwhile, the topic's current message is sent instead.
+   */
+  #stillDue({ page, at: next, waited, room }: Reading): StoredMessage | undefined {
+    const found = new StoredMessage(at(page, next));
+    if (waited === 'no') return found;
+    const current = this.#deps.retained.bytesOf(found.topicName);
+    if (current === found.bytes) return found;
+    return current !== undefined && room === 'missing' ? new StoredMessage(current) : undefined;
+  }
+
+  #sendNext(
+    session: Session,
+    { terms, replaced, subscription }: Reading,
+    { stored, nowMs }: { readonly stored: StoredMessage; readonly nowMs: number },
+  ): 'done' | 'blocked' {
+    const { retained } = this.#deps;
+    const { topicName, publisherId } = stored;
+    if (retained.isBeingReplaced(topicName)) replaced.push(stored.bytes);
+    else if (retained.expiryOf(stored) <= nowMs)
+      retained.expire(stored); // [MQTT-3.3.2-5]
+    else if (subscription.record.noLocal && publisherId === session.clientId)
+      return 'done'; // [MQTT-3.8.3-3]
+    else return this.#send(session, terms, new OutgoingMessage(stored, nowMs, 'own'));
+    return 'done';
+  }
+
+  #send(session: Session, terms: SubscriptionGrant, message: OutgoingMessage): 'done' | 'blocked' {
+    if (lowerQoS(message.qos, terms.qos) === 0) {
+      return sendQoS0(session.link?.port, { message, terms }, this.#deps.stats) === 'refused' ? 'blocked' : 'done';
+    }
+    if (session.delivery.capacity === 0) return 'blocked';
+    session.delivery.deliver(message, terms);
+    return 'done';
+  }
+}

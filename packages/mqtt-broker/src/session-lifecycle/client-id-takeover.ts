@@ -1,0 +1,73 @@
+// Closes a connection that is taken over by a new connection with the same client id.
+//
+// Buffered packets of the old connection are processed first, because the last one may be a DISCONNECT that cancels the
+// will. A connection without buffered packets closes immediately. Any other closes after at most LAST_PACKETS_MS,
+// because its client may still be sending. A large message is published without waiting for peers.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { Logger } from '@robustmq/stdx/logger';
+import type { DetachReason } from '../engine-api/engine-contract.js';
+import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LinkToClient } from '../session/session.js';
+import { addressOf } from '../transport/transport.js';
+import type { NewOwner } from './session-lifetime-rules.js';
+
+/** The longest that this delays the new connection's CONNACK. */
+const LAST_PACKETS_MS = 1000;
+
+interface TakeoversDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly reached: LimitReport;
+}
+
+/** Drains connections that are being taken over, and logs the takeover. */
+export class Takeovers {
+  readonly #clock: Clock;
+  readonly #log: LimitedLog;
+  /** Connections being drained, each with its completion callback. */
+  readonly #served = new Map<LinkToClient, (reason: DetachReason | undefined) => void>();
+
+  readonly #reached: LimitReport;
+
+  constructor({ clock, logger, reached }: TakeoversDeps) {
+    this.#clock = clock;
+    this.#reached = reached;
+    this.#log = new LimitedLog(clock, logger);
+  }
+
+  /**
+   * Drains a connection's buffered packets. Resolves with the reason if the connection closes by itself, or with
+   * undefined on timeout. Returns undefined if nothing is buffered. Requires the client lock.
+   */
+  lastPackets(link: LinkToClient): Promise<DetachReason | undefined> | undefined {
+    if (link.port.isBehind !== true) return undefined;
+    assert(!this.#served.has(link), 'only one takeover can run per connection');
+    return new Promise((resolve) => {
+      const settle = (reason: DetachReason | undefined) => {
+        timer.cancel();
+        this.#served.delete(link);
+        resolve(reason);
+      };
+      const timer = this.#clock.setTimer(LAST_PACKETS_MS, () => settle(undefined));
+      this.#served.set(link, settle);
+      queueMicrotask(() => link.publishNow()); // deferred: it may detach, which needs the client lock
+    });
+  }
+
+  /** Called when a connection has closed by itself. */
+  onEnded(link: LinkToClient, reason: DetachReason): void {
+    this.#served.get(link)?.(reason);
+  }
+
+  /** Logs the takeover and returns the detach reason for the old connection. */
+  report({ port }: LinkToClient, { clientId, username, address }: NewOwner): DetachReason {
+    const addresses = { address, before: addressOf(port.peer) };
+    this.#log.say({ clientId, username, ...addresses }, 'a client id was taken over by a new connection');
+    const client = { client: clientId, user: username, address };
+    this.#reached.events.add('taken over', { ...client, reason: `previously connected from ${addresses.before}` });
+    return { kind: 'lost', cause: 'the session was taken over' };
+  }
+}

@@ -1,0 +1,49 @@
+import type { Clock } from '@robustmq/stdx/clock';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { Logger } from '@robustmq/stdx/logger';
+import { waitAtMost } from '@robustmq/stdx/pause';
+
+/**
+ * Longer than a shard's writer failover. Bounded, so that storage that only this broker cannot reach does not lock a
+ * client out.
+ */
+export const PENDING_WRITES_MS_MAX = 5_000;
+
+/**
+ * Tracks the pending writes of disconnected clients, including wills. Messages that such a client publishes on another
+ * broker must be stored after these writes.
+ */
+export class PendingWrites {
+  readonly #clock: Clock;
+  readonly #failures: LimitedLog;
+  /** By client id. `all` resolves when all writes of the client have succeeded or failed permanently. */
+  readonly #pending = new Map<string, { readonly all: Promise<void>; readonly sinceMs: number }>();
+
+  constructor(clock: Clock, logger: Logger) {
+    this.#clock = clock;
+    this.#failures = new LimitedLog(clock, logger, { level: 'warn' });
+  }
+
+  add(clientId: string, stored: Promise<unknown>): void {
+    const before = this.#pending.get(clientId);
+    const all = Promise.allSettled([before?.all, stored]).then(() => {
+      if (this.#pending.get(clientId)?.all === all) this.#pending.delete(clientId);
+    });
+    this.#pending.set(clientId, { all, sinceMs: before?.sinceMs ?? this.#clock.now() });
+  }
+
+  /**
+   * Resolves when the client has no pending writes, or on timeout. All reconnects during a storage outage share one
+   * deadline.
+   */
+  async settled(clientId: string): Promise<void> {
+    const left = this.#pending.get(clientId);
+    if (left === undefined) return;
+    const restMs = left.sinceMs + PENDING_WRITES_MS_MAX - this.#clock.now();
+    if (restMs > 0 && (await waitAtMost(this.#clock, restMs, left.all)) === 'done') return;
+    this.#failures.say(
+      { clientId, waitedMs: PENDING_WRITES_MS_MAX },
+      'a client moves to another node before its last messages are stored: they may be ordered after its next ones',
+    );
+  }
+}

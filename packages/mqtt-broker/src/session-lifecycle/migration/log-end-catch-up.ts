@@ -1,0 +1,49 @@
+import type { Clock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import type { MessagePipeline } from '../../pipeline/message-pipeline-wiring.js';
+import { MqttError } from '../../protocol/errors.js';
+
+export interface CatchUpDeps {
+  readonly clock: Clock;
+  readonly messages: Pick<MessagePipeline, 'path' | 'dispatched'>;
+  /** Returns the current log end offsets of the message shards, including appends by peers. Errors: StorageError. */
+  readonly endsNow: () => Promise<readonly number[]>;
+}
+
+const CHECK_MS = 2;
+/** Timeout for storage. If a client's messages take longer, the peer refuses the client, which then reconnects. */
+export const SETTLED_MS_MAX = 3_000;
+
+/**
+ * Waits until this broker has dispatched as much of the log as its peers, so that their cursors are not ahead of it.
+ */
+export class CatchUp {
+  readonly #deps: CatchUpDeps;
+
+  constructor(deps: CatchUpDeps) {
+    this.#deps = deps;
+  }
+
+  /** Resolves when this broker has dispatched up to the current log end. Errors: SESSION_ELSEWHERE, StorageError. */
+  async all(): Promise<void> {
+    await this.to(await this.#deps.endsNow());
+  }
+
+  /** Resolves when this broker has dispatched up to `ends`. Errors: SESSION_ELSEWHERE if storage takes too long. */
+  async to(ends: readonly number[]): Promise<void> {
+    const { clock, messages } = this.#deps;
+    for (const [shard, end] of ends.entries()) messages.path.onGrown(shard, end);
+    const isReached = () => ends.every((end, shard) => messages.dispatched.endOf(shard) >= end);
+    await waitUntil(clock, isReached, 'this node is lagging behind the message log');
+  }
+}
+
+/** Polls until the condition holds. Errors: SESSION_ELSEWHERE after three seconds. */
+export async function waitUntil(clock: Clock, condition: () => boolean, why: string): Promise<void> {
+  const endMs = clock.now() + SETTLED_MS_MAX;
+  while (!condition()) {
+    if (clock.now() >= endMs)
+      throw new MqttError('SESSION_ELSEWHERE', `a session cannot migrate to another node now: ${why}`);
+    await pause(clock, CHECK_MS);
+  }
+}

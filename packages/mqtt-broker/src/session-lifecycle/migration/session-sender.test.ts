@@ -1,0 +1,27 @@
+import { expect, it } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { IncomingPackets } from '../../session/inbound-qos2.js';
+import { pack } from './session-sender.js';
+
+it('gives no session away while it is not known which messages of its client are stored', async () => {
+  let hasAbandonedAppend = false;
+  const dispatched = { ends: () => [7] };
+  const clock = new ManualClock();
+  const cursors = { suspend: () => {} };
+  const messages = {
+    dispatched: dispatched,
+    hasAbandonedAppend: () => hasAbandonedAppend,
+    replays: { commit: async () => {} },
+    cursors,
+  } as never;
+  const session = {
+    durable: { unackedRanges: () => [], sentBelow: () => 0, qos2Snapshot: () => [] },
+    incoming: new IncomingPackets(),
+    subscriptions: new Map(),
+    writer: { whenIdle: async () => {}, revision: 1 },
+    record: () => ({}),
+  } as never;
+  expect(await pack(session, { clock, messages })).toMatchObject({ ends: [7], revision: 1 });
+  hasAbandonedAppend = true;
+  await expect(pack(session, { clock, messages })).rejects.toMatchObject({ code: 'SESSION_ELSEWHERE' });
+});

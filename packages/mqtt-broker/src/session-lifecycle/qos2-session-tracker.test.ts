@@ -1,0 +1,47 @@
+import { expect, it } from '@jest/globals';
+import { IncomingPackets } from '../session/inbound-qos2.js';
+import type { Session } from '../session/session.js';
+import { Qos2Sessions } from './qos2-session-tracker.js';
+
+let asked: string[] = [];
+
+function sessionOf(clientId: string, lifetime: 'durable' | 'transient' = 'durable') {
+  const qos2Snapshot = () => {
+    asked.push(clientId);
+    return [];
+  };
+  const durable = lifetime === 'durable' ? { qos2Snapshot } : undefined;
+  const incoming = new IncomingPackets();
+  return {
+    clientId,
+    lifetime,
+    durable,
+    epoch: 1,
+    state: 'open',
+    incoming,
+    get hasIncoming() {
+      return incoming.size > 0;
+    },
+  } as unknown as Session;
+}
+
+it('A snapshot asks sessions with packets of QoS 2 under way, and no others', () => {
+  const handshakes = new Qos2Sessions();
+  const [idle, storing, stored, ended] = ['idle', 'storing', 'stored', 'ended'].map((name) => sessionOf(name)) as [
+    Session,
+    Session,
+    Session,
+    Session,
+  ];
+  for (const session of [idle, storing, stored, ended, sessionOf('transient', 'transient')]) handshakes.begin(session);
+  storing.incoming.set(1, { kind: 'received', at: undefined });
+  stored.incoming.set(1, { kind: 'received', at: { shard: 0, offset: 7 } });
+  ended.state = 'ended';
+  const states = () => [...handshakes.states()].map(({ clientId }) => clientId);
+  expect(states()).toEqual(['stored']);
+  expect(asked).toEqual(['idle', 'storing', 'stored']);
+  asked = [];
+  storing.incoming.set(1, { kind: 'received', at: { shard: 0, offset: 8 } }); // now it has a position
+  expect(states()).toEqual(['storing', 'stored']);
+  expect(asked).toEqual(['storing', 'stored']);
+});

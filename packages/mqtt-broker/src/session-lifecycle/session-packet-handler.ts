@@ -1,0 +1,425 @@
+// Links a connection to its session: handles the client's packets and sends the responses.
+//
+// After retire() the link ignores all packets, so that a connection that was taken over cannot modify the session of
+// its successor. [MQTT-3.1.4-3]
+
+import { assert } from '@robustmq/stdx/assert';
+import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { withoutPrefix } from '../access/fail-closed-authorizer.js';
+import type { CurrentPermissions } from '../access/permission-recheck.js';
+import type { PayloadTransfer } from '../cluster/payload-chunking.js';
+import type { DelayedPublisher } from '../delayed/delayed-publisher.js';
+import { AckQueue } from '../delivery/ack-queue.js';
+import type { DeliveryStats } from '../delivery/delivery-stats.js';
+import type { LocalMessage } from '../delivery/in-process-message-types.js';
+import { sendOrDrop } from '../delivery/send-publish.js';
+import type { SessionPort } from '../delivery/session-connection-interface.js';
+import type { DetachReason, LinkToSession, PublishDecisions } from '../engine-api/engine-contract.js';
+import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { Backlog } from '../limits/publisher-backpressure.js';
+import type { OwnershipCheck } from '../metadata/replaced-broker-check.js';
+import { ackFirstByte, encodeAck, type WireProfile } from '../protocol/encode.js';
+import { LARGE_BYTES } from '../protocol/frame-reader.js';
+import { OutgoingMessage } from '../protocol/outgoing-message.js';
+import {
+  PacketType,
+  type PublishPacket,
+  type SubscribePacket,
+  type SubscriptionRequest,
+  type UnsubscribePacket,
+} from '../protocol/packets.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import { checkTopicName } from '../protocol/topic-filter.js';
+import type { RepeatedPublish } from '../publish/duplicate-qos2-publish.js';
+import type { PublishPath } from '../publish/publish-path.js';
+import { contentOf } from '../session/inbound-qos2.js';
+import type { LinkToClient, Session } from '../session/session.js';
+import type { Subscriptions } from '../subscribe/subscribe-handler.js';
+import type { Qos2Sessions } from './qos2-session-tracker.js';
+import type { SessionServices } from './session-component-wiring.js';
+import type { UnreleasedPackets } from './unreleased-qos2.js';
+
+export interface SessionLinkDeps {
+  readonly clock: Clock;
+  readonly stats: DeliveryStats;
+  readonly logger: Logger;
+  readonly reached: LimitReport;
+  readonly options: ResolvedEngineOptions;
+  readonly rights: CurrentPermissions;
+  readonly ownership: OwnershipCheck;
+  readonly publishPath: PublishPath;
+  readonly repeated: RepeatedPublish;
+  readonly delayed: DelayedPublisher;
+  readonly subscriptions: Subscriptions;
+  readonly unreleased: UnreleasedPackets;
+  readonly handshakes: Qos2Sessions;
+  readonly services: SessionServices;
+  readonly sessions: LinkOwner;
+}
+
+/** The part of the session registry that connections use. */
+export interface LinkOwner {
+  /** Runs a step under the client lock, after all pending steps for that client. */
+  withLock<T>(clientId: string, step: () => Promise<T>): Promise<T>;
+  detach(link: LinkToClient, reason: DetachReason): Promise<void>;
+}
+
+/** Why reading is paused: a full backlog, too many pending requests, or a pending response from peers. */
+type HoldReason = Backlog | 'requests' | 'others';
+
+/** Limit on the pending SUBSCRIBE and UNSUBSCRIBE requests of one connection. */
+const REQUESTS_MAX = 64;
+assert(REQUESTS_MAX % 2 === 0, 'the request limit must be even');
+
+const PACKET_IDS = 65_535;
+
+const PUBCOMP_FIRST_BYTE = ackFirstByte(PacketType.pubcomp);
+
+/** Handles the packets of one connection that involve its session. */
+export class SessionLink implements LinkToSession, LinkToClient {
+  readonly session: Session;
+  readonly port: SessionPort;
+  readonly profile: WireProfile;
+  readonly acks: AckQueue;
+  published = 0;
+  readonly #deps: SessionLinkDeps;
+  /** Topic names shorter than this are within all limits and skip the check. */
+  readonly #topicLengthUnchecked: number;
+  #state: 'attached' | 'started' | 'retired' = 'attached';
+  /** Number of SUBSCRIBE and UNSUBSCRIBE requests waiting for the metadata service. */
+  #requests = 0;
+  /** The reasons why reading from the socket is paused. */
+  #holds: Set<HoldReason> | undefined;
+  /** A large message that is published once the peers have its payload. Reading is paused until then. */
+  #pendingLarge: { readonly packet: PublishPacket; readonly payload: PayloadTransfer } | undefined;
+  #isEnding: 'no' | 'yes' = 'no';
+
+  constructor(
+    session: Session,
+    connection: { readonly port: SessionPort; readonly profile: WireProfile },
+    deps: SessionLinkDeps,
+  ) {
+    this.session = session;
+    this.port = connection.port;
+    this.profile = connection.profile;
+    this.#deps = deps;
+    const { topicBytesMax, topicLevelsMax } = deps.options;
+    this.#topicLengthUnchecked = Math.min(topicLevelsMax, Math.floor(topicBytesMax / 3)); // up to 3 bytes a character
+    this.acks = new AckQueue(this);
+  }
+
+  get isStarted(): boolean {
+    return this.#state === 'started';
+  }
+
+  subscriptions(): readonly SubscriptionRequest[] {
+    return Array.from(this.session.subscriptions.values(), ({ record }) => record);
+  }
+
+  start(): void {
+    if (this.#state !== 'attached') return;
+    this.#state = 'started';
+    assert(this.session.link === this, 'a sending connection must own the session');
+    if (this.session.hasIncoming) this.session.incoming.connectionBegins();
+    this.port.outbox.isKnownSlow = this.session.hasSlowLink;
+    this.session.delivery.start(this);
+    this.#deps.services.onStarted(this.session);
+  }
+
+  onPublish(packet: PublishPacket, terms?: PublishDecisions): void {
+    const isLarge = packet.payload.length > LARGE_BYTES;
+    const payload = isLarge && terms === undefined ? this.#sendAhead(packet) : undefined;
+    if (payload === undefined) this.#publish(packet, terms);
+    else {
+      this.holdReading('others');
+      this.#pendingLarge = { packet, payload };
+      void payload.there.then(() => this.#publishLarge());
+    }
+  }
+
+  get isPublishing(): boolean {
+    return this.#pendingLarge !== undefined;
+  }
+
+  publishNow(): void {
+    this.#isEnding = 'yes';
+    this.#pendingLarge?.payload.sendRest();
+    this.#publishLarge();
+  }
+
+  #sendAhead(packet: PublishPacket): PayloadTransfer | undefined {
+    if (this.#isEnding === 'yes' || this.#state === 'retired') return undefined;
+    return this.#whyInvalid(packet.topicName) === undefined ? this.#deps.publishPath.sendAhead(packet) : undefined;
+  }
+
+  /** Publishes a large message once other brokers have its payload. */
+  #publishLarge(): void {
+    const { packet } = this.#pendingLarge ?? {};
+    if (packet === undefined) return; // already published by publishNow()
+    this.#pendingLarge = undefined;
+    this.#deps.ownership.refresh();
+    this.#publish(packet, undefined);
+    this.releaseReading('others');
+  }
+
+  #publish(packet: PublishPacket, terms: PublishDecisions | undefined): void {
+    if (this.#state === 'retired') return;
+    const { topicName, qos } = packet;
+    if (qos > 0 && this.session.isUntold === true) this.#storeKnownToClient();
+    const why = topicName.length < this.#topicLengthUnchecked ? undefined : this.#whyInvalid(topicName);
+    if (why !== undefined) this.#refuseTopic(packet, why);
+    else if (qos === 0) {
+      if (terms?.refusal === undefined) this.#receive(packet, terms);
+    } else if (qos === 1) {
+      if (terms?.refusal !== undefined) this.#refuse(packet.packetId, 1, terms.refusal);
+      else if (this.#isWithinReceiveMaximum(1)) this.#receive(packet, terms);
+    } else this.#onPublishQoS2(packet, terms);
+  }
+
+  /**
+   * Stores that the client knows about its session. The client publishes at QoS 1 or 2, and would lose its in-flight
+   * packets if the session were discarded.
+   */
+  #storeKnownToClient(): void {
+    const { session } = this;
+    if (session.subscriptionCount > 0) return; // a subscription already proves it
+    session.isUntold = undefined;
+    const save = async () => {
+      if (session.link !== undefined) await session.writer.save(); // else the disconnect wrote the record
+    };
+    this.#deps.sessions.withLock(session.clientId, save).catch(() => {
+      session.isUntold = true; // retry on the next message
+    });
+  }
+
+  onPuback(packetId: number, reason: ReasonCode): void {
+    if (this.#state === 'started') this.session.delivery.onPuback(packetId, reason);
+  }
+
+  onPubrec(packetId: number, reason: ReasonCode): void {
+    if (this.#state === 'started') this.session.delivery.onPubrec(packetId, reason);
+  }
+
+  onPubcomp(packetId: number, _reason: ReasonCode): void {
+    if (this.#state === 'started') this.session.delivery.onPubcomp(packetId);
+  }
+
+  onPubrel(packetId: number, _reason: ReasonCode): void {
+    if (this.#state === 'retired') return;
+    const incoming = this.session.incoming.get(packetId);
+    if (incoming?.kind === 'storing') {
+      // PUBREL before PUBREC is a protocol violation. [MQTT-4.3.3-4]
+      this.port.disconnect(ReasonCode.protocolError, 'PUBREL for a packet id that has had no PUBREC');
+    } else if (incoming === undefined) {
+      // The PUBCOMP sent on an earlier connection may have been lost. Respond with success, because clients such as
+      // mqtt.js report any other code as a failed publish.
+      const { epoch, born } = this.session;
+      this.#sendPubcomp(packetId, epoch > born ? ReasonCode.success : ReasonCode.packetIdentifierNotFound);
+    } else {
+      this.#deps.unreleased.release(this.session, packetId, () => this.#sendPubcomp(packetId, ReasonCode.success));
+    }
+  }
+
+  onSubscribe(packet: SubscribePacket, refusals?: readonly (ReasonCode | undefined)[]): void {
+    if (this.#state === 'retired') return;
+    const { subscriptions } = this.#deps;
+    const mayWait = subscriptions.needsPeers(packet);
+    this.#serve(
+      mayWait ? this.#acquireAndSubscribe(packet, refusals) : subscriptions.subscribe(this, packet, refusals),
+    );
+  }
+
+  onUnsubscribe(packet: UnsubscribePacket): void {
+    if (this.#state === 'retired') return;
+    this.#serve(this.#deps.subscriptions.unsubscribe(this, packet));
+  }
+
+  send(message: LocalMessage): void {
+    if (this.#state !== 'started') return;
+    const nowMs = this.#deps.clock.wallTime();
+    const { messageExpiryInterval: seconds } = message;
+    const expiresAtMs = seconds === undefined ? undefined : nowMs + seconds * 1000;
+    const fields = { ...message, properties: message.properties, publisherId: '', publishedAtMs: nowMs, expiresAtMs };
+    const outgoing = new OutgoingMessage(fields, nowMs, 'lent');
+    const terms = { qos: message.qos, retainAsPublished: true, subscriptionIdentifiers: undefined };
+    if (message.qos > 0) this.session.delivery.deliver(outgoing, terms);
+    else sendOrDrop(this.port, { message: outgoing, terms }, this.#deps.stats);
+  }
+
+  onWritable(): void {
+    if (this.#state === 'started') this.session.delivery.onWritable();
+  }
+
+  onLeaving(): void {
+    assert(this.port.isLeaving, 'the client must be disconnecting');
+    if (this.#state !== 'started') return;
+    this.session.delivery.leave();
+    this.#deps.services.onLeaving(this.session);
+  }
+
+  detach(reason: DetachReason): Promise<void> {
+    return this.#state === 'retired' ? Promise.resolve() : this.#deps.sessions.detach(this, reason);
+  }
+
+  retire(): void {
+    assert(this.#state !== 'retired', 'a connection must be retired only once');
+    if (this.#state === 'started') this.session.hasSlowLink = this.port.outbox.staysSlow;
+    this.#state = 'retired';
+    for (const reason of this.#holds ?? []) if (typeof reason !== 'string') reason.forget(this);
+  }
+
+  get owesAcks(): boolean {
+    return this.session.delivery.inflight > 0;
+  }
+
+  holdReading(reason: HoldReason): void {
+    this.#holds ??= new Set();
+    if (this.#holds.size === 0) this.port.pauseReading();
+    this.#holds.add(reason);
+  }
+
+  releaseReading(reason: HoldReason): void {
+    if (this.#holds?.delete(reason) && this.#holds.size === 0) this.port.resumeReading();
+  }
+
+  /**
+   * Tracks a request, and applies backpressure if the client sends requests faster than the metadata service stores
+   * them.
+   */
+  #serve(request: Promise<void>): void {
+    assert(this.#requests < REQUESTS_MAX, 'reading must pause at the request limit');
+    this.#requests++;
+    if (this.#requests === REQUESTS_MAX) this.holdReading('requests');
+    request
+      .catch((error: unknown) => this.#fail(error))
+      .finally(() => {
+        this.#requests--;
+        assert(this.#requests >= 0, 'the request count must not be negative');
+        if (this.#requests === REQUESTS_MAX / 2) this.releaseReading('requests');
+      });
+  }
+
+  /**
+   * Acquires exclusive filters in the cluster, then subscribes. Reading is paused meanwhile, so that the client's
+   * packets take effect in order.
+   */
+  async #acquireAndSubscribe(packet: SubscribePacket, refusals?: readonly (ReasonCode | undefined)[]): Promise<void> {
+    const { subscriptions, rights } = this.#deps;
+    this.holdReading('others');
+    const asOf = rights.changes;
+    const answers = await subscriptions.acquireExclusive(this.session, packet, refusals);
+    const judged = rights.changes === asOf ? answers : answers.map((code, i) => code ?? this.#judge(packet, i));
+    const isHere = this.#state !== 'retired';
+    const subscribed = isHere ? subscriptions.subscribe(this, packet, judged) : undefined;
+    subscriptions.leaveUnused(this.session, packet);
+    this.releaseReading('others');
+    await subscribed;
+  }
+
+  /**
+   * Authorizes a filter again because permissions have changed since the first check. Returns undefined if the filter
+   * is still allowed.
+   */
+  #judge({ subscriptions }: SubscribePacket, i: number): ReasonCode | undefined {
+    const request = at(subscriptions, i);
+    const { topicFilter } = request;
+    if (this.#deps.rights.maySubscribe(this.port, withoutPrefix(topicFilter), request) === 'allow') return undefined;
+    const { clientId } = this.session;
+    this.#deps.logger.warn({ clientId, topicFilter }, 'a subscription is no longer allowed: refused');
+    return ReasonCode.notAuthorized;
+  }
+
+  #fail(error: unknown): void {
+    this.#deps.logger.error(
+      { clientId: this.session.clientId, error: errorMessage(error) },
+      'a packet could not be processed',
+    );
+    this.port.disconnect(ReasonCode.unspecifiedError);
+  }
+
+  #receive(packet: PublishPacket, terms: PublishDecisions | undefined): void {
+    const seconds = terms?.delaySeconds;
+    if (seconds === undefined || seconds === 0) this.#deps.publishPath.receive(this, packet);
+    else this.#deps.delayed.receive(this, packet, seconds);
+  }
+
+  #onPublishQoS2(packet: PublishPacket, terms: PublishDecisions | undefined): void {
+    const { packetId } = packet;
+    const { incoming, lifetime } = this.session;
+    const content = lifetime === 'durable' ? contentOf(packet) : undefined; // clean sessions never reconnect
+    if (content !== undefined && incoming.isForgotten(packet, content))
+      this.#deps.unreleased.forget(this.session, packetId);
+    const known = incoming.get(packetId);
+    // Defer the ack until the packet is resent. Rejecting it now would free the packet id, and a retransmission in
+    // transit would count as a new message.
+    if (known?.kind === 'storing' && known.ack.acks !== this.acks) this.acks.adopt(known.ack);
+    const isNow = (terms?.delaySeconds ?? 0) === 0;
+    if (known !== undefined && isNow) this.#deps.repeated.receive(this, packet, known);
+    else if (known?.kind === 'storing')
+      return; // its ack is already pending
+    else if (known !== undefined)
+      this.acks.acknowledge(packetId, 2, ReasonCode.success); // duplicate: acknowledge again
+    else if (terms?.refusal !== undefined) this.#refuse(packetId, 2, terms.refusal);
+    else if (this.#isWithinReceiveMaximum(2)) {
+      this.#deps.handshakes.begin(this.session);
+      this.#receive(packet, terms);
+      if (content !== undefined) incoming.recordContent(packetId, content);
+    }
+  }
+
+  /** Disconnects the client and returns false if it has exceeded the Receive Maximum. [MQTT-3.3.4-7] [MQTT-3.3.4-9] */
+  #isWithinReceiveMaximum(qos: 1 | 2): boolean {
+    const { port, acks } = this;
+    const { incoming } = this.session;
+    // MQTT 3 has no Receive Maximum. QoS 1 is limited by the number of packet ids, and QoS 2 by the configured maximum.
+    const isWithin =
+      port.version === 5
+        ? acks.waitingQoS1 + incoming.ofThisConnection < port.receiveMaximumOfServer
+        : qos === 1
+          ? acks.length < PACKET_IDS
+          : incoming.size < this.#deps.options.receiveMaximum;
+    if (isWithin || port.tolerates('receive_maximum')) return true; // still bounded by the packet ids
+    port.disconnect(ReasonCode.receiveMaximumExceeded, 'more packets are unacknowledged than allowed');
+    return false;
+  }
+
+  #whyInvalid(topicName: string): string | undefined {
+    const { topicBytesMax: bytesMax, topicLevelsMax: levelsMax } = this.#deps.options;
+    return checkTopicName(topicName, { bytesMax, levelsMax })?.why;
+  }
+
+  /**
+   * Rejects a packet that the connection has already checked and logged. An unauthorized packet is acknowledged even in
+   * MQTT 3, so that the client does not retry it.
+   */
+  #refuse(packetId: number, qos: 1 | 2, reason: ReasonCode): void {
+    if (reason === ReasonCode.notAuthorized) this.acks.acknowledge(packetId, qos, reason);
+    else this.acks.refuse({ packetId, qos }, reason);
+  }
+
+  #refuseTopic({ packetId, qos, topicName }: PublishPacket, why: string): void {
+    const reason = ReasonCode.topicNameInvalid;
+    this.#deps.reached.reached('topic', {
+      clientId: this.session.clientId,
+      topic: topicName,
+      bytes: Buffer.byteLength(topicName),
+      why,
+    });
+    if (qos === 0) this.port.disconnect(reason, why);
+    else this.acks.refuse({ packetId, qos }, reason, why);
+  }
+
+  #sendPubcomp(packetId: number, reasonCode: ReasonCode): void {
+    if (this.#state === 'retired') return;
+    if (reasonCode === ReasonCode.success || this.port.version !== 5) {
+      this.port.outbox.writeAck(PUBCOMP_FIRST_BYTE, packetId);
+      return;
+    }
+    const bytes = encodeAck(PacketType.pubcomp, { packetId, reasonCode }, this.profile);
+    if (bytes) this.port.outbox.write(bytes);
+  }
+}

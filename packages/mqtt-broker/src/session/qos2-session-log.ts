@@ -1,0 +1,208 @@
+// The session log, which preserves QoS 2 exactly-once delivery across broker restarts.
+//
+//   mqtt/<tenant>/session-log   entries in chronological order (session-log-entry.ts)
+//
+// Entries contain only the positions of messages. An inbound QoS 2 message is stored with its packet id, so recovery
+// finds unreleased packets by scanning the message shards. The log records their release, and records an unreleased
+// packet only when its message is about to be deleted, as when a delayed message is published.
+//
+// Invariants:
+//   - A step is stored before the packet that depends on it is sent: PUBLISH after `sent`, PUBREL after `received`,
+//     PUBCOMP after `released`.
+//   - A snapshot supersedes all earlier entries, which are trimmed once it is stored. Recovery reads one snapshot, a
+//     bounded number of steps, and the messages since the snapshot.
+//   - Steps with an epoch below the session's first epoch belong to an ended session of the same client id.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import type { StepOutcome } from '../delivery/persistent-session-inflight.js';
+import type { StoredAt } from '../log/message-position.js';
+import { ShardAppender } from '../log/shard-appender.js';
+import { MqttError } from '../protocol/errors.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import type { Session } from './session.js';
+import {
+  encodeSnapshotStart,
+  encodeState,
+  encodeStep,
+  type SessionState,
+  type SessionStep,
+  type SnapshotStart,
+} from './session-log-entry.js';
+import type { RecoveredLog } from './session-log-recovery.js';
+
+type LogEnds = Omit<SnapshotStart, 'kind'>;
+
+interface PendingStep {
+  readonly session: Session | undefined;
+  readonly outcome: StepOutcome | undefined;
+}
+
+export interface SessionLogDeps {
+  readonly storage: ShardStorage;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Number of steps after which a snapshot is due. */
+  readonly entriesMax: number;
+  /** Returns a counter that increases with the bytes appended to the message shards. */
+  readonly messageBytes: () => number;
+}
+
+/** Messages are scanned faster than steps are applied, so this many times more of them may follow a snapshot. */
+const MESSAGES_PER_ENTRY = 4;
+/**
+ * Startup scans the messages after the snapshot before it accepts clients, so their size is limited too. The limit
+ * grows with the snapshot, which bounds the extra writes.
+ */
+const MESSAGE_BYTES = { min: 16 * 1024 * 1024, perState: 4096 } as const;
+/** Limit on the sessions in a snapshot: the records of one append, minus the start marker. */
+const STATES_MAX = 65_535;
+/**
+ * Backoff after a snapshot had too many sessions, because counting them blocks the event loop as long as a snapshot
+ * does.
+ */
+const OVERSIZE_BACKOFF_MS = 60_000;
+
+/**
+ * Allows writes when storage is full, because QoS 2 subscribers need this log to consume, and consuming frees space.
+ */
+const RECLAIM = { priority: 'reclaim' } as const;
+
+/** Records the steps of all QoS 2 handshakes of one broker. */
+export class SessionLog {
+  readonly #deps: SessionLogDeps;
+  readonly #id: ShardId;
+  readonly #log: ShardAppender<PendingStep>;
+  /** The offset of the latest snapshot, and the sum of the message shard ends that it records. */
+  #snapshotAt: number;
+  #snapshotEnds: number;
+  /** The value of `messageBytes()` at which the next snapshot is due. */
+  #dueAtBytes: number;
+  #snapshot: 'idle' | 'running' = 'idle';
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    deps: SessionLogDeps,
+    from: Pick<RecoveredLog, 'snapshotAt' | 'messageEnds' | 'scannedBytes'> & {
+      readonly id: ShardId;
+      readonly end: Offset;
+    },
+  ) {
+    this.#deps = deps;
+    this.#id = from.id;
+    this.#snapshotAt = from.snapshotAt;
+    this.#snapshotEnds = from.messageEnds;
+    this.#dueAtBytes = deps.messageBytes() + MESSAGE_BYTES.min - from.scannedBytes;
+    const handler = {
+      onStored: ({ outcome }: PendingStep) => outcome?.then(),
+      onRepeated: ({ outcome }: PendingStep) => outcome?.then(),
+      onReleased: ({ outcome }: PendingStep) => outcome?.then(),
+      onFailed: (step: PendingStep, error: unknown) => this.#onFailed(step, error),
+    };
+    this.#log = new ShardAppender({ ...deps, handler, ...RECLAIM }, [{ id: from.id, end: from.end }]);
+  }
+
+  /** Appends a step and calls `outcome.then` once it is stored. If the write fails, the client is disconnected. */
+  appendStep(session: Session, step: Omit<SessionStep, 'clientId' | 'epoch'>, outcome?: StepOutcome): void {
+    assert(session.lifetime === 'durable', 'only persistent sessions use the session log');
+    const { clientId, epoch } = session;
+    assert(epoch >= session.born, 'a step must not predate its session');
+    const { kind, packetId, at } = step;
+    const payload = encodeStep({ kind, packetId, at, clientId, epoch });
+    this.#log.enqueue(0, { payload }, { session, outcome });
+  }
+
+  /**
+   * Records an unreleased packet whose message is about to be deleted, so that recovery still finds it. Rejects if the
+   * write fails.
+   */
+  appendInbound({ clientId, epoch, incoming }: Session, packetId: number, at: StoredAt): Promise<void> {
+    const content = incoming.contents.get(packetId);
+    return this.appendState({ kind: 'state', clientId, epoch, kept: [{ kind: 'inbound', packetId, at, content }] });
+  }
+
+  /** Records the in-flight state of a session received from another broker. Rejects if the write fails. */
+  appendState(state: SessionState): Promise<void> {
+    const payload = encodeState(state);
+    return new Promise((resolve, reject) => {
+      const failed = () => reject(new MqttError('CONNECTION_CLOSED', 'the session log could not be written'));
+      this.#log.enqueue(0, { payload }, { session: undefined, outcome: { then: resolve, failed } });
+    });
+  }
+
+  /**
+   * Takes a snapshot if enough steps or messages have accumulated. `states` must return the current session states,
+   * covering exactly the messages published below `now`. An explicit `entriesMax` bypasses the backoff after too many
+   * sessions.
+   */
+  async snapshotIfDue(
+    now: LogEnds,
+    states: () => Iterable<SessionState>,
+    entriesMax = this.#entriesMax,
+  ): Promise<void> {
+    const steps = this.#log.endOf(0) - this.#snapshotAt;
+    const messages = sum(now.ends) - this.#snapshotEnds;
+    const isLarge = messages > 0 && Number.isFinite(entriesMax) && this.#deps.messageBytes() >= this.#dueAtBytes;
+    if (steps < entriesMax && messages < entriesMax * MESSAGES_PER_ENTRY && !isLarge) return;
+    if (this.#snapshot === 'running') return;
+    this.#snapshot = 'running';
+    try {
+      await this.snapshot(now, states());
+    } catch (error) {
+      this.#deps.logger.warn({ error: errorMessage(error) }, 'a snapshot of the session log failed; retrying');
+    } finally {
+      this.#snapshot = 'idle';
+    }
+  }
+
+  get #entriesMax(): number {
+    const { clock, entriesMax } = this.#deps;
+    return clock.now() < this.#pausedUntilMs ? Number.POSITIVE_INFINITY : entriesMax;
+  }
+
+  /** Resolves when every pending step has been stored or has failed. */
+  whenIdle(): Promise<void> {
+    return this.#log.whenIdle();
+  }
+
+  /** Errors: StorageError. */
+  async snapshot({ ends, delayedEnd }: LogEnds, states: Iterable<SessionState>): Promise<void> {
+    assert(ends.length > 0, 'a snapshot must have message end offsets');
+    const records = [{ payload: encodeSnapshotStart({ kind: 'snapshot', ends, delayedEnd }) }];
+    for (const state of states) {
+      if (records.length > STATES_MAX) {
+        this.#pausedUntilMs = this.#deps.clock.now() + OVERSIZE_BACKOFF_MS;
+        this.#deps.logger.warn(
+          { sessionsMax: STATES_MAX },
+          'too many sessions are in a QoS 2 handshake to snapshot the session log: it grows until their number drops',
+        );
+        return;
+      }
+      records.push({ payload: encodeState(state) });
+    }
+    const dueAtBytes = this.#deps.messageBytes() + Math.max(MESSAGE_BYTES.min, records.length * MESSAGE_BYTES.perState);
+    this.#log.flush(0); // pending steps are in the states, so they must precede the snapshot
+    const { firstOffset } = await this.#deps.storage.append(this.#id, records, RECLAIM);
+    assert(firstOffset >= this.#snapshotAt, 'a snapshot must follow the previous one');
+    this.#snapshotAt = firstOffset;
+    this.#snapshotEnds = sum(ends);
+    this.#dueAtBytes = dueAtBytes;
+    await this.#deps.storage.trim(this.#id, firstOffset); // the snapshot supersedes earlier entries
+  }
+
+  #onFailed({ session, outcome }: PendingStep, error: unknown): void {
+    outcome?.failed();
+    this.#deps.logger.error(
+      { error: errorMessage(error), clientId: session?.clientId },
+      'the session log could not be written',
+    );
+    session?.link?.port.disconnect(ReasonCode.implementationSpecificError, 'the session could not be stored');
+  }
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, number) => total + number, 0);
+}

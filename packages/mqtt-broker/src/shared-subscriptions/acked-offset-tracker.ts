@@ -1,0 +1,41 @@
+// Tracks the messages above a share group's cursor that members have already acknowledged.
+//
+// The cursor is the offset of the oldest unacknowledged message. A coordinator that resumes from the cursor would
+// redeliver all acknowledged messages after it. During a graceful shutdown, the coordinator therefore passes these
+// offsets to its successor (shared-subscriptions/coordinator-handover-record.ts).
+
+import type { StoredAt } from '../log/message-position.js';
+
+/** Offsets by message shard. */
+export interface DeliveredOffsetsByShard {
+  /** Members have received all messages below these offsets, except those in `left`. */
+  readonly to: readonly number[];
+  readonly left: readonly (readonly number[])[];
+}
+
+export class DeliveredOffsets {
+  readonly #to: readonly number[];
+  readonly #left: readonly ReadonlySet<number>[];
+
+  constructor({ to, left }: DeliveredOffsetsByShard) {
+    this.#to = to;
+    this.#left = left.map((offsets) => new Set(offsets));
+  }
+
+  has({ shard, offset }: StoredAt): boolean {
+    return offset < (this.#to[shard] ?? 0) && this.#left[shard]?.has(offset) !== true;
+  }
+
+  /**
+   * Returns the offsets merged with the group's current progress. `unread` is the first undispatched offset of each
+   * message shard. `assigned` are the unacknowledged messages.
+   */
+  offsetsWith(unread: readonly number[], assigned: Iterable<StoredAt>): DeliveredOffsetsByShard {
+    const to = unread.map((offset, shard) => Math.max(offset, this.#to[shard] ?? 0));
+    const left = unread.map((from, shard) => [...(this.#left[shard] ?? [])].filter((offset) => offset >= from));
+    for (const { shard, offset } of assigned) left[shard]?.push(offset);
+    return { to, left };
+  }
+}
+
+export const NONE_DELIVERED = new DeliveredOffsets({ to: [], left: [] });

@@ -1,0 +1,144 @@
+// In-process stream consumers, which read a stream's history and then follow new messages.
+//
+//   for await (const message of broker.consume('sensors/#', { from: 'earliest', signal })) …
+//
+//   - A consumer buffers one page at a time, so a slow consumer uses no extra memory and delays no other client.
+//   - A message's `position` is its offset in the stream. To resume, even in another process, start at the last handled
+//     position plus one.
+
+import { assert } from '@robustmq/stdx/assert';
+import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import type { MessageReader } from '../log/cached-page-reader.js';
+import { findReplayStart } from '../log/find-replay-start.js';
+import type { StreamShards } from '../log/stream-shards.js';
+import { MqttError } from '../protocol/errors.js';
+import type { MessageProperties, QoS } from '../protocol/packets.js';
+import type { ReplayStart } from '../protocol/replay-position-parser.js';
+import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
+
+export interface ConsumeOptions {
+  /**
+   * Where to start: the oldest stored message, the next published message, a time or a position. A position that
+   * retention has deleted resolves to the oldest message. Default `latest`.
+   */
+  readonly from?: 'earliest' | 'latest' | Date | { readonly position: number };
+  /** `now`: stop at the end of the stream as of the start of the loop. Default: wait for new messages. */
+  readonly until?: 'now';
+  /** Aborts the loop. The iterator throws the abort reason. */
+  readonly signal?: AbortSignal;
+}
+
+export interface StreamMessage {
+  readonly topicName: string;
+  readonly payload: Buffer;
+  readonly qos: QoS;
+  readonly retain: boolean;
+  readonly properties: MessageProperties | undefined;
+  /** The publisher's client id; empty for messages from this process or the broker itself. */
+  readonly publisherId: string;
+  /** Unix time in milliseconds. */
+  readonly publishedAtMs: number;
+  /** The message's offset in the stream. */
+  readonly position: number;
+}
+
+export interface StreamConsumersDeps {
+  readonly storage: ShardStorage;
+  readonly clock: Clock;
+  readonly reader: MessageReader;
+  readonly streams: StreamShards;
+  readonly ids: readonly ShardId[];
+  /** Returns the offset up to which a shard has been dispatched. */
+  readonly endOf: (shard: number) => number;
+  /** Returns the highest log end offset of the shard that this broker has seen. */
+  readonly knownEndOf: (shard: number) => number;
+}
+
+const PAGE_RECORDS = 256;
+const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
+
+export class StreamConsumers {
+  readonly #deps: StreamConsumersDeps;
+  /** Wake-up callbacks of the consumers that are caught up, by shard. */
+  readonly #waiting = new Map<number, Set<() => void>>();
+  #state: 'open' | 'closed' = 'open';
+
+  constructor(deps: StreamConsumersDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Yields the matching messages in stream order, starting at `from`. Ends when the broker closes. Errors, thrown
+   * during iteration: TOPIC_FILTER_INVALID, STREAM_NOT_KEPT if no stream covers the whole filter, StorageError, the
+   * signal's abort reason.
+   */
+  async *consume(
+    topicFilter: string,
+    { from = 'latest', until, signal }: ConsumeOptions,
+  ): AsyncGenerator<StreamMessage, void, void> {
+    const { storage, clock, reader, streams, ids, endOf, knownEndOf } = this.#deps;
+    const target = parseTopicFilter(topicFilter, LIMITS);
+    if (target.kind !== 'plain')
+      throw new MqttError('TOPIC_FILTER_INVALID', `${JSON.stringify(topicFilter)} is not a plain topic filter`);
+    const { shard } = streams.coveringOrThrow(topicFilter);
+    signal?.throwIfAborted();
+    const id = at(ids, shard);
+    let position = await findReplayStart(startOf(from), { storage, shard: id, end: () => knownEndOf(shard) });
+    const last = until === 'now' ? endOf(shard) : Number.POSITIVE_INFINITY;
+    while (this.#state === 'open' && position < last) {
+      signal?.throwIfAborted();
+      const end = endOf(shard);
+      if (position >= end) {
+        await this.#more(shard, signal);
+        continue;
+      }
+      const page = await reader.read(shard, { from: position, maxRecords: PAGE_RECORDS, consumer: 'consume()' });
+      for (const { offset, message } of page.messages) {
+        if (offset >= Math.min(end, last)) break; // stored but not dispatched yet
+        if (!topicMatches(topicFilter, message.topicName) || message.isExpiredAt(clock.wallTime())) continue;
+        const { topicName, payload, qos, retain, properties, publisherId, publishedAtMs } = message;
+        yield { topicName, payload, qos, retain, properties, publisherId, publishedAtMs, position: offset };
+        signal?.throwIfAborted();
+      }
+      assert(page.next >= position, 'the read position must not decrease');
+      position = Math.min(page.next, end);
+    }
+  }
+
+  /** Wakes the consumers that are waiting for this shard to grow. */
+  onGrown(shard: number): void {
+    const waiting = this.#waiting.get(shard);
+    if (waiting === undefined) return;
+    this.#waiting.delete(shard);
+    for (const wake of waiting) wake();
+  }
+
+  /** Ends all consumer loops. */
+  close(): void {
+    this.#state = 'closed';
+    for (const shard of [...this.#waiting.keys()]) this.onGrown(shard);
+  }
+
+  #more(shard: number, signal: AbortSignal | undefined): Promise<void> {
+    assert(this.#state === 'open', 'a closed consumer must not wait');
+    return new Promise((resolve) => {
+      const waiting = this.#waiting.get(shard) ?? new Set();
+      this.#waiting.set(shard, waiting);
+      const wake = () => {
+        signal?.removeEventListener('abort', wake);
+        waiting.delete(wake);
+        resolve();
+      };
+      waiting.add(wake);
+      signal?.addEventListener('abort', wake, { once: true });
+    });
+  }
+}
+
+function startOf(from: NonNullable<ConsumeOptions['from']>): ReplayStart {
+  if (from === 'earliest' || from === 'latest') return { kind: from };
+  if (from instanceof Date) return { kind: 'time', timestampMs: from.getTime() };
+  return { kind: 'offset', offset: from.position };
+}

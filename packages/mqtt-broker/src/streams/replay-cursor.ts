@@ -1,0 +1,145 @@
+// The state of one replay subscription: its position in the stream and its unacknowledged messages.
+//
+// Invariants:
+//   - The reader traverses the stream's shard in offset order, with no gap and no duplicate between history and live
+//     messages.
+//   - The committed cursor is the minimum of the position and all unacknowledged offsets. After a crash the replay
+//     resumes there, so it repeats messages acknowledged since the last commit but skips none. A QoS 2 message counts
+//     as acknowledged once it is in the session log (persistent-session-inflight.ts).
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Assignment, AssignmentOwner, SubscriptionGrant } from '../delivery/delivery-interfaces.js';
+import type { CursorOwner } from '../log/cursor-owner-interface.js';
+import type { StoredAt } from '../log/message-position.js';
+import type { ShardReader } from '../log/shard-reader.js';
+import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { topicMatches } from '../protocol/topic-filter.js';
+import type { Session } from '../session/session.js';
+import type { SubscriptionRecord } from '../session/subscription-record.js';
+
+export interface ReplayFields {
+  readonly session: Session;
+  readonly record: SubscriptionRecord;
+  /** The filter after `$replay/<start>/`. */
+  readonly filter: string;
+  readonly shard: number;
+  /** The total number of message shards. */
+  readonly shards: number;
+  readonly consumer: string;
+  readonly onProgress: (replay: Replay) => void;
+  /** Offsets of messages that the session itself resends or has resent, for this replay or for a share group. */
+  readonly resentOffsets: ReadonlySet<number>;
+  /** Whether QoS 0 messages are upgraded to QoS 1, so that they are acknowledged. */
+  readonly isAcknowledged: boolean;
+  /** The exclusive end offset of a bounded replay (a range); undefined if the replay is unbounded. */
+  readonly until: number | undefined;
+}
+
+export class Replay implements AssignmentOwner, CursorOwner {
+  readonly consumer: string;
+  readonly session: Session;
+  readonly shard: number;
+  readonly filter: string;
+  readonly isAcknowledged: boolean;
+  cursorState: CursorOwner['cursorState'] = 'kept';
+  committedAt: CursorOwner['committedAt'];
+  record: SubscriptionRecord;
+  /** The next offset to deliver; undefined until the start position is resolved. */
+  position: number | undefined;
+  until: number | undefined;
+  /** Settles when the first position lookup has finished. */
+  positioned: Promise<void> | undefined;
+  /** Retries the position lookup; set after the lookup has failed. Errors: StorageError. */
+  findPosition: (() => Promise<void>) | undefined;
+  state: 'open' | 'ended' = 'open';
+  /** The replay that this one replaces, until SUBACK is sent. It is restored if the new replay cannot be stored. */
+  before: Replay | undefined;
+  /** Created on the first read. */
+  reader: ShardReader | undefined;
+  readonly #shards: number;
+  readonly #onProgress: (replay: Replay) => void;
+  readonly #unacknowledged = new Set<number>();
+  readonly #resentOffsets: ReadonlySet<number>;
+
+  constructor({ session, record, filter, shard, shards, consumer, onProgress, resentOffsets, ...more }: ReplayFields) {
+    this.isAcknowledged = more.isAcknowledged;
+    this.until = more.until;
+    this.session = session;
+    this.record = record;
+    this.filter = filter;
+    this.shard = shard;
+    this.consumer = consumer;
+    this.#shards = shards;
+    this.#onProgress = onProgress;
+    this.#resentOffsets = resentOffsets;
+  }
+
+  /** Whether this is a bounded replay with unsent messages. */
+  get isUnreadRange(): boolean {
+    return this.until !== undefined && (this.position ?? -1) < this.until;
+  }
+
+  wants(message: OutgoingMessage, offset: number): boolean {
+    if (this.until !== undefined && offset >= this.until) return false;
+    if (this.#resentOffsets.has(offset) && this.#isTheOnlyOne(message)) return false;
+    if (this.record.noLocal && message.publisherId === this.session.clientId) return false; // [MQTT-3.8.3-3]
+    return topicMatches(this.filter, message.topicName);
+  }
+
+  /** Returns whether only this replay can have dispatched the message. */
+  #isTheOnlyOne(message: OutgoingMessage): boolean {
+    return this.session.groupGrantFor(message) === undefined && this.session.replaysOf(message) === 1;
+  }
+
+  get terms(): SubscriptionGrant {
+    const { qos, retainAsPublished, identifier } = this.record;
+    return { qos, retainAsPublished, subscriptionIdentifiers: identifier === undefined ? undefined : [identifier] };
+  }
+
+  /**
+   * Assigns a message to the client. The assignment survives a reconnect, and the message is resent with the same
+   * packet id. [MQTT-4.4.0-1]
+   */
+  assignment(message: OutgoingMessage, offset: number): Assignment {
+    assert(!this.#unacknowledged.has(offset), 'a message must be dispatched only once');
+    assert(offset >= (this.position ?? 0), 'an offset must not precede the position');
+    this.#unacknowledged.add(offset);
+    return { owner: this, message, terms: this.terms, at: { shard: this.shard, offset }, onDetach: 'keep' };
+  }
+
+  /** Cancels an assignment that the client could not accept. */
+  takeBack({ at }: Assignment): void {
+    if (at !== undefined) this.#unacknowledged.delete(at.offset);
+  }
+
+  moveTo(position: number): void {
+    assert(position >= (this.position ?? 0), 'the position must not decrease');
+    this.position = position;
+    this.#onProgress(this);
+  }
+
+  settled(at: StoredAt | undefined): void {
+    if (at !== undefined && this.#unacknowledged.delete(at.offset)) this.#onProgress(this);
+  }
+
+  returned(): void {
+    // Nothing to do: the session and its reader have ended.
+  }
+
+  needed(): number[] {
+    return this.cursors();
+  }
+
+  /** Returns one cursor per shard. The cursors of other shards are always 0. */
+  cursors(): number[] {
+    const cursors = new Array<number>(this.#shards).fill(0);
+    let lowest = this.position ?? 0;
+    for (const offset of this.#unacknowledged) if (offset < lowest) lowest = offset;
+    cursors[this.shard] = lowest;
+    return cursors;
+  }
+
+  committed(): void {
+    // Nothing to do: only unacknowledged messages are tracked above the cursor.
+  }
+}

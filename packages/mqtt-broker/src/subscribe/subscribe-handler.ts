@@ -1,0 +1,596 @@
+// Handles SUBSCRIBE and UNSUBSCRIBE: validates, grants and persists subscriptions.
+//
+// A persistent session's subscription is stored before SUBACK is sent. It takes effect immediately, so that a client
+// that publishes right after its SUBSCRIBE receives its own message. Retained messages follow SUBACK and reflect
+// everything published before the SUBSCRIBE.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { shortText } from '@robustmq/stdx/rate-limited-log';
+import type { Logger } from '@robustmq/stdx/logger';
+import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import { isBridge } from '../access/bridge-client-id.js';
+import type { ExclusiveFilters } from '../cluster/exclusive-subscription-locks.js';
+import type { FilterAnnouncer, MigrationKnowledge } from '../cluster/filter-announcer.js';
+import type { FilterKind } from '../cluster/peer-routing-table.js';
+import type { ChangedSubscriptions } from '../cluster/resubscribe-delivery-path.js';
+import { lowerQoS } from '../delivery/effective-qos.js';
+import type { SessionPort } from '../delivery/session-connection-interface.js';
+import { NO_PACKET } from '../engine-api/engine-contract.js';
+import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import { SESSION_OPTIONS } from '../limits/option-tables.js';
+import { encodeSuback } from '../protocol/encode.js';
+import type { SubscribePacket, SubscriptionRequest, UnsubscribePacket } from '../protocol/packets.js';
+import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
+import { reasonText } from '../protocol/reason-text.js';
+import { whyImplausible } from '../protocol/replay-position-parser.js';
+import { parseTopicFilter, type SubscriptionTarget } from '../protocol/topic-filter.js';
+import type { RetainedReader } from '../retained/paged-retained-delivery.js';
+import type { RetainedStore } from '../retained/retained-store.js';
+import type { ActiveSubscription, LinkToClient, Session } from '../session/session.js';
+import type { SessionIndex } from '../session/subscription-index-types.js';
+import type { SubscriptionRecord } from '../session/subscription-record.js';
+import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
+import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
+import { besideOwn, type IdentifiedRequest } from './auto-subscribe-request.js';
+import { isExclusive, subscriptionInEitherForm } from './exclusive-prefix.js';
+import { earlierOf } from './qos-downgrade.js';
+import type { RetainedOnSubscribe } from './retained-on-subscribe.js';
+import { sendMqtt31Suback, sendUnsuback, withSubackTimeout } from './subscribe-acks.js';
+
+export interface SubscriptionsDeps {
+  readonly options: ResolvedEngineOptions;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly reached: LimitReport;
+  readonly index: SessionIndex;
+  readonly retained: RetainedStore;
+  readonly retainedReader: RetainedReader;
+  readonly retainedOnSubscribe: RetainedOnSubscribe;
+  /** Returns the start offsets of a new subscription: the log ends of the message shards in which the session lags. */
+  readonly sinceFor: (session: Session) => ReadonlyMap<number, number>;
+  readonly groups: Pick<GroupCoordinator, 'register' | 'joined' | 'left'>;
+  readonly replays: ReplaySubscriptions;
+  /** Announces this broker's filters to its peers. */
+  readonly announcer: FilterAnnouncer;
+  readonly changed: ChangedSubscriptions;
+  /** The cluster-wide ownership of exclusive filters. */
+  readonly exclusive: ExclusiveFilters;
+  readonly onGranting: (port: SessionPort) => void;
+}
+
+interface Refused {
+  readonly reasonCode: ReasonCode;
+  /** A human-readable reason. */
+  readonly why: string;
+}
+
+interface Granted extends ActiveSubscription {
+  readonly kept: Promise<void>;
+  /** The client's previous subscription to this filter. */
+  readonly before: ActiveSubscription | undefined;
+  /** Whether retained messages are sent for the subscription. */
+  readonly retained: 'begin' | 'none';
+}
+
+/** The inputs to a subscription record that do not come from the client. */
+interface RecordInputs {
+  readonly target: SubscriptionTarget;
+  readonly known: SubscriptionRecord | undefined;
+  readonly ends: ReadonlyMap<number, number>;
+  readonly hasRetained: boolean;
+}
+
+interface Activated {
+  readonly target: SubscriptionTarget;
+  readonly record: SubscriptionRecord;
+  /** Whether a replay restarts or resumes from its cursor. */
+  readonly replay: 'restart' | 'resume';
+}
+
+/** Subscriptions that each session may have regardless of the node-wide limit. */
+const OWN_SUBSCRIPTIONS = 1000;
+assert(OWN_SUBSCRIPTIONS < SESSION_OPTIONS.subscriptionsMax.standard, 'the session limit must be higher');
+
+const LATEST = { kind: 'latest' } as const;
+
+/** Handles SUBSCRIBE and UNSUBSCRIBE for all sessions of one broker. */
+export class Subscriptions {
+  readonly #deps: SubscriptionsDeps;
+  /** Number of subscriptions above OWN_SUBSCRIPTIONS, summed over all sessions. */
+  #beyondOwn = 0;
+  /** The local session that holds each exclusive filter. */
+  readonly #exclusive = new Map<string, Session>();
+  /** Maps each subscription that could not be stored to its predecessor, so that a later rollback skips it. */
+  readonly #notStored = new WeakMap<SubscriptionRecord, ActiveSubscription | undefined>();
+
+  constructor(deps: SubscriptionsDeps) {
+    this.#deps = deps;
+  }
+
+  async subscribe(
+    link: LinkToClient,
+    packet: SubscribePacket,
+    refusals: readonly (ReasonCode | undefined)[] | undefined,
+  ): Promise<void> {
+    const { session } = link;
+    assert(session.link === link, 'the subscriber must own the session');
+    if (packet.subscriptions.some((asked) => this.#isLocalShare(asked))) {
+      link.port.disconnect(ReasonCode.protocolError, 'No Local is set on a shared subscription'); // [MQTT-3.8.3-4]
+      return;
+    }
+    this.#deps.onGranting(link.port);
+    const { codes, granted, reasonString } = this.#grantAll(session, packet, refusals);
+    const kept = granted.length === 0 || (await this.#persist(session, 'a subscription', granted)) === 'kept';
+    if (!kept) for (const one of granted.reverse()) await this.#rollBack(session, one);
+    const reasonCodes = kept ? codes : codes.map((code) => (code < 0x80 ? ReasonCode.unspecifiedError : code));
+    if (packet.packetId === NO_PACKET) {
+      if (reasonCodes.some(isFailure)) this.#logRefusedAutomatic(session, packet, reasonCodes);
+    } else if (link.port.version === 3) {
+      if (kept) sendMqtt31Suback(link, packet, reasonCodes);
+      else link.port.disconnect(ReasonCode.unspecifiedError); // MQTT 3.1 has no failure code
+    } else {
+      const properties = reasonString === undefined ? undefined : { reasonString };
+      const suback = encodeSuback({ packetId: packet.packetId, reasonCodes, properties }, link.profile);
+      if (suback) link.port.outbox.write(suback);
+    }
+    link.port.observer?.onSubscribed(packet.subscriptions, reasonCodes);
+    if (kept) await this.#begin(link, granted);
+  }
+
+  /** Activates all subscriptions that are not rejected. Returns one code per filter, in order. [MQTT-3.8.4-6] */
+  #grantAll(
+    session: Session,
+    { packetId, subscriptions, properties }: SubscribePacket,
+    refusals: readonly (ReasonCode | undefined)[] | undefined,
+  ): { readonly codes: readonly ReasonCode[]; readonly granted: Granted[]; readonly reasonString: string | undefined } {
+    const codes: ReasonCode[] = [];
+    const granted: Granted[] = [];
+    const since = this.#deps.sinceFor(session);
+    let reasonString: string | undefined;
+    const identifier = properties?.subscriptionIdentifiers?.[0];
+    for (const [i, asked] of subscriptions.entries()) {
+      const request = packetId === NO_PACKET ? besideOwn(asked, session) : { identifier, ...asked };
+      const refusal = refusals?.[i];
+      const outcome = refusal === undefined ? this.#grant(session, request, since) : refused(refusal);
+      if ('why' in outcome) {
+        codes.push(outcome.reasonCode);
+        reasonString ??= `${JSON.stringify(shortText(asked.topicFilter))}: ${outcome.why}`;
+      } else {
+        granted.push(outcome);
+        codes.push(outcome.record.qos);
+      }
+    }
+    assert(codes.length === subscriptions.length, 'each filter needs a reason code [MQTT-3.8.4-6]');
+    return { codes, granted, reasonString };
+  }
+
+  /** Starts replays, shared deliveries and retained messages once SUBACK is queued. */
+  async #begin(link: LinkToClient, granted: readonly Granted[]): Promise<void> {
+    const { session } = link;
+    for (const { record } of granted) {
+      const target = session.subscriptions.get(record.topicFilter)?.target;
+      if (target?.kind === 'replay') this.#deps.replays.granted(session, record);
+      if (target?.kind === 'shared') this.#deps.groups.joined(target);
+    }
+    const wanted = granted.filter(({ retained }) => retained === 'begin');
+    await this.#deps.retainedOnSubscribe.send(session, wanted);
+  }
+
+  async unsubscribe(link: LinkToClient, packet: UnsubscribePacket): Promise<void> {
+    const { session } = link;
+    assert(session.link === link, 'the unsubscriber must own the session');
+    const reasonCodes: ReasonCode[] = packet.topicFilters.map((topicFilter) =>
+      this.#withdraw(session, topicFilter) ? ReasonCode.success : ReasonCode.noSubscriptionExisted,
+    );
+    // A crash before this write restores the subscription, but the client has no UNSUBACK and retries. The write
+    // includes earlier changes that could not be stored.
+    const kept = (await this.#persist(session, 'the end of a subscription')) === 'kept';
+    const codes = kept ? reasonCodes : reasonCodes.map(() => ReasonCode.unspecifiedError);
+    if (packet.topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
+    if (!kept && link.port.version !== 5) {
+      link.port.disconnect(ReasonCode.unspecifiedError); // no failure code in MQTT 3
+      return;
+    }
+    if (packet.packetId !== NO_PACKET) sendUnsuback(link, packet, codes);
+    link.port.observer?.onUnsubscribed(packet.topicFilters);
+  }
+
+  /**
+   * Activates the subscriptions of a stored session. Returns the numbers of those that are no longer valid. Errors:
+   * StorageError.
+   */
+  async restore(session: Session, subscriptions: readonly SubscriptionRecord[]): Promise<readonly number[]> {
+    assert(session.subscriptionCount === 0, 'subscriptions must be restored only once');
+    const dropped: number[] = [];
+    const activated: Promise<void>[] = [];
+    for (const subscription of subscriptions) {
+      const target = this.#parse(subscription.topicFilter);
+      if (target.kind === 'invalid') {
+        this.#deps.logger.warn(
+          { clientId: session.clientId, why: target.why },
+          'a stored subscription is no longer valid; dropped',
+        );
+        dropped.push(subscription.number);
+        continue;
+      }
+      if (target.kind === 'replay' && this.#deps.replays.shardOf(session, target, subscription) === undefined) {
+        this.#deps.logger.warn(
+          { clientId: session.clientId, topicFilter: subscription.topicFilter },
+          'a replay is no longer covered by a stream; dropped',
+        );
+        dropped.push(subscription.number);
+        continue;
+      }
+      activated.push(this.#activate(session, { target, record: subscription, replay: 'resume' }));
+    }
+    // Wait for all of them, because callers rely on every filter having been announced.
+    for (const outcome of await Promise.allSettled(activated)) if (outcome.status === 'rejected') throw outcome.reason;
+    return dropped;
+  }
+
+  /** Removes the subscriptions locally, because the session has moved to a peer. */
+  release(session: Session, others: MigrationKnowledge): void {
+    const { replays, announcer, clock } = this.#deps;
+    replays.release(session);
+    for (const held of others === 'know' ? [] : session.subscriptions.values()) {
+      const kind = this.#kindOf(session, held);
+      if (held.target.kind !== 'replay' && kind !== 'live') announcer.leave(held.target.filter, kind, clock.now());
+    }
+    void this.withdrawAll(session, 'elsewhere');
+  }
+
+  /** Returns whether acquireExclusive() must be called before subscribe(). */
+  needsPeers({ subscriptions }: SubscribePacket): boolean {
+    return subscriptions.some(({ topicFilter }) => isExclusive(topicFilter));
+  }
+
+  /**
+   * Acquires the packet's exclusive filters for the session. Returns the rejections to pass to subscribe().
+   * leaveUnused() releases the filters that were not subscribed to. Never rejects.
+   */
+  async acquireExclusive(
+    session: Session,
+    { subscriptions }: SubscribePacket,
+    refusals: readonly (ReasonCode | undefined)[] = [],
+  ): Promise<readonly (ReasonCode | undefined)[]> {
+    const { exclusive, logger } = this.#deps;
+    return await Promise.all(
+      subscriptions.map(async (one, i) => {
+        const filter = this.#exclusiveOf(one);
+        if (refusals[i] !== undefined || filter === undefined) return refusals[i];
+        if (this.#isHeldByAnother(filter, session)) return undefined; // subscribe() rejects it
+        try {
+          return (await exclusive.acquire(filter, session)) === 'refused' ? ReasonCode.quotaExceeded : undefined;
+        } catch (error) {
+          const fields = { clientId: session.clientId, topicFilter: one.topicFilter, error: errorMessage(error) };
+          logger.error(fields, 'the owner of an exclusive filter could not be determined');
+          return ReasonCode.unspecifiedError;
+        }
+      }),
+    );
+  }
+
+  /** Releases the packet's exclusive filters that the session did not subscribe to. */
+  leaveUnused(session: Session, { subscriptions }: SubscribePacket): void {
+    for (const one of subscriptions) {
+      const filter = this.#exclusiveOf(one);
+      if (filter !== undefined && !this.#exclusive.has(filter)) void this.#deps.exclusive.release(filter, session);
+    }
+  }
+
+  /** Returns whether another local client holds the exclusive filter. */
+  #isHeldByAnother(filter: string, session: Session): boolean {
+    return (this.#exclusive.get(filter) ?? session) !== session;
+  }
+
+  #exclusiveOf({ topicFilter }: SubscriptionRequest): string | undefined {
+    const target = this.#parse(topicFilter);
+    return target.kind === 'exclusive' ? target.filter : undefined;
+  }
+
+  /**
+   * Moves a received session's exclusive filters to this broker. Must be called only once the record names this broker,
+   * or a broker that lost the race would take them from the session's owner.
+   */
+  reacquireExclusive(session: Session): void {
+    for (const { record, target } of session.subscriptions.values())
+      if (target.kind === 'exclusive') void this.#reacquire(session, record.topicFilter, target.filter);
+  }
+
+  /**
+   * Reacquires an exclusive filter, for example after a network partition. Ends the subscription if another client
+   * acquired it first.
+   */
+  async #reacquire(session: Session, topicFilter: string, filter: string): Promise<void> {
+    const { exclusive, logger } = this.#deps;
+    const fields = { clientId: session.clientId, topicFilter };
+    try {
+      if ((await exclusive.acquire(filter, session)) === 'taken') return;
+    } catch (error) {
+      logger.error({ ...fields, error: errorMessage(error) }, 'an exclusive subscription could not be stored');
+      return;
+    }
+    if (this.#exclusive.get(filter) !== session) return;
+    this.#withdraw(session, topicFilter, 'elsewhere');
+    logger.warn(fields, 'a subscription has ended: another client now holds it exclusively');
+    await session.writeChanges(logger, 'subscriptions');
+  }
+
+  /** Removes all subscriptions of an ending session: synchronously if there are few, otherwise in batches. */
+  async withdrawAll(session: Session, continues: 'nowhere' | 'elsewhere' = 'nowhere'): Promise<void> {
+    const filters = session.subscriptions.keys();
+    await inPortions(this.#deps.clock, filters, (topicFilter) => this.#withdraw(session, topicFilter, continues));
+  }
+
+  /**
+   * Revokes the subscriptions that satisfy `matches`, and stops their retained messages. Returns their filters. The
+   * caller must persist the change.
+   */
+  withdrawWhere(
+    session: Session,
+    topicFilters: readonly string[],
+    matches: (held: ActiveSubscription) => boolean,
+  ): readonly string[] {
+    const withdrawn: string[] = [];
+    for (const topicFilter of topicFilters) {
+      const held = session.subscriptions.get(topicFilter);
+      if (held === undefined || !matches(held)) continue;
+      this.#withdraw(session, topicFilter);
+      this.#deps.logger.warn({ clientId: session.clientId, topicFilter }, 'a subscription is no longer allowed: ended');
+      withdrawn.push(held.target.filter);
+    }
+    return withdrawn;
+  }
+
+  /** Activates one subscription, unless it is rejected. */
+  #grant(session: Session, request: IdentifiedRequest, ends: ReadonlyMap<number, number>): Granted | Refused {
+    const { topicFilter, retainHandling } = request;
+    const target = this.#parse(topicFilter);
+    if (target.kind === 'invalid') {
+      if (target.limit === 'reached')
+        this.#deps.reached.reached('topic', { clientId: session.clientId, why: target.why });
+      return target;
+    }
+    const before = subscriptionInEitherForm(session, topicFilter, target);
+    const refusal = this.#refusalOf(session, target, before);
+    if (refusal !== undefined) return refusal;
+    const hasRetained = this.#getsRetained(target, { retainHandling, isNew: before === undefined });
+    const record = this.#recordOf(session, request, { target, known: before?.record, ends, hasRetained });
+    const replay = retainHandling === 0 || before === undefined ? 'restart' : 'resume';
+    const kept = this.#activate(session, { target, record, replay });
+    kept.catch(() => {}); // reported by #keep()
+    return { kept, before, record, target, retained: hasRetained ? 'begin' : 'none' };
+  }
+
+  #isLocalShare({ topicFilter, noLocal }: SubscriptionRequest): boolean {
+    return noLocal && this.#parse(topicFilter).kind === 'shared';
+  }
+
+  #refusalOf(session: Session, target: SubscriptionTarget, before?: ActiveSubscription): Refused | undefined {
+    const why = target.kind === 'replay' && before === undefined ? whyImplausible(target.start) : undefined;
+    if (why !== undefined) return { reasonCode: ReasonCode.topicFilterInvalid, why };
+    if (target.kind === 'replay' && this.#deps.replays.shardOf(session, target) === undefined)
+      return { reasonCode: ReasonCode.implementationSpecificError, why: 'no single stream covers it' };
+    if (before === undefined && this.#isFull(session)) return refused(ReasonCode.quotaExceeded);
+    if (target.kind === 'exclusive' && this.#isHeldByAnother(target.filter, session))
+      return { reasonCode: ReasonCode.quotaExceeded, why: 'another client holds it exclusively' };
+    return undefined;
+  }
+
+  /** Shared subscriptions get no retained messages (MQTT5 §4.8.2), and a replay reads them from its stream. */
+  #getsRetained(
+    { kind }: SubscriptionTarget,
+    { retainHandling, isNew }: Pick<SubscriptionRequest, 'retainHandling'> & { readonly isNew: boolean },
+  ): boolean {
+    const isWanted = retainHandling === 0 || (retainHandling === 1 && isNew);
+    return isWanted && kind !== 'shared' && kind !== 'replay';
+  }
+
+  /**
+   * Builds the subscription record. `known` is the previous subscription to this filter, and `ends` are the start
+   * offsets of a new one.
+   */
+  #recordOf(
+    session: Session,
+    { topicFilter, noLocal, retainAsPublished, retainHandling, identifier, qos: asked }: IdentifiedRequest,
+    { target, known, ends, hasRetained }: RecordInputs,
+  ): SubscriptionRecord {
+    const { options, retained: store, replays } = this.#deps;
+    const isPinned = target.kind === 'replay' && isBridge(session.clientId);
+    const qos = lowerQoS(asked, options.maximumQoS);
+    // An upgrade from QoS 0 needs new start offsets, which exclude the messages already delivered.
+    const wasStored = known !== undefined && (known.qos > 0 || qos === 0);
+    const isPending = hasRetained && qos > 0 && session.lifetime === 'durable' && store.mayMatch(target.filter);
+    // List every field, because an object created by spreading takes 50% more memory.
+    return {
+      number: known === undefined ? session.freeNumber() : known.number,
+      topicFilter,
+      qos,
+      noLocal,
+      retainAsPublished,
+      retainHandling,
+      identifier,
+      since: wasStored ? known.since : (this.#sinceRaised(session, target, known) ?? ends),
+      earlier: target.kind === 'shared' || target.kind === 'replay' ? undefined : earlierOf(session, known, qos, ends),
+      retained: isPending ? 'owed' : known?.retained,
+      shard: isPinned ? replays.shardOf(session, target, retainHandling === 0 ? undefined : known) : undefined,
+    };
+  }
+
+  /**
+   * Returns the offsets from which a subscription upgraded from QoS 0 reads the messages stored by peers. Returns
+   * undefined for a new subscription, or one that does not read the log.
+   */
+  #sinceRaised(
+    session: Session,
+    { kind, filter }: SubscriptionTarget,
+    known: SubscriptionRecord | undefined,
+  ): SubscriptionRecord['since'] | undefined {
+    if (known === undefined || kind === 'shared' || session.lifetime === 'transient') return undefined;
+    return this.#deps.changed.sinceRaised(session, known, filter);
+  }
+
+  /**
+   * Returns whether the session has reached a subscription limit. The node-wide limit does not affect sessions with few
+   * subscriptions.
+   */
+  #isFull({ clientId, subscriptionCount: held }: Session): boolean {
+    const { subscriptionsMax, subscriptionsNodeMax } = this.#deps.options;
+    if (held >= subscriptionsMax) {
+      this.#deps.reached.reached('subscriptions', { clientId, held, bound: subscriptionsMax });
+      return true;
+    }
+    if (held < OWN_SUBSCRIPTIONS || this.#beyondOwn < subscriptionsNodeMax) return false;
+    this.#deps.reached.reached('node_subscriptions', { clientId, held, bound: subscriptionsNodeMax });
+    return true;
+  }
+
+  /** Logs rejected automatic subscriptions, because the client receives no SUBACK for them. */
+  #logRefusedAutomatic({ clientId }: Session, { subscriptions }: SubscribePacket, codes: readonly ReasonCode[]): void {
+    const refused = subscriptions.flatMap(({ topicFilter }, i) => {
+      const code = codes[i] ?? 0;
+      return code < 0x80 ? [] : [{ topicFilter, reasonCode: `0x${code.toString(16)}` }];
+    });
+    this.#deps.logger.warn({ clientId, refused }, 'automatic subscriptions were refused');
+  }
+
+  #parse(topicFilter: string) {
+    const { topicBytesMax: bytesMax, topicLevelsMax: levelsMax } = this.#deps.options;
+    return parseTopicFilter(topicFilter, { bytesMax, levelsMax });
+  }
+
+  /** Activates a subscription immediately. Resolves when its state outside the session record is stored. */
+  async #activate(session: Session, { target, record, replay }: Activated): Promise<void> {
+    assert(session.state === 'open', 'an ended session must not subscribe');
+    const before = subscriptionInEitherForm(session, record.topicFilter, target);
+    const kindBefore = before && this.#kindOf(session, before);
+    if (before !== undefined && before.record.topicFilter !== record.topicFilter) this.#dropOtherForm(session, before);
+    session.hold({ record, target });
+    if (before === undefined && session.subscriptionCount > OWN_SUBSCRIPTIONS) this.#beyondOwn++;
+    const { qos, noLocal, retainAsPublished, identifier: subscriptionIdentifier, since, earlier } = record;
+    const subscription = { session, qos, noLocal, retainAsPublished, subscriptionIdentifier, since, earlier };
+    if (target.kind === 'replay') {
+      // A client that declines retained messages with Retain Handling gets no history either.
+      const start = record.retainHandling === 2 ? { ...target.start, ...LATEST } : target.start;
+      return this.#deps.replays.begin(session, { record, filter: target.filter, start }, replay);
+    }
+    if (target.kind === 'exclusive') this.#exclusive.set(target.filter, session);
+    if (target.kind === 'shared') this.#deps.index.addShared(target, subscription);
+    else this.#deps.index.add(target.filter, subscription);
+    const { announcer, changed, groups } = this.#deps;
+    if (before !== undefined && kindBefore !== undefined) changed.replaced(session, before, { kind: kindBefore, qos });
+    const kind = this.#kindOf(session, { target, record });
+    const isKnown = announcer.hold(target.filter, kind);
+    // Release the old filter after announcing the new one, so that peers never see a gap.
+    if (kindBefore === 'live' && kind === 'kept') changed.releaseLive(target.filter);
+    else if (kindBefore !== undefined) announcer.release(target.filter, kindBefore);
+    if (target.kind === 'shared') await groups.register(target, subscription, replay === 'resume' ? 'known' : 'new');
+    await isKnown;
+  }
+
+  /**
+   * Removes the older subscription to this filter, with or without `$exclusive/`, because the newer one replaces it.
+   * [MQTT-3.8.4-3] Messages from peers continue as for an ordinary resubscribe.
+   */
+  #dropOtherForm(session: Session, { record, target }: ActiveSubscription): void {
+    session.drop(record.topicFilter);
+    this.#dropExclusive(session, target, 'nowhere');
+    this.#deps.retainedReader.stop(session, target.filter);
+  }
+
+  #dropExclusive(session: Session, { kind, filter }: SubscriptionTarget, continues: 'nowhere' | 'elsewhere'): void {
+    if (kind !== 'exclusive' || this.#exclusive.get(filter) !== session) return;
+    this.#exclusive.delete(filter);
+    if (continues === 'elsewhere') this.#deps.exclusive.leave(filter, session);
+    else void this.#deps.exclusive.release(filter, session);
+  }
+
+  /** `elsewhere` means that a peer owns the session, or that another client holds the exclusive filter. */
+  #withdraw(session: Session, topicFilter: string, continues: 'nowhere' | 'elsewhere' = 'nowhere'): boolean {
+    const held = session.subscriptions.get(topicFilter);
+    if (held === undefined) return false;
+    session.drop(topicFilter);
+    if (session.subscriptionCount >= OWN_SUBSCRIPTIONS) this.#beyondOwn--;
+    assert(this.#beyondOwn >= 0, 'a subscription must be withdrawn only once');
+    const { target } = held;
+    if (target.kind === 'shared') {
+      assert(this.#deps.index.removeShared(target, session), 'an active subscription must be in the index');
+      this.#deps.groups.left(target, session);
+      this.#deps.announcer.release(target.filter, this.#kindOf(session, held));
+    } else if (target.kind === 'replay') this.#deps.replays.end(session, topicFilter);
+    else {
+      this.#dropExclusive(session, target, continues);
+      assert(this.#deps.index.remove(target.filter, session), 'an active subscription must be in the index');
+      const kind = this.#kindOf(session, held);
+      this.#deps.announcer.release(target.filter, kind);
+      if (kind === 'kept') this.#deps.changed.ended(session, held);
+      this.#deps.retainedReader.stop(session, target.filter); // [MQTT-3.10.4-2]
+    }
+    if (session.subscriptionCount === 0) this.#deps.index.dismiss(session);
+    return true;
+  }
+
+  /**
+   * Rolls back to the previous subscription because the new one could not be stored. Does nothing if the new one has
+   * since been removed or replaced.
+   */
+  async #rollBack(session: Session, { record: taken, before: replaced }: Granted): Promise<void> {
+    let before = replaced;
+    while (before !== undefined && this.#notStored.has(before.record)) before = this.#notStored.get(before.record);
+    this.#notStored.set(taken, before);
+    if (session.subscriptions.get(taken.topicFilter)?.record !== taken) return;
+    const fields = { clientId: session.clientId, topicFilter: before?.record.topicFilter };
+    const isLost = before?.target.kind === 'exclusive' && this.#isHeldByAnother(before.target.filter, session);
+    if (isLost) this.#deps.logger.warn(fields, 'a subscription has ended: another client now holds it exclusively');
+    if (before === undefined || isLost || session.state === 'ended') {
+      this.#withdraw(session, taken.topicFilter);
+      return;
+    }
+    const { record, target } = before;
+    try {
+      const activated = this.#activate(session, { ...before, replay: 'resume' });
+      if (target.kind === 'exclusive') void this.#reacquire(session, record.topicFilter, target.filter);
+      await withSubackTimeout(this.#deps.clock, [activated]);
+      const held = session.subscriptions.get(record.topicFilter);
+      // The replacement may have stopped the retained messages.
+      if (held?.record.retained === 'owed') this.#deps.retainedReader.begin(session, held);
+    } catch (error) {
+      this.#deps.logger.error(
+        { ...fields, error: errorMessage(error) },
+        'a subscription is active, but its cursor could not be stored',
+      );
+    }
+  }
+
+  /** Returns how messages from peers reach the subscription. */
+  #kindOf(session: Session, { target, record: { qos } }: ActiveSubscription): FilterKind {
+    if (target.kind === 'shared') return 'shared';
+    const isRead = qos > 0 || this.#deps.changed.isLowered(session, target.filter);
+    return session.lifetime === 'durable' && isRead ? 'kept' : 'live';
+  }
+
+  async #persist(
+    session: Session,
+    what: 'a subscription' | 'the end of a subscription',
+    granted: readonly Granted[] = [],
+  ): Promise<'kept' | 'failed'> {
+    try {
+      if (session.lifetime === 'durable') await session.writer.saveSubscriptions();
+      await withSubackTimeout(
+        this.#deps.clock,
+        granted.map(({ kept }) => kept),
+      );
+      return 'kept';
+    } catch (error) {
+      this.#deps.logger.error({ clientId: session.clientId, error: errorMessage(error) }, `${what} was not stored`);
+      return 'failed';
+    }
+  }
+}
+
+function refused(reasonCode: ReasonCode): Refused {
+  return { reasonCode, why: reasonText(reasonCode) ?? 'refused' };
+}

@@ -1,0 +1,317 @@
+// Plain TCP connections on libuv's handle, without a net.Socket.
+//
+// A net.Socket costs a third of a CONNECT and a sixth of a small message: it builds a Duplex per connection, allocates
+// 64 KiB per read and a request per write. This file is the only one that uses Node's internal stream binding. It is
+// active only on Linux and on the Node versions that the tests cover; otherwise StreamTransport serves the connection.
+
+import type { Server } from 'node:net';
+import { getSystemErrorName } from 'node:util';
+import { assert } from '@robustmq/stdx/assert';
+import type { OpenSockets } from '../limits/open-socket-limiter.js';
+import {
+  type ClientTransport,
+  type Liveness,
+  type PeerAddress,
+  plainAddress,
+  scopeOf,
+  type TransportReceiver,
+} from './transport.js';
+
+const NODE_MAJOR_MAX = 26;
+/** A paused connection continues reading up to this size, so that it detects when the peer closes. */
+const PAUSED_BYTES_MAX = 16 * 1024;
+const UV_EOF = -4095;
+
+interface Request {
+  oncomplete?: (status: number) => void;
+  /** Protects the buffers from garbage collection while libuv writes them. */
+  chunks?: readonly Buffer[];
+}
+
+/** Methods that return a number return 0 or a negative errno. */
+interface TcpHandle {
+  transport?: DirectTransport;
+  onread: (this: TcpHandle) => void;
+  readonly writeQueueSize: number;
+  getpeername(result: { address: string; port: number }): number;
+  useUserBuffer(buffer: Buffer): void;
+  readStart(): number;
+  readStop(): number;
+  writeBuffer(request: Request, bytes: Buffer): number;
+  writev(request: Request, chunks: readonly Buffer[], allBuffers: true): number;
+  setKeepAlive(enable: boolean, delaySeconds: number): number;
+  shutdown(request: Request): number;
+  close(onClosed?: () => void): void;
+}
+
+interface StreamBinding {
+  readonly WriteWrap: new () => Request;
+  readonly ShutdownWrap: new () => Request;
+  /** Holds the result of the latest read or write, at the two indexes below. */
+  readonly streamBaseState: Int32Array;
+  readonly kReadBytesOrError: number;
+  readonly kLastWriteWasAsync: number;
+}
+
+/** State that all connections share. The request is replaced only when libuv retains it for a partial write. */
+interface SharedIo extends StreamBinding {
+  readonly readBuffer: Buffer;
+  writeRequest: Request;
+}
+
+let sharedIo: SharedIo | undefined;
+
+function openSharedIo(): SharedIo | undefined {
+  if (process.platform !== 'linux' || Number.parseInt(process.versions.node, 10) > NODE_MAJOR_MAX) return undefined;
+  const getBinding: unknown = Reflect.get(process, 'binding');
+  // With --pending-deprecation, Node wraps the function in one that prints a warning.
+  if (typeof getBinding !== 'function' || getBinding.name === 'deprecated') return undefined;
+  try {
+    const binding: StreamBinding = getBinding('stream_wrap');
+    const { WriteWrap, ShutdownWrap, streamBaseState, kReadBytesOrError, kLastWriteWasAsync } = binding;
+    if (streamBaseState[kLastWriteWasAsync] === undefined) return undefined;
+    const [readBuffer, writeRequest] = [Buffer.allocUnsafeSlow(64 * 1024), new WriteWrap()];
+    return {
+      WriteWrap,
+      ShutdownWrap,
+      streamBaseState,
+      kReadBytesOrError,
+      kLastWriteWasAsync,
+      readBuffer,
+      writeRequest,
+    };
+  } catch {
+    return undefined; // the permission model denies the call
+  }
+}
+
+/** `close()` of a net.Server waits until this count is zero. */
+interface CountingServer extends Server {
+  _connections?: number;
+  _emitCloseIfDrained?(): void;
+}
+
+export interface DirectAcceptDeps {
+  readonly sockets: OpenSockets;
+  /** Whether connections from this address start with a PROXY header, which only the stream path parses. */
+  readonly isProxy: (address: string) => boolean;
+  readonly accept: (transport: ClientTransport) => void;
+}
+
+/** Makes a listening server accept direct transports. Returns false, and changes nothing, where that is unsupported. */
+export function acceptDirectly(server: CountingServer, { sockets, isProxy, accept }: DirectAcceptDeps): boolean {
+  sharedIo ??= openSharedIo();
+  const io = sharedIo;
+  const listening: object = Object(Reflect.get(server, '_handle'));
+  const acceptSocket: unknown = Reflect.get(listening, 'onconnection');
+  if (io === undefined || typeof acceptSocket !== 'function' || server._emitCloseIfDrained === undefined) return false;
+  const onClosed = (transport: DirectTransport): void => {
+    sockets.leave(transport);
+    server._connections = (server._connections ?? 1) - 1;
+    server._emitCloseIfDrained?.();
+  };
+  const remote = { address: '', port: 0 };
+  return Reflect.set(listening, 'onconnection', (status: number, handle: TcpHandle) => {
+    const address = status === 0 && handle.getpeername(remote) === 0 ? plainAddress(remote.address) : undefined;
+    if (address === undefined || isProxy(address)) {
+      acceptSocket.call(listening, status, handle);
+      return;
+    }
+    server._connections = (server._connections ?? 0) + 1;
+    const peer = { address, port: remote.port, scope: scopeOf(address) };
+    const transport = new DirectTransport(handle, peer, io, onClosed);
+    if (sockets.enter(transport, address) === 'entered') accept(transport);
+  });
+}
+
+function onRead(this: TcpHandle): void {
+  this.transport?.onRead();
+}
+
+class DirectTransport implements ClientTransport {
+  readonly kind = 'tcp';
+  readonly peer: PeerAddress;
+  pendingBytes = 0;
+  readonly #handle: TcpHandle;
+  readonly #io: SharedIo;
+  readonly #onClosed: (transport: DirectTransport) => void;
+  #receiver: TransportReceiver | undefined;
+  /** `stopped`: paused with a full buffer. `eof`: the peer has closed, and the receiver has not been notified yet. */
+  #input: 'reading' | 'stopped' | 'eof' | 'ended' = 'reading';
+  #output: 'open' | 'ending' | 'ended' | 'destroyed' = 'open';
+  #isPaused = false;
+  /** Bytes read while paused. */
+  #unread: Buffer | undefined;
+  /** Chunks that follow the write in progress, and their size. Undefined when no write is in progress. */
+  #queued: Buffer[] | undefined;
+  #queuedBytes = 0;
+
+  constructor(handle: TcpHandle, peer: PeerAddress, io: SharedIo, onClosed: (transport: DirectTransport) => void) {
+    this.#handle = handle;
+    this.peer = peer;
+    this.#io = io;
+    this.#onClosed = onClosed;
+  }
+
+  get unsentBytes(): number {
+    return this.#queued === undefined ? 0 : this.#queuedBytes + this.#handle.writeQueueSize;
+  }
+
+  open(receiver: TransportReceiver): void {
+    assert(this.#receiver === undefined, 'a transport must be opened only once');
+    this.#receiver = receiver;
+    if (this.#output === 'destroyed') return;
+    const handle = this.#handle;
+    handle.transport = this;
+    handle.onread = onRead;
+    handle.useUserBuffer(this.#io.readBuffer);
+    this.#check('read', handle.readStart());
+  }
+
+  admitted({ probeSeconds }: Liveness): void {
+    if (probeSeconds > 0 && this.#output !== 'destroyed') this.#handle.setKeepAlive(true, probeSeconds);
+  }
+
+  onRead(): void {
+    const { streamBaseState, kReadBytesOrError, readBuffer } = this.#io;
+    const result = streamBaseState[kReadBytesOrError] ?? 0;
+    if (result > 0) {
+      const chunk = Buffer.allocUnsafe(result);
+      readBuffer.copy(chunk, 0, 0, result);
+      if (this.#isPaused || this.#unread !== undefined) this.#buffer(chunk);
+      else this.#receiver?.onBytes(chunk);
+    } else if (result === UV_EOF) {
+      this.#input = 'eof';
+      this.#deliverBuffered();
+    } else this.#check('read', result);
+  }
+
+  #buffer(chunk: Buffer): void {
+    this.#unread = this.#unread === undefined ? chunk : Buffer.concat([this.#unread, chunk]);
+    if (this.#unread.length < PAUSED_BYTES_MAX) return;
+    this.#input = 'stopped';
+    this.#handle.readStop();
+  }
+
+  #deliverBuffered(): void {
+    const unread = this.#unread;
+    if (unread !== undefined) {
+      if (this.#isPaused || this.#output === 'destroyed') return;
+      this.#unread = undefined;
+      this.#receiver?.onBytes(unread);
+    }
+    if (this.#output === 'destroyed') return;
+    if (this.#input === 'stopped') {
+      this.#input = 'reading';
+      this.#check('read', this.#handle.readStart());
+    } else if (this.#input === 'eof') {
+      this.#input = 'ended';
+      if (this.#output === 'ended') this.destroy();
+      this.#receiver?.onEnd();
+    }
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    if (this.#unread !== undefined) process.nextTick(() => this.#deliverBuffered()); // the receiver is not reentrant
+  }
+
+  write(bytes: Buffer): void {
+    if (this.#output !== 'open') return;
+    if (this.#queued !== undefined) this.writeAll([bytes]);
+    else if (this.#isInProgress(this.#handle.writeBuffer(this.#io.writeRequest, bytes))) this.#awaitWrite([bytes]);
+  }
+
+  writeAll(chunks: readonly Buffer[]): void {
+    if (this.#output !== 'open' || chunks.length === 0) return;
+    if (this.#queued === undefined) {
+      this.#writev(chunks);
+      return;
+    }
+    for (const chunk of chunks) {
+      this.#queued.push(chunk);
+      this.#queuedBytes += chunk.length;
+      this.pendingBytes += chunk.length;
+    }
+  }
+
+  #writev(chunks: readonly Buffer[]): void {
+    if (this.#isInProgress(this.#handle.writev(this.#io.writeRequest, chunks, true))) this.#awaitWrite([...chunks]);
+  }
+
+  #isInProgress(status: number): boolean {
+    const { streamBaseState, kLastWriteWasAsync } = this.#io;
+    if (status === 0) return streamBaseState[kLastWriteWasAsync] !== 0;
+    this.#io.writeRequest = new this.#io.WriteWrap(); // a failed request cannot be reused
+    return this.#check('write', status);
+  }
+
+  #awaitWrite(chunks: readonly Buffer[]): void {
+    const request = this.#io.writeRequest;
+    this.#io.writeRequest = new this.#io.WriteWrap();
+    request.chunks = chunks;
+    request.oncomplete = (status) => this.#onWritten(status);
+    this.#queued = [];
+    for (const { length } of chunks) this.pendingBytes += length;
+  }
+
+  #onWritten(status: number): void {
+    if (this.#output === 'destroyed' || !this.#check('write', status)) return;
+    const queued = this.#queued ?? [];
+    this.#queued = undefined;
+    this.#queuedBytes = 0;
+    this.pendingBytes = 0;
+    if (queued.length > 0) this.#writev(queued);
+    if (this.pendingBytes > 0) return;
+    if (this.#output === 'ending') this.#shutDown();
+    else if (this.#output === 'open') this.#receiver?.onDrain();
+  }
+
+  end(): void {
+    if (this.#output !== 'open') return;
+    this.#output = 'ending';
+    if (this.#queued === undefined) this.#shutDown();
+  }
+
+  #shutDown(): void {
+    const request = new this.#io.ShutdownWrap();
+    request.oncomplete = () => {
+      if (this.#output === 'destroyed') return;
+      this.#output = 'ended';
+      if (this.#input === 'ended') this.destroy();
+    };
+    if (this.#input === 'ended') this.destroy();
+    else this.#check('shutdown', this.#handle.shutdown(request));
+  }
+
+  /** The kernel still delivers the bytes that it has accepted, so closing saves a system call and an event. */
+  leave(): void {
+    if (this.#queued === undefined) this.destroy();
+    else this.end();
+  }
+
+  destroy(cause = 'the socket is closed'): void {
+    if (this.#output === 'destroyed') return;
+    this.#output = 'destroyed';
+    this.#queued = undefined;
+    this.#handle.close(() => {
+      const [receiver, unread] = [this.#receiver, this.#unread];
+      this.#receiver = undefined;
+      this.#unread = undefined;
+      this.pendingBytes = 0;
+      this.#onClosed(this);
+      if (unread !== undefined) receiver?.onBytes(unread); // may end with a DISCONNECT
+      receiver?.onClose(cause);
+    });
+  }
+
+  /** Closes the connection if a system call failed. Returns whether it succeeded. */
+  #check(call: 'read' | 'write' | 'shutdown', status: number): boolean {
+    if (status < 0) this.destroy(`${call} ${getSystemErrorName(status)}`);
+    return status >= 0;
+  }
+}

@@ -1,0 +1,334 @@
+// Two brokers that do not reach each other, while everybody else reaches both: what is acknowledged arrives.
+
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { MetaError } from '@robustmq/meta-raft/client';
+import { pause } from '@robustmq/stdx/pause';
+import { OwnershipCheck } from '../src/metadata/replaced-broker-check.js';
+import { type Cluster, type Life, threeBrokers } from './cluster-fixture.js';
+import { durable } from './engine-fixture.js';
+import { ScriptedClient } from './scripted-client.js';
+
+let cluster: Cluster;
+let a: Life;
+let b: Life;
+let c: Life;
+
+beforeEach(async () => {
+  [cluster, a, b, c] = await threeBrokers();
+});
+
+afterEach(() => cluster.close());
+
+it.each(['lives on', 'dies soon after'])(
+  'A session gets what is published at the broker that gave it away, and does not hear the new one, which %s',
+  async (fate) => {
+    const first = await cluster.connect(a, durable('dev'));
+    first.subscribe('t');
+    const publisher = await cluster.connect(a, { clientId: 'p' });
+    await cluster.pass(50);
+    const { announcer: told } = b.others;
+    const hold = told.hold.bind(told);
+    told.hold = (filter, kind) => {
+      cluster.part(a, b); // before the other one hears of the filter
+      return hold(filter, kind);
+    };
+    const moved = await cluster.connect(b, durable('dev'));
+    const sent = [];
+    for (let second = 0; second < 14; second++) {
+      if (second === 12 && fate.startsWith('dies')) cluster.kill(b);
+      sent.push(`${second}`);
+      publisher.publish('t', `${second}`);
+      for (let i = 0; i < 4; i++) await cluster.pass(250);
+    }
+    const last = await cluster.connect(c, durable('dev'));
+    await cluster.pass(100);
+    expect([...new Set([...moved.payloads, ...last.payloads])]).toEqual(sent);
+    expect(publisher.log).toHaveLength(sent.length);
+  },
+);
+
+it('A session gets what is published at a broker that does not hear where it is, when the one that gave it away has died', async () => {
+  const first = await cluster.connect(a, durable('dev'));
+  first.subscribe('t');
+  const publisher = await cluster.connect(c, { clientId: 'p' });
+  await cluster.pass(50);
+  cluster.part(b, c);
+  const moved = await cluster.connect(b, durable('dev'));
+  cluster.kill(a);
+  const sent = [];
+  for (let second = 0; second < 10; second++) {
+    sent.push(`${second}`);
+    publisher.publish('t', `${second}`);
+    for (let i = 0; i < 4; i++) await cluster.pass(250);
+  }
+  expect(moved.payloads).toEqual(sent);
+});
+
+it('A session gets what is published at a broker that does not hear where it is, when its client was not let in there', async () => {
+  const first = await cluster.connect(a, durable('dev'));
+  first.subscribe('t');
+  const publisher = await cluster.connect(c, { clientId: 'p' });
+  await cluster.pass(50);
+  cluster.part(b, c);
+  const { transact } = b.meta;
+  b.meta.transact = () => {
+    b.meta.transact = transact;
+    return Promise.reject(new MetaError('UNAVAILABLE', 'failure injected by a test'));
+  };
+  await expect(cluster.connect(b, durable('dev'))).rejects.toThrow('failure injected by a test');
+  await cluster.pass(1_000); // it has the session all the same
+  publisher.publish('t', 'x');
+  await cluster.pass(100);
+  const again = await cluster.connect(b, durable('dev'));
+  await cluster.pass(100);
+  expect([again.sessionPresent, again.payloads]).toEqual([true, ['x']]);
+});
+
+it.each(['stored', 'not stored'])(
+  'A QoS 2 message that is %s reaches a subscriber that its first broker does not, when its client sends it to another one',
+  async (how) => {
+    const readers = await Promise.all([a, b, c].map((life, i) => cluster.connect(life, { clientId: `l${i}` })));
+    if (how === 'stored') readers.push(await cluster.connect(b, durable('kept')));
+    for (const reader of readers) reader.subscribe('t', { qos: 2 });
+    const publisher = await cluster.connect(a, durable('p', { acks: 'manual' }));
+    await cluster.pass(50);
+    cluster.part(a, c);
+    const packetId = publisher.publish('t', 'x', { qos: 2 });
+    await cluster.pass(2_500); // nobody waits longer for a broker that is silent
+    const again = await cluster.connect(b, durable('p'));
+    again.publish('t', 'x', { qos: 2, packetId, dup: true });
+    await cluster.pass(100);
+    expect(again.log).toEqual([`pubrec ${packetId} 0x00`, `pubcomp ${packetId} 0x00`]);
+    expect(readers[2]?.payloads).toEqual(['x']);
+    if (how === 'stored') expect(readers.map(({ payloads }) => payloads)).toEqual([['x'], ['x'], ['x'], ['x']]);
+  },
+);
+
+it('A broker that does not reach the metadata ends as soon as the others have gone on without it', async () => {
+  b.meta.kill();
+  await cluster.pass(9_000);
+  expect(cluster.lost).toEqual([]);
+  for (let second = 0; second < 3; second++) await cluster.pass(1_000);
+  expect(cluster.lost).toEqual([expect.objectContaining({ code: 'FENCED' })]);
+  cluster.kill(b); // it would wait for the metadata
+});
+
+it('Brokers that stood still together go on with their clients', async () => {
+  const clients = await Promise.all([a, b, c].map((life, i) => cluster.connect(life, durable(`c${i}`))));
+  for (const client of clients) client.subscribe('t');
+  const away = await cluster.connect(a, durable('away', { expirySeconds: 10 }));
+  await cluster.during(away.drop());
+  await cluster.pass(1_000);
+  const listed = a.others.listed;
+  cluster.clock.standStill(15_000);
+  expect((await cluster.connect(b, durable('away'))).sessionPresent).toBe(true);
+  for (const ms of [15_000, 60_000]) {
+    cluster.clock.standStill(ms);
+    for (let second = 0; second < 20; second++) await cluster.pass(1_000);
+  }
+  expect([cluster.lost, a.others.listed]).toEqual([[], listed]);
+  clients[0]?.publish('t', 'x');
+  await cluster.pass(100);
+  expect(clients.map(({ payloads }) => payloads)).toEqual([['x'], ['x'], ['x']]);
+});
+
+it('A broker whose machine was suspended, or its clock set ahead, is certain again when it was answered', async () => {
+  const client = await cluster.connect(a, durable('c'));
+  await cluster.pass(1_000);
+  const { others, meta } = a;
+  const check = new OwnershipCheck(
+    cluster.clock,
+    () => others.certainUntilMs,
+    () => others.certainUntilWallMs,
+  );
+  const isCertain = () => {
+    check.refresh();
+    return [check.isCertain, !others.mayBeOffTheList];
+  };
+  expect(isCertain()).toEqual([true, true]);
+  let questions = 0;
+  const ask = meta.keepLeaseAlive;
+  meta.keepLeaseAlive = (...given) => {
+    questions++;
+    return ask(...given);
+  };
+  cluster.clock.suspend('1h');
+  cluster.clock.advance(1);
+  expect(isCertain()).toEqual([false, false]);
+  await cluster.pass(750);
+  expect(isCertain()).toEqual([true, true]);
+  await cluster.pass(9_250);
+  expect(questions).toBe(5); // one more than in any ten seconds
+  expect([cluster.lost, client.closedWith]).toEqual([[], undefined]);
+});
+
+it.each([
+  ['', 0, 14_000],
+  [' and stood still for a minute', 60_000, 3_500],
+])('A broker that is cut off%s ends, after it has listened for a while', async (_, stoodStillMs, listensMs) => {
+  b.meta.majority = 'lost';
+  cluster.part(b);
+  cluster.clock.standStill(stoodStillMs);
+  await cluster.pass(listensMs);
+  expect(cluster.lost).toEqual([]);
+  await cluster.pass(1_250);
+  expect(cluster.lost).toEqual([expect.objectContaining({ code: 'UNAVAILABLE' })]);
+  cluster.kill(b); // it would wait for the metadata
+});
+
+describe('While the metadata is away for all brokers', () => {
+  const majority = (is: 'there' | 'lost') => {
+    for (const { meta } of [a, b, c]) meta.majority = is;
+  };
+  const seconds = async (count: number) => {
+    for (let second = 0; second < count; second++) await cluster.pass(1_000);
+  };
+
+  it('clients of different brokers hear each other at QoS 0, 1 and 2, and nobody has to leave', async () => {
+    const lists = () => [a, b, c].map(({ others }) => others.listed);
+    const live = await cluster.connect(b, { clientId: 'live' });
+    const kept = await cluster.connect(c, durable('kept'));
+    for (const reader of [live, kept]) reader.subscribe('t/#', { qos: 2 });
+    const publishers = [await cluster.connect(a, { clientId: 'p' }), await cluster.connect(a, durable('kept p'))];
+    await cluster.pass(50);
+    const listed = lists();
+    const sent: string[] = [];
+    const publish = async () => {
+      const payload = `${sent.length}`;
+      sent.push(payload);
+      for (const publisher of publishers)
+        for (const qos of [0, 1, 2] as const)
+          publisher.publish(`t/${publisher.options.clientId}/${qos}`, payload, { qos });
+      await seconds(1);
+      for (const { received } of [live, kept])
+        for (const { options } of publishers)
+          for (const qos of [0, 1, 2]) {
+            const topic = `t/${options.clientId}/${qos}`;
+            expect(received.filter((message) => message.topic === topic).map((one) => one.payload)).toEqual(sent);
+          }
+    };
+    majority('lost');
+    while (sent.length < 30) await publish();
+    majority('there');
+    await seconds(20);
+    await publish();
+    expect([cluster.lost, lists()]).toEqual([[], listed]);
+    expect([live, kept, ...publishers].map(({ state }) => state)).toEqual(Array(4).fill('open'));
+    for (const { log } of publishers) expect(log).toHaveLength(3 * sent.length); // PUBACK, PUBREC and PUBCOMP
+  });
+
+  it('a client that was refused hears within 2 s that it is too early, wherever it comes', async () => {
+    const left = await cluster.connect(a, durable('left'));
+    left.subscribe('t');
+    await cluster.pass(50);
+    await cluster.during(left.disconnect());
+    await seconds(2);
+    for (const { meta } of [a, b, c]) meta.patience = () => pause(cluster.clock, 10_000);
+    majority('lost');
+    await expect(cluster.connect(a, durable('left'))).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+    for (const life of [b, c, a, b]) {
+      const sinceMs = cluster.clock.now();
+      await expect(cluster.connect(life, durable('left'))).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+      expect(cluster.clock.now() - sinceMs).toBeLessThanOrEqual(2_000);
+    }
+    majority('there');
+    await seconds(3);
+    const publisher = await cluster.connect(c, { clientId: 'p' });
+    publisher.publish('t', 'x');
+    const again = await cluster.connect(b, durable('left'));
+    await cluster.pass(100);
+    expect([again.sessionPresent, again.payloads]).toEqual([true, ['x']]);
+  });
+
+  describe('from the first moment on', () => {
+    const rounds = [0, 1, 2, 3, 4, 5, 6];
+    const clientsOf = (round: number) => ['here', 'elsewhere', 'new'].map((kind) => `${kind} ${round}`);
+
+    /** For each round there are sessions at each broker; the client of the metadata tries again for 10 s. */
+    const prepare = async () => {
+      for (const round of rounds)
+        for (const [i, life] of [a, b, c].entries())
+          for (const clientId of clientsOf(round).slice(0, 2))
+            await cluster.during((await cluster.connect(life, durable(`${clientId} of ${i}`))).disconnect());
+      await seconds(2);
+      for (const { meta } of [a, b, c])
+        meta.patience = async () => {
+          for (let ms = 0; ms < 10_000 && meta.majority === 'lost'; ms += 250) await pause(cluster.clock, 250);
+        };
+    };
+
+    const comeBack = (round: number) => {
+      const sinceMs = cluster.clock.now();
+      return [a, b, c].flatMap(({ engine }, i) =>
+        clientsOf(round).map(async (clientId) => {
+          const of = clientId.startsWith('elsewhere') ? (i + 1) % 3 : i;
+          const connecting = new ScriptedClient(cluster.clock, durable(`${clientId} of ${of}`)).connect(engine);
+          const outcome = await connecting.then(
+            () => 'let in',
+            (error: MetaError) => error.code,
+          );
+          return { clientId, outcome, ms: cluster.clock.now() - sinceMs };
+        }),
+      );
+    };
+
+    it.each([0, 1_000, 2_000])('clients hear within 5 s that it is too early (%i ms later)', async (laterMs) => {
+      await prepare();
+      await cluster.pass(laterMs);
+      majority('lost');
+      const waiting: ReturnType<typeof comeBack> = [];
+      for (const round of rounds) {
+        waiting.push(...comeBack(round));
+        await seconds(1);
+      }
+      const heard = await cluster.during(Promise.all(waiting), 50);
+      expect(heard.filter(({ outcome, ms }) => outcome !== 'UNAVAILABLE' || ms > 5_000)).toEqual([]);
+    });
+
+    it.each([0, 1_000, 2_000])(
+      'they wait for the end of an election of 3 s, and are let in (%i ms later)',
+      async (laterMs) => {
+        await prepare();
+        await cluster.pass(laterMs);
+        majority('lost');
+        const waiting: ReturnType<typeof comeBack> = [];
+        for (const round of rounds.slice(0, 3)) {
+          waiting.push(...comeBack(round));
+          await seconds(1);
+        }
+        majority('there');
+        const heard = await cluster.during(Promise.all(waiting), 50);
+        expect(heard.filter(({ outcome }) => outcome !== 'let in')).toEqual([]);
+      },
+    );
+  });
+
+  it('a session for which something is to be written is refused, and a subscription, until it is back', async () => {
+    const here = await cluster.connect(b, durable('kept'));
+    const left = await cluster.connect(a, durable('left'));
+    left.subscribe('t');
+    await cluster.pass(50);
+    await cluster.during(left.disconnect());
+    majority('lost');
+    await seconds(15);
+    for (const life of [a, b, c])
+      for (const clientId of ['left', 'new'])
+        await expect(cluster.connect(life, durable(clientId))).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+    const live = await cluster.connect(c, { clientId: 'live' });
+    void here.drop(); // nothing is written for who is back at the same broker soon
+    const kept = await cluster.connect(b, durable('kept'));
+    for (const client of [kept, live]) client.subscribe('t');
+    await seconds(15);
+    expect(kept.sessionPresent).toBe(true);
+    expect([kept.log, live.log]).toEqual([['suback 1 0x80'], ['suback 1 0x01']]);
+    majority('there');
+    await seconds(5);
+    kept.subscribe('t');
+    const again = await cluster.connect(c, durable('left'));
+    await cluster.pass(50);
+    live.publish('t', 'x');
+    await cluster.pass(100);
+    expect([again.sessionPresent, kept.log.at(-1)]).toEqual([true, 'suback 2 0x01']);
+    expect([kept, again, live].map(({ payloads }) => payloads)).toEqual([['x'], ['x'], ['x']]);
+  });
+});

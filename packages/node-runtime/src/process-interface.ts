@@ -1,0 +1,65 @@
+// The process operations that runMain uses. Tests substitute a fake.
+
+import { MessageChannel } from 'node:worker_threads';
+import { exitProcess } from './exit-process.js';
+import type { SignalSource } from './shutdown-signals.js';
+
+export interface ProcessHost extends SignalSource {
+  readonly variables: NodeJS.ProcessEnv | undefined;
+  /** Registers a listener for uncaught exceptions and unhandled rejections. */
+  onFault(listener: (fault: unknown) => void): void;
+  /** Keeps the process running while promises are pending, until the returned function is called. */
+  stayAlive(): () => void;
+  /** Writes to standard error immediately. */
+  writeError(text: string): void;
+  /** Exits immediately (`now`), or after the output has been flushed or its reader has closed (`read`). */
+  exit(code: number, when?: 'now' | 'read'): void;
+}
+
+export function thisProcess(): ProcessHost {
+  for (const stream of outputStreams()) stream.on('error', onWriteError);
+  return {
+    variables: undefined, // readEnvironment() defaults to process.env
+    on: (signal, listener) => process.on(signal, listener),
+    off: (signal, listener) => process.off(signal, listener),
+    onFault: (listener) => {
+      process.on('uncaughtException', listener);
+      process.on('unhandledRejection', listener);
+    },
+    stayAlive: openHandle,
+    writeError: (text) => {
+      process.stderr.write(text);
+    },
+    exit: (code, when = 'now') => {
+      if (when === 'now') exitProcess(code);
+      else whenFlushed(() => exitProcess(code));
+    },
+  };
+}
+
+const outputStreams = () => [process.stdout, process.stderr] as const;
+
+/** Ignores EPIPE, because a reader such as `head` may close early. Other errors must affect the exit code. */
+function onWriteError(error: Error): void {
+  if (!('code' in error) || error.code !== 'EPIPE') throw error;
+}
+
+/**
+ * Calls back when all output has been flushed. Node.js buffers writes to a full pipe or socket, and discards them if
+ * the process exits first.
+ */
+function whenFlushed(then: () => void, [next, ...others]: readonly NodeJS.WriteStream[] = outputStreams()): void {
+  if (next === undefined) then();
+  else if (next.writableLength === 0) whenFlushed(then, others);
+  else next.write('', () => whenFlushed(then, others)); // runs after all earlier writes, or on EPIPE
+}
+
+/**
+ * Opens a handle that keeps the process alive. Clock timers do not, so Node.js would otherwise exit with code 0 while
+ * startup is waiting for a peer.
+ */
+function openHandle(): () => void {
+  const { port1 } = new MessageChannel();
+  port1.on('message', () => {}); // a port with a listener is an open handle
+  return () => port1.close();
+}

@@ -1,0 +1,295 @@
+// Runs startup as a sequence of named steps, and shutdown as the same sequence in reverse.
+//
+// The result of each step is closed exactly once, in reverse order, even if a later step or another close fails. A step
+// that misses its deadline is abandoned, and a result that it returns later is closed immediately. Closing waits a
+// limited time for abandoned steps, because they may hold files that the next startup needs.
+//
+// A step whose duration grows with the data reports progress, which resets its deadline. Otherwise it could time out at
+// every startup and never finish.
+
+import { assert } from '@robustmq/stdx/assert';
+import { type Clock, systemClock } from '@robustmq/stdx/clock';
+import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import { RuntimeError } from './errors.js';
+import { translateKnownError } from './fatal-error-report.js';
+
+/** How long closing waits for abandoned steps. */
+const ABANDONED_WAIT_MS_MAX = 10_000;
+/** The interval between progress log lines. The first line appears earlier if the step deadline is shorter. */
+const PROGRESS_MS = 10_000;
+
+export interface StartStepsOptions {
+  readonly log?: Logger;
+  readonly clock?: Clock;
+  /** The default time that a step may run without reporting progress, in milliseconds. */
+  readonly deadlineMs: number;
+  /** Aborts on a shutdown request, which abandons the running step. */
+  readonly signal?: AbortSignal;
+  /** The log level for completed steps. Default: `info`. */
+  readonly level?: 'info' | 'debug';
+}
+
+export interface StepOptions {
+  readonly deadlineMs?: number;
+  /** Advice for the operator if the step times out. */
+  readonly hint?: string;
+  /** Abandons the step when it aborts, for example because a dependency has stopped. */
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * The body of a step. It should stop when the signal aborts, and report what it is waiting for, which a timeout error
+ * then includes.
+ */
+export type StepWork<Result> = (signal: AbortSignal, note: (waitingFor: string) => void) => Result | Promise<Result>;
+
+interface Opened {
+  readonly name: string;
+  readonly close: () => PromiseLike<void>;
+}
+
+export class StartSteps implements AsyncDisposable {
+  readonly #options: StartStepsOptions;
+  readonly #log: Logger;
+  readonly #clock: Clock;
+  readonly #opened: Opened[] = [];
+  /** The names of unfinished steps, including abandoned ones, by their promise. */
+  readonly #unfinished = new Map<Promise<void>, string>();
+  readonly #startedAtMs: number;
+  #closing: Promise<void> = Promise.resolve();
+  #activity: string | undefined;
+  #waitingFor: string | undefined;
+  /** The last progress report of the running step. */
+  #progress: { readonly text: string | undefined; readonly atMs: number } | undefined;
+  #current: { readonly label: string; readonly atMs: number; logAfterMs: number } | undefined;
+
+  constructor(options: StartStepsOptions) {
+    this.#options = options;
+    this.#log = options.log ?? nullLogger;
+    this.#clock = options.clock ?? systemClock;
+    this.#startedAtMs = this.#clock.now();
+  }
+
+  /** Describes the component that is currently starting or closing. */
+  get activity(): string | undefined {
+    return this.#activity;
+  }
+
+  /** The progress of the running step and what it is waiting for; undefined if it has reported neither. */
+  get waitingFor(): string | undefined {
+    const reports = [this.#progress?.text, this.#waitingFor].filter((text) => text !== undefined);
+    return reports.length === 0 ? undefined : reports.join('; ');
+  }
+
+  /** The activity and what it is waiting for; undefined if nothing is starting or closing. */
+  get inWords(): string | undefined {
+    const { activity, waitingFor } = this;
+    return activity === undefined || waitingFor === undefined ? activity : `${activity}; ${waitingFor}`;
+  }
+
+  /** Records what the running step is waiting for, so that a timeout error can include it. */
+  readonly note = (waitingFor: string | undefined): void => {
+    this.#waitingFor = waitingFor;
+  };
+
+  /** Records progress of the running step and resets its deadline. Pass undefined to clear the progress text. */
+  readonly progress = (text: string | undefined): void => {
+    const current = this.#current;
+    if (current === undefined) return; // the step was abandoned
+    const atMs = this.#clock.now();
+    this.#progress = { text, atMs };
+    const tookMs = Math.round(atMs - current.atMs);
+    if (text === undefined || tookMs < current.logAfterMs) return;
+    current.logAfterMs = tookMs + PROGRESS_MS;
+    this.#log.warn({ tookMs }, `${current.label} is still running: ${text}`); // a terminal hides info lines during startup
+  };
+
+  /** Milliseconds since this object was created. */
+  get elapsedMs(): number {
+    return this.#clock.now() - this.#startedAtMs;
+  }
+
+  /**
+   * Runs one step and logs its duration. A disposable result is closed when the steps are disposed. Throws START_FAILED
+   * with the cause, START_DEADLINE, or INTERRUPTED.
+   */
+  async step<Result>(title: StepTitle, options: StepOptions, work: StepWork<Result>): Promise<Result> {
+    const label = `step ${title.number} (${title.name})`;
+    const startMs = this.#clock.now();
+    this.#activity = `starting ${title.name}`;
+    this.#current = { label, atMs: startMs, logAfterMs: Math.min(PROGRESS_MS, this.#options.deadlineMs) };
+    try {
+      const result = await this.#withDeadline(title, options, work);
+      this.#track(title.name, result);
+      const tookMs = Math.round(this.#clock.now() - startMs);
+      this.#done({ step: title.number, tookMs }, `${label} done in ${tookMs} ms`);
+      return result;
+    } finally {
+      this.#activity = undefined;
+      this.#waitingFor = undefined;
+      this.#progress = undefined;
+      this.#current = undefined;
+    }
+  }
+
+  #done(fields: object, text: string): void {
+    this.#log[this.#options.level ?? 'info'](fields, text);
+  }
+
+  /** Logs that a step is skipped, and why. */
+  skip(title: StepTitle, why: string): void {
+    this.#done({ step: title.number }, `step ${title.number} (${title.name}) skipped: ${why}`);
+  }
+
+  /**
+   * Returns a function that closes all steps run after this call, so that they can be rerun. It throws CLOSE_FAILED.
+   */
+  mark(): () => Promise<void> {
+    const { length } = this.#opened;
+    return () => this.#closeDownTo(length);
+  }
+
+  /** Closes all steps in reverse order. Throws CLOSE_FAILED, listing every failure. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#closeDownTo(0);
+  }
+
+  /** Closes steps sequentially in reverse order, because later steps depend on earlier ones. */
+  #closeDownTo(length: number): Promise<void> {
+    const closed = this.#closing.then(() => this.#close(length));
+    this.#closing = closed.catch(() => {}); // the caller receives the error
+    return closed;
+  }
+
+  async #close(length: number): Promise<void> {
+    const failures: { readonly name: string; readonly error: unknown }[] = [];
+    while (this.#opened.length > length) {
+      const opened = this.#opened.pop();
+      assert(opened !== undefined, 'the list of open steps is not empty');
+      const startMs = this.#clock.now();
+      this.#activity = `closing ${opened.name}`;
+      try {
+        await opened.close();
+        this.#done({ tookMs: Math.round(this.#clock.now() - startMs) }, `closed ${opened.name}`);
+      } catch (error) {
+        failures.push({ name: opened.name, error });
+        this.#log.error({ err: error }, `closing ${opened.name} failed`);
+      }
+    }
+    await this.#awaitAbandoned();
+    this.#activity = undefined;
+    if (failures.length === 0) return;
+    const text = failures.map(({ name, error }) => `${name}: ${errorMessage(error)}`).join('; ');
+    throw new RuntimeError('CLOSE_FAILED', `some components failed to close (${text}). The next startup will recover`, {
+      cause: failures[0]?.error,
+    });
+  }
+
+  /** Waits for abandoned steps. A step that ignores its signal also fails soon, because its dependencies are closed. */
+  async #awaitAbandoned(): Promise<void> {
+    if (this.#unfinished.size === 0) return;
+    const names = [...this.#unfinished.values()].join(', ');
+    this.#activity = `waiting for ${names} to finish`;
+    if ((await waitAtMost(this.#clock, ABANDONED_WAIT_MS_MAX, Promise.all(this.#unfinished.keys()))) === 'late')
+      this.#log.warn(`${names}: abandoned, and still running after ${ABANDONED_WAIT_MS_MAX} ms`);
+  }
+
+  #withDeadline<Result>(title: StepTitle, options: StepOptions, work: StepWork<Result>): Promise<Result> {
+    const { name, notDone = `the ${name} did not start` } = title;
+    const deadlineMs = options.deadlineMs ?? this.#options.deadlineMs;
+    const abort = new AbortController();
+    return new Promise<Result>((resolve, reject) => {
+      let isSettled = false;
+      const abandon = (error: RuntimeError) => {
+        if (isSettled) return;
+        end();
+        abort.abort(error);
+        reject(error);
+      };
+      const hint = options.hint ? `. ${options.hint}` : '';
+      const onDeadline = () => {
+        const progress = this.#progress;
+        const leftMs = progress === undefined ? 0 : progress.atMs + deadlineMs - this.#clock.now();
+        if (leftMs > 0) {
+          timer = this.#clock.setTimer(leftMs, onDeadline);
+          return;
+        }
+        const noted = this.waitingFor === undefined ? '' : ` (${this.waitingFor})`;
+        const why = progress?.text === undefined ? ` within ${deadlineMs} ms` : `: no progress for ${deadlineMs} ms`;
+        abandon(new RuntimeError('START_DEADLINE', `${notDone}${why}${noted}${hint}`));
+      };
+      const stopped = () => abandon(new RuntimeError('INTERRUPTED', `${notDone}: shutdown was requested`));
+      const cut = () => abandon(new RuntimeError('INTERRUPTED', `${notDone}: ${errorMessage(options.signal?.reason)}`));
+      let timer = this.#clock.setTimer(deadlineMs, onDeadline);
+      const { signal } = this.#options;
+      const end = () => {
+        isSettled = true;
+        timer.cancel();
+        signal?.removeEventListener('abort', stopped);
+        options.signal?.removeEventListener('abort', cut);
+      };
+      signal?.addEventListener('abort', stopped, { once: true });
+      options.signal?.addEventListener('abort', cut, { once: true });
+      if (signal?.aborted) return stopped();
+      if (options.signal?.aborted) return cut();
+      const working = runWork(() => work(abort.signal, this.note)).then(
+        async (result) => {
+          if (isSettled) {
+            await this.#closeLate(name, result);
+            return;
+          }
+          end();
+          resolve(result);
+        },
+        (error: unknown) => {
+          if (isSettled) return;
+          end();
+          reject(startFailed(notDone, error, hint));
+        },
+      );
+      this.#unfinished.set(working, name);
+      void working.then(() => this.#unfinished.delete(working));
+    });
+  }
+
+  #track(name: string, result: unknown): void {
+    const close = closeOf(result);
+    if (close) this.#opened.push({ name, close });
+  }
+
+  async #closeLate(name: string, result: unknown): Promise<void> {
+    try {
+      await closeOf(result)?.();
+    } catch (error) {
+      this.#log.warn({ err: error }, `the ${name} finished starting after its deadline and failed to close`);
+    }
+  }
+}
+
+export interface StepTitle {
+  /** The step number. Related steps may share one. */
+  readonly number: number;
+  readonly name: string;
+  /** The prefix of the error message if the step fails. Default: `the NAME did not start`. */
+  readonly notDone?: string;
+}
+
+/** Converts a synchronous throw to a rejection. */
+async function runWork<Result>(work: () => Result | Promise<Result>): Promise<Result> {
+  return await work();
+}
+
+function startFailed(notDone: string, thrown: unknown, hint: string): RuntimeError {
+  const cause = translateKnownError(thrown);
+  // The hint is about timeouts. A permanent error includes its own advice.
+  const advice = cause instanceof CodedError && cause.next === 'never' ? '' : hint;
+  return new RuntimeError('START_FAILED', `${notDone}: ${errorMessage(cause)}${advice}`, { cause });
+}
+
+function closeOf(result: unknown): (() => PromiseLike<void>) | undefined {
+  if (typeof result !== 'object' || result === null || !(Symbol.asyncDispose in result)) return undefined;
+  const disposable = result as AsyncDisposable; // has the method, checked above
+  return () => disposable[Symbol.asyncDispose]();
+}

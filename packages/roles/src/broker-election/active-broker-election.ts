@@ -1,0 +1,252 @@
+// The right of this node to run a broker: one key under a lease, held exclusively or shared by all brokers.
+//
+// Invariants:
+//   - A node that wants to share the claim after an exclusive holder first holds it exclusively, to fence that holder.
+//   - An exclusive holder reads nothing before the metadata, the session store and storage reject lower epochs. So a
+//     broker that stalled for longer than its lease cannot write when it resumes.
+
+import {
+  FencedMetaClient,
+  type MetaClient,
+  MetaError,
+  type MetaErrorCode,
+  unchanged,
+} from '@robustmq/meta-raft/client';
+import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
+import { limitedSignal, RuntimeError } from '@robustmq/node-runtime';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { LONG_AGO, type Moment } from '@robustmq/stdx/dual-clock-timestamp';
+import { pause } from '@robustmq/stdx/pause';
+import { ActiveBrokerMonitor, type ProbeHolder } from './active-broker-monitor.js';
+import { CLAIM_KEYS, encodeClaim, type Holder } from './claim-record.js';
+import type { ClusterJoin } from './cluster-join.js';
+import {
+  type AttemptDeps,
+  attemptClaim,
+  type Candidate,
+  claimRenewer,
+  type Grant,
+  type StandbyReason,
+  underLease,
+} from './election-attempt.js';
+import { describeRollback } from './rollback-restart-message.js';
+
+const RETRY_MS = 250;
+/** Checking the peers connects to each of them. */
+const PEER_RETRY_MS = 500;
+/** Releasing the claim must not delay a shutdown; the lease expires by itself. */
+const RELEASE_MS_MAX = 500;
+/** The lease expired at once, or another node was faster. */
+const TRANSIENT: readonly string[] = ['LEASE_NOT_FOUND', 'FENCED'] satisfies MetaErrorCode[];
+
+/** A standby runs its other roles meanwhile, so the startup deadline does not apply. */
+export const STANDBY_MS_MAX = 365 * 24 * 60 * 60 * 1000;
+
+export type BrokerClaimOptions = Omit<Holder, 'forAll'> & Pick<Candidate, 'disk'>;
+
+export interface BrokerClaimDeps extends AttemptDeps {
+  readonly log: Logger;
+  readonly probe: ProbeHolder;
+  /** Present if the broker is to serve together with others. The claim owns it from then on. */
+  readonly join?: ClusterJoin | undefined;
+  /** Called after every failed attempt. */
+  readonly onStandby?: (reason: StandbyReason) => void;
+}
+
+export class BrokerClaim implements AsyncDisposable {
+  readonly #holder: Holder;
+  readonly #deps: BrokerClaimDeps;
+  readonly #lost = new AbortController();
+  #grant: Grant;
+  #stopMaintenance: () => Promise<void>;
+  #isClosed = false;
+
+  private constructor(holder: Holder, grant: Grant, deps: BrokerClaimDeps) {
+    this.#holder = holder;
+    this.#grant = grant;
+    this.#deps = deps;
+    this.#stopMaintenance = this.#startMaintenance();
+  }
+
+  /** Stands by until this node may run a broker. Errors: BROKER_TAKEN when the signal aborts. */
+  static async take(options: BrokerClaimOptions, deps: BrokerClaimDeps, signal: AbortSignal): Promise<BrokerClaim> {
+    const { join, probe, clock } = deps;
+    const { disk, ...own } = options;
+    const holder: Holder = join ? { ...own, forAll: true } : own;
+    const monitor = new ActiveBrokerMonitor(probe, clock);
+    let claim: BrokerClaim | undefined;
+    try {
+      const attempt = () => attemptClaim({ holder, disk }, { ...deps, monitor, signal });
+      const grant = await standBy(attempt, { ...deps, retryMs: RETRY_MS, signal }).finally(() => monitor.close());
+      claim = new BrokerClaim(holder, grant, deps);
+      if (join) await standBy(() => join.check(signal), { ...deps, retryMs: PEER_RETRY_MS, signal });
+      return claim;
+    } catch (error) {
+      await (claim ?? join)?.[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  /** Undefined if this is the only broker. */
+  get join(): ClusterJoin | undefined {
+    return this.#deps.join;
+  }
+
+  /** Undefined while the claim is shared: each broker then draws its own epoch. */
+  get epoch(): number | undefined {
+    return this.#grant.kind === 'exclusive' ? this.#grant.epoch : undefined;
+  }
+
+  /** Aborts with a RuntimeError BROKER_TAKEN when this broker has been replaced. */
+  get lost(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  /** No other broker can have taken over before this moment. */
+  get exclusiveUntil(): Moment {
+    const grant = this.#grant;
+    return grant.kind === 'exclusive' && grant.keyLease === grant.renewer.id ? grant.renewer.heldUntil : LONG_AGO;
+  }
+
+  /** Returns a client whose writes fail once an exclusive claim has been taken over. */
+  fenced(meta: MetaClient): MetaClient {
+    const { epoch } = this;
+    return epoch === undefined ? meta : new FencedMetaClient(meta, { key: CLAIM_KEYS.epoch, epoch });
+  }
+
+  /**
+   * Resolves when the broker may read storage: the previous exclusive holder is fenced, and its lease has expired.
+   * Brokers that are to share the claim may join from then on. Errors: MetaError, and those of `fenceStorage`.
+   */
+  async activate(fenceStorage: (epoch: number, onFenced: (cause: unknown) => void) => Promise<void>): Promise<void> {
+    const { meta, clock, join } = this.#deps;
+    const exclusive = this.#grant;
+    if (exclusive.kind === 'shared') return;
+    await fenceStorage(exclusive.epoch, (cause) => {
+      if (this.#grant === exclusive) this.lose(cause);
+    });
+    if (exclusive.serveFromMs > clock.now()) await pause(clock, exclusive.serveFromMs - clock.now());
+    if (join === undefined) return;
+    await this.#stopMaintenance();
+    this.#grant = await underLease(claimRenewer('shared', this.#deps), this.lost, async (renewer, lease) => {
+      await this.fenced(meta).put(CLAIM_KEYS.claim, encodeClaim({ many: true }), { lease });
+      return { kind: 'shared', renewer };
+    });
+    exclusive.renewer.stop();
+    if (this.#isClosed) this.#grant.renewer.stop();
+    else this.#stopMaintenance = this.#startMaintenance();
+  }
+
+  /** Ends the broker: it was fenced or removed from the broker list, or storage or metadata was rolled back. */
+  lose(cause: unknown): void {
+    if (this.lost.aborted || this.#isClosed) return;
+    const what =
+      this.#grant.kind === 'exclusive'
+        ? 'another broker has taken over while this one was stalled or could not reach the cluster'
+        : 'its peers have taken over from this broker, or may have, because it was stalled or could not reach them';
+    const text =
+      describeRollback(cause) ??
+      `${what} (${errorMessage(cause)}). Nothing was acknowledged since then; its clients are disconnected`;
+    this.#deps.log.error(text);
+    this.#lost.abort(new RuntimeError('BROKER_TAKEN', text, { cause }));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true;
+    await this.#stopMaintenance();
+    await Promise.all([this.#release(), this.join?.[Symbol.asyncDispose]()]);
+  }
+
+  /** Spares the next broker the wait for the lease. A shared claim is released by the last broker. */
+  async #release(): Promise<void> {
+    const { meta, clock, log } = this.#deps;
+    const grant = this.#grant;
+    const { signal, end } = limitedSignal({ afterMs: RELEASE_MS_MAX, clock });
+    try {
+      if (grant.kind === 'shared') {
+        const { kvs: others } = await meta.range({ prefix: BROKER_KEYS.brokers }, { signal, limit: 1 });
+        if (others.length === 0) await grant.renewer.revoke({ signal });
+      } else if (!this.lost.aborted) {
+        const value = encodeClaim({ ...this.#holder, left: true });
+        await this.fenced(meta).put(CLAIM_KEYS.claim, value, { lease: grant.keyLease, signal });
+      }
+    } catch (error) {
+      log.debug(`the broker claim was not released: ${errorMessage(error)}`);
+    } finally {
+      end();
+      grant.renewer.stop();
+    }
+  }
+
+  /** Returns the function that stops it. */
+  #startMaintenance(): () => Promise<void> {
+    const stop = new AbortController();
+    const running = this.#maintain(stop.signal);
+    return () => {
+      stop.abort();
+      return running;
+    };
+  }
+
+  async #maintain(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#deps;
+    while (!signal.aborted && !this.lost.aborted) {
+      try {
+        await this.#restoreAndWatch(signal);
+      } catch (error) {
+        if (signal.aborted) return;
+        if (error instanceof MetaError && error.code === 'FENCED') this.lose(error);
+        else log.debug(`the broker claim could not be checked: ${errorMessage(error)}`);
+      }
+      await pause(clock, RETRY_MS, signal);
+    }
+  }
+
+  /** Writes the key again if its lease has expired, and returns when it is deleted or gets another lease. */
+  async #restoreAndWatch(signal: AbortSignal): Promise<void> {
+    const { meta } = this.#deps;
+    const grant = this.#grant;
+    const key = CLAIM_KEYS.claim;
+    const { kvs, revision } = await meta.range({ key }, { signal });
+    const [held] = kvs;
+    const value = encodeClaim(grant.kind === 'shared' ? { many: true } : this.#holder);
+    let lease = held?.lease;
+    if (grant.kind === 'shared' && held !== undefined) {
+      // Every broker renews the lease, because the one that wrote the key may stop.
+      if (lease !== undefined && held.value.equals(value)) grant.renewer.adopt(lease);
+    } else {
+      lease = await grant.renewer.acquire({ signal });
+      if (held?.lease !== lease) {
+        const restore = { when: [unchanged(key, held)], then: [{ put: { key, value, lease } }] };
+        if (!(await this.fenced(meta).transact(restore, { signal })).succeeded) return;
+      }
+      if (grant.kind === 'exclusive') grant.keyLease = lease; // also if the response to an earlier write was lost
+    }
+    for await (const { events } of meta.watch({ key }, { signal, fromRevision: revision + 1 }))
+      if (events.some((event) => event.type === 'delete' || event.kv.lease !== lease)) return;
+  }
+}
+
+/** Retries, also through outages of the metadata, until the result is no reason to wait. Logs each new reason. */
+async function standBy<Result extends Grant | undefined>(
+  attempt: () => Promise<Result | StandbyReason>,
+  { clock, log, onStandby, retryMs, signal }: BrokerClaimDeps & { retryMs: number; signal: AbortSignal },
+): Promise<Result> {
+  let logged: string | undefined;
+  while (!signal.aborted) {
+    const result = await attempt().catch((error: unknown): StandbyReason => {
+      if (!(error instanceof MetaError) || (error.next === 'never' && !TRANSIENT.includes(error.code))) throw error;
+      return { why: `cannot check which nodes run a broker: ${errorMessage(error)}`, needs: 'help' };
+    });
+    if (!isReason(result)) return result;
+    if (result.why !== logged) log[result.needs === 'help' ? 'warn' : 'info'](`${result.why}; this node is on standby`);
+    logged = result.why;
+    onStandby?.(result);
+    await pause(clock, retryMs, signal);
+  }
+  throw new RuntimeError('BROKER_TAKEN', logged ?? 'the start was aborted');
+}
+
+const isReason = (result: Grant | StandbyReason | undefined): result is StandbyReason =>
+  result !== undefined && 'why' in result;

@@ -1,0 +1,115 @@
+import { describe, expect, it, jest } from '@jest/globals';
+import { command, type Program, parseCommand } from './command-table-parser.js';
+
+const set = { type: 'string', array: true, nargs: 1, describe: 'a setting' } as const;
+
+const PROGRAM: Program<unknown> = {
+  name: 'tool',
+  about: 'For tests.',
+  version: '1.2.3',
+  groups: { users: 'who may log in' },
+  examples: [],
+  commands: [
+    command({
+      typed: 'start',
+      about: 'start',
+      args: {},
+      flags: { set, 'data-path': { type: 'string', alias: 'd', describe: 'a directory' }, fast: { type: 'boolean' } },
+      examples: [],
+      run: (flags) => flags,
+    }),
+    command({
+      typed: 'users add <name> <role>',
+      about: 'add',
+      args: {
+        name: { type: 'string', demandOption: true },
+        role: { choices: ['reader', 'writer'], demandOption: true },
+      },
+      flags: { set, level: { type: 'number' } },
+      examples: [],
+      run: (flags) => flags,
+    }),
+    command({
+      typed: 'users list [role]',
+      about: 'list',
+      args: { role: { choices: ['reader', 'writer'] } },
+      flags: { set },
+      examples: [],
+      run: () => 'listed',
+    }),
+  ],
+};
+
+const read = async (line: string) => (await parseCommand(PROGRAM, line.split(' ').filter(Boolean)))?.();
+
+it('The help of a narrow terminal breaks no command that people copy', async () => {
+  const typed = `start --set a.setting.with.a.long.name=${'x'.repeat(60)} --fast`;
+  const written: unknown[] = [];
+  const write = jest.spyOn(process.stdout, 'write').mockImplementation((text) => written.push(text) > 0);
+  try {
+    const program = { ...PROGRAM, examples: [{ typed, does: 'starts' }] };
+    expect(await parseCommand(program, ['--help'])).toBeUndefined();
+  } finally {
+    write.mockRestore();
+  }
+  expect(written.join('').split('\n')).toEqual(expect.arrayContaining(['  # starts', `  tool ${typed}`]));
+});
+
+it('completes commands for a shell, and runs none of them', async () => {
+  const written: unknown[] = [];
+  const write = jest.spyOn(process.stdout, 'write').mockImplementation((text) => written.push(text) > 0);
+  try {
+    expect(await parseCommand(PROGRAM, ['--get-yargs-completions', 'tool', 'users', ''])).toBeUndefined();
+  } finally {
+    write.mockRestore();
+  }
+  expect(written.join('').match(/^\w+/gm)).toEqual(['add', 'list']);
+});
+
+describe('a command line', () => {
+  it('is read into flags and arguments, wherever the flags stand', async () => {
+    expect(await read('start --set a=1 --set b=2 -d x --fast')).toMatchObject({
+      set: ['a=1', 'b=2'],
+      dataPath: 'x',
+      fast: true,
+    });
+    expect(await read('--set a=1 users add ann reader --level 3')).toMatchObject({
+      ...{ set: ['a=1'], name: 'ann', role: 'reader', level: 3 },
+    });
+    expect(await read('start --dataPath x --no-fast')).toMatchObject({ dataPath: 'x', fast: false });
+    expect(await read('users list')).toBe('listed');
+  });
+
+  it('runs list for a group alone, and asks what to do where the group has no list', async () => {
+    for (const line of ['users', 'users --set users', '--set users users']) expect(await read(line)).toBe('listed');
+    const program = { ...PROGRAM, commands: PROGRAM.commands.slice(0, 2) };
+    await expect(parseCommand(program, ['users'])).rejects.toThrow('missing subcommand for users: add.');
+  });
+
+  it.each([
+    ['', 'missing command: start or users. See tool --help'],
+    ['strat', 'unknown command "strat"; did you mean "start"? See tool --help'],
+    ['quux', 'unknown command "quux"; available: start, users. See tool --help'],
+    ['users ad ann', 'unknown command "users ad"; did you mean "users add"? See tool users --help'],
+    ['start --dta-path x', '"start" has no flag --dta-path; did you mean --data-path? See tool start --help'],
+    ['start --data-dir x', '"start" has no flag --data-dir; did you mean --data-path? See tool start --help'],
+    [
+      '--colour red start',
+      '"start" has no flag --colour: to change a setting, use --set KEY=VALUE. See tool start --help',
+    ],
+    ['start --a.b=1', '"start" has no flag --a.b: to change a setting, use --set a.b=VALUE. See tool start --help'],
+    ['start here', 'unexpected argument "here": start. See tool start --help'],
+    ['start --set a 1', 'missing = after --set a: use --set a=1. See tool start --help'],
+    ['start --set', '--set needs a value: a setting. See tool start --help'],
+    ['start --data-path', '--data-path needs a value: a directory. See tool start --help'],
+    ['start --data-path a --data-path b', '--data-path is given more than once'],
+    ['users add', '<name> and <role> are missing: users add <name> <role>. See tool users add --help'],
+    ['users add ann', '<role> is missing: users add <name> <role>. See tool users add --help'],
+    ['users add ann boss', '<role> must be reader or writer, not "boss". See tool users add --help'],
+    ['users list boss', '<role> must be reader or writer, not "boss". See tool users list --help'],
+    ['users list reader two', 'unexpected argument "two": users list [role]. See tool users list --help'],
+    ['users add ann reader --level high', '--level must be a number'],
+  ])('that is "%s" is refused in words that help', async (line, message) => {
+    await expect(read(line)).rejects.toMatchObject({ code: 'USAGE', message });
+  });
+});

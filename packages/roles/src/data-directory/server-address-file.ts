@@ -1,0 +1,90 @@
+// server.json in the data directory records the addresses of the process that has locked the directory. Commands read
+// it, so that the directory alone identifies a server, regardless of its ports.
+//
+// The file is one JSON object:
+//   pid        the process id; the file is valid only while that process holds the lock
+//   addresses  host:port or [host]:port by service: http, grpc, mqtt, tls, ws, wss, quic
+//   stopMsMax  the server's shutdown.deadline_ms; absent in earlier versions
+//   isStopping true once shutdown was requested; absent in earlier versions
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Config, LoadedConfig } from '@robustmq/node-runtime';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { type Disk, directoryHolder } from '@robustmq/wal';
+import { writeJsonFile } from './atomic-json-write.js';
+
+const FILE = 'server.json';
+
+export interface RunningServer {
+  readonly pid: number;
+  readonly addresses: Readonly<Record<string, string>>;
+  /** The deadline of a graceful shutdown. */
+  readonly stopMsMax?: number;
+  /** True once shutdown was requested. A second signal would terminate the server immediately. */
+  readonly isStopping?: boolean;
+}
+
+interface ListeningNode {
+  readonly disk: Disk;
+  readonly config: Config;
+  readonly log: Logger;
+  /** Addresses by service: `mqtt`, `ws`, `http`, `grpc`. */
+  readonly addresses: ReadonlyMap<string, string>;
+  readonly context: { readonly stopSignal: AbortSignal };
+}
+
+/**
+ * Removes the previous process's file after the directory is locked. In a container, both processes may have the same
+ * pid.
+ */
+export async function removeStaleServerFile(disk: Disk, dataPath: string): Promise<void> {
+  const file = join(dataPath, FILE);
+  if (await disk.exists(file)) await disk.remove(file);
+}
+
+/** Writes server.json. If the disk is full, the server runs without the file, and commands need explicit addresses. */
+export async function writeServerFile({ disk, config, log, addresses, context }: ListeningNode): Promise<void> {
+  const server: RunningServer = {
+    pid: process.pid,
+    addresses: Object.fromEntries(addresses),
+    stopMsMax: config.shutdown.deadline_ms,
+    isStopping: context.stopSignal.aborted,
+  };
+  await writeJsonFile(disk, config.data_path, FILE, server).catch((error: unknown) =>
+    log.debug(`${FILE} was not written: ${errorMessage(error)}`),
+  );
+}
+
+/** Returns the server that has locked the directory. It has no addresses if it has only just started. */
+export async function readRunningServer(dataPath: string): Promise<RunningServer | undefined> {
+  const pid = await directoryHolder(dataPath).catch(() => undefined); // the directory is unreadable
+  if (pid === undefined) return undefined;
+  const recorded = await readFile(join(dataPath, FILE), 'utf8')
+    .then(JSON.parse)
+    .catch(() => undefined); // not written yet
+  const isIts = recorded?.pid === pid && typeof recorded.addresses === 'object' && recorded.addresses !== null;
+  if (!isIts) return { pid, addresses: {} };
+  const { addresses, stopMsMax, isStopping } = recorded;
+  return {
+    ...{ pid, addresses, isStopping: isStopping === true },
+    ...(Number.isSafeInteger(stopMsMax) ? { stopMsMax } : {}),
+  };
+}
+
+type BindSetting = 'http.bind' | 'grpc.bind';
+
+/** Whether the server is identified by its directory. An address identifies it only if given without a directory. */
+export function isNamedByDirectory({ given }: LoadedConfig, setting: BindSetting): boolean {
+  return given.has('data_path') || !given.has(setting);
+}
+
+/**
+ * Whether the configured address must be ignored, because another server may listen there. An explicitly given address
+ * still applies, unless the directory comes from a flag and the address does not.
+ */
+export function isOnlyFromDirectory({ given, origins }: LoadedConfig, setting: BindSetting): boolean {
+  const isTyped = (key: string) => origins.get(key)?.startsWith('flag ') === true;
+  return given.has('data_path') && (!given.has(setting) || (isTyped('data_path') && !isTyped(setting)));
+}

@@ -1,0 +1,76 @@
+// Reports the queues of renamed or removed bridges. Nothing reads them until an operator reassigns or discards them.
+
+import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { OrphanedQueue } from '../api-schemas/index.js';
+import type { BridgeRecords } from './bridge-metadata-store.js';
+import { type BridgeReport, formatDuration, lagMsOf } from './bridge-status.js';
+
+export type OrphanReport = Omit<OrphanedQueue, 'node' | 'say'>;
+
+export interface NodeBridges {
+  readonly node: number;
+  readonly bridges: readonly BridgeReport[];
+  /** Absent in responses from earlier versions. */
+  readonly orphaned?: readonly OrphanReport[] | undefined;
+}
+
+const PREFIX = '$bridge/';
+
+interface OrphanDeps {
+  readonly broker: RunningBroker;
+  readonly records: BridgeRecords;
+  readonly clock: Clock;
+}
+
+/** Returns the names of the bridges that have a session on this broker. */
+export const sessionNamesAt = async ({ insight }: RunningBroker): Promise<string[]> =>
+  (await insight.bridges.clientIds()).map((clientId) => clientId.slice(PREFIX.length));
+
+/** Reports the named sessions whose bridge is not configured on any serving node. Errors: MetaError, StorageError. */
+export async function orphansAmong(names: readonly string[], deps: OrphanDeps): Promise<OrphanReport[]> {
+  if (names.length === 0) return [];
+  const { broker, records } = deps;
+  const [configured, assignments] = await Promise.all([records.configured(), records.assignments()]);
+  const used = broker.cluster?.nodes.flatMap((node) => configured.get(node) ?? []) ?? [];
+  const reports: OrphanReport[] = [];
+  for (const name of names.filter((one) => !used.includes(one))) {
+    const all = await broker.insight.bridges.subscriptionsOf(`${PREFIX}${name}`);
+    if (all === undefined) continue;
+    const out = all.filter(({ filter }) => !filter.startsWith(PREFIX));
+    const { deadLetters } = (await records.get(name)) ?? {};
+    reports.push({
+      name,
+      filters: [...new Set(out.map(({ filter }) => filter))],
+      queued: await broker.insight.bridges.queuedFor(`${PREFIX}${name}`),
+      behindMs: await lagMsOf(name, deps),
+      ...(deadLetters !== undefined && { deadLetters }),
+      isGrowing: out.some(({ state }) => state === 'active'),
+      deliveredBy: assignments.get(name),
+    });
+  }
+  return reports;
+}
+
+/**
+ * Merges the reports, sorted by name. Running bridges are excluded, because nodes of earlier versions do not store
+ * their bridge names.
+ */
+export function clusterOrphans(responses: readonly NodeBridges[]): OrphanedQueue[] {
+  const running = responses.flatMap(({ bridges }) => bridges.map(({ name }) => name));
+  return responses
+    .flatMap(({ node, orphaned = [] }) => orphaned.map((one) => ({ ...one, node, say: describeOrphan(one) })))
+    .filter(({ name }) => !running.includes(name))
+    .sort((one, other) => (one.name < other.name ? -1 : 1));
+}
+
+/** Describes the queue and the commands that resolve it. */
+export function describeOrphan(report: OrphanReport): string {
+  const { name, filters, queued, behindMs, isGrowing, deadLetters, deliveredBy } = report;
+  const what = `up to ${queued} ${queued === 1 ? 'message is' : 'messages are'} queued for ${filters.join(', ') || 'it'}`;
+  const queue = `${what}, lag ${formatDuration(behindMs)}${isGrowing ? ', and new ones are added' : ''}`;
+  const letters = `it has ${deadLetters} dead ${deadLetters === 1 ? 'letter' : 'letters'}`;
+  const state = deadLetters === undefined ? queue : filters.length === 0 ? letters : `${queue}; ${letters}`;
+  if (deliveredBy !== undefined) return `${state}: ${deliveredBy} delivers them`;
+  return `${state}: \`bridges deliver ${name} --to BRIDGE\` sends them, \`bridges discard ${name}\` deletes them`;
+}

@@ -1,0 +1,38 @@
+// Example commands for standard MQTT clients, shown in the startup banner.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { AccessStore } from '@robustmq/mqtt-broker/access';
+import { type Address, isLoopback, isWildcard, parseAddress } from '@robustmq/node-runtime';
+import { programOnPath } from '../cli-parser/format-shell-command.js';
+import type { Node } from '../node/node.js';
+
+/**
+ * Returns a subscribe and a publish command. Returns none if access rules exist, because the rules might deny the
+ * examples.
+ */
+export async function exampleCommands(
+  node: Pick<Node, 'app' | 'loaded' | 'config' | 'addresses'>,
+  meta: MetaClient,
+  hasMosquitto = programOnPath('mosquitto_sub') !== undefined,
+): Promise<string[]> {
+  const { auth, acl } = node.config.mqtt;
+  const address = parseAddress(node.addresses.get('mqtt') ?? '');
+  if (!address || acl.default === 'deny' || acl.rules.length > 0 || acl.http.url !== undefined) return [];
+  if ((await new AccessStore(meta).rules()).length > 0) return [];
+  const isHere = isWildcard(address.host) || isLoopback(address.host);
+  const needsUser = auth.anonymous === 'nowhere' || (auth.anonymous === 'loopback' && !isHere);
+  if (needsUser && !auth.order.includes('password')) return [];
+  const flags = flagsOf(address, needsUser);
+  const [subscribe, publish] = hasMosquitto ? ['mosquitto_sub', 'mosquitto_pub'] : ['npx mqtt sub', 'npx mqtt pub'];
+  return [`${subscribe}${flags} -t 'hello/#' -v`, `${publish}${flags} -t hello/world -m 'it works'`];
+}
+
+/** Both clients accept the same flags, and default to localhost:1883. */
+function flagsOf({ host, port }: Address, needsUser: boolean): string {
+  const isUsual = isWildcard(host) || host === '127.0.0.1' || host === 'localhost';
+  return [
+    isUsual ? '' : ` -h ${host}`,
+    port === 1883 ? '' : ` -p ${port}`,
+    needsUser ? ' -u NAME -P PASSWORD' : '',
+  ].join('');
+}

@@ -1,0 +1,223 @@
+// Runs one broker instance after another. When other nodes take over, only the broker stops: the metadata and the
+// journal of this node keep running, and the next instance stands by until it may serve.
+
+import { type MetaClient, MetaError } from '@robustmq/meta-raft/client';
+import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
+import { type NodeRegistration, RuntimeError } from '@robustmq/node-runtime';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { onAbort } from '@robustmq/stdx/on-abort';
+import { pause, waitAtMost } from '@robustmq/stdx/pause';
+import { createPrng } from '@robustmq/stdx/prng';
+import { StorageError } from '@robustmq/storage-adapter';
+import { STANDBY_MS_MAX } from '../broker-election/active-broker-election.js';
+import { describeRollback } from '../broker-election/rollback-restart-message.js';
+import type { Node } from '../node/node.js';
+import { STEPS } from '../node/startup-step-names.js';
+import { randomSeed } from '../rpc-clients/random-seed.js';
+import { isRetryable } from '../rpc-clients/retry-until-ready.js';
+import { claimBroker, startBrokerRole } from './broker-role.js';
+import type { JournalRole } from './journal-role.js';
+import type { MetaRole } from './meta-role.js';
+import { reportServingAgain } from './node-startup.js';
+import { startStorageRole } from './open-storages.js';
+
+/**
+ * A partitioned broker waits for several metadata requests to time out. The process keeps running meanwhile, so
+ * `shutdown.deadline_ms` does not apply.
+ */
+const TEARDOWN_MS_MAX = 60_000;
+/** The delay before a start that failed with a transient error is retried. */
+const RETRY_MS = 500;
+
+export interface BrokerLifecycleDeps {
+  readonly meta: MetaRole;
+  readonly registration: NodeRegistration;
+  /** The journal of this process, if it has one. */
+  readonly journal?: JournalRole | undefined;
+}
+
+/**
+ * Resolves when this node serves clients: it has the claim, has recovered the sessions and has opened its listeners.
+ */
+export async function serveClients(node: Node, deps: BrokerLifecycleDeps): Promise<void> {
+  let failingSinceMs: number | undefined;
+  for (;;) {
+    const metrics = node.metrics.part();
+    const teardown = prepareTeardown(node, metrics);
+    // A new seed, so that an instance does not reuse the producer ids of the previous one.
+    const instance = { ...node, metrics, prng: createPrng(randomSeed()) };
+    const startedMs = node.clock.now();
+    const onClaimed = () => {
+      // After a long standby, earlier failures no longer count toward the deadline.
+      if (node.clock.now() - startedMs > node.config.start.deadline_ms) failingSinceMs = undefined;
+    };
+    const started = await startInstance(instance, deps, onClaimed).catch(async (error: unknown) => {
+      failingSinceMs ??= node.clock.now();
+      await prepareRetry(node, { teardown, error, failingSinceMs });
+    });
+    if (started === undefined) continue;
+    const { lost, epoch } = started;
+    if (!lost.aborted) {
+      onAbort(lost, () => void restartBroker(node, deps, { teardown, epoch, cause: lost.reason }));
+      return;
+    }
+    // An overloaded node may be declared dead while it is still starting.
+    await stepDown(node, deps, { teardown, epoch, cause: lost.reason });
+  }
+}
+
+interface FailedStart {
+  readonly teardown: () => Promise<void>;
+  readonly error: unknown;
+  /** When the current series of failures began. */
+  readonly failingSinceMs: number;
+}
+
+/**
+ * Resolves when the start may be retried; its writes are idempotent. Rethrows the error if it is permanent, or has
+ * persisted beyond the startup deadline.
+ */
+async function prepareRetry(node: Node, { teardown, error, failingSinceMs }: FailedStart): Promise<void> {
+  const { clock, context, config, log, steps } = node;
+  const isStopped = context.stopSignal.aborted || clock.now() - failingSinceMs > config.start.deadline_ms;
+  if (isStopped || !isTransient(error)) throw error;
+  log.warn(`${errorMessage(error)}; retrying`);
+  if ((await waitAtMost(clock, TEARDOWN_MS_MAX, teardown())) === 'late') throw error;
+  steps.note(errorMessage(error));
+  await pause(clock, RETRY_MS, context.stopSignal);
+}
+
+/** A busy machine or an election may make the requests of a start time out. */
+function isTransient(error: unknown): boolean {
+  for (let cause = error; cause instanceof Error; cause = cause.cause)
+    if (cause instanceof MetaError || cause instanceof StorageError) return isRetryable(cause);
+  return false;
+}
+
+interface StartedInstance {
+  /** Aborts when other brokers have taken over. */
+  readonly lost: AbortSignal;
+  /** The epoch of the claim, if this is the only broker. */
+  readonly epoch: number | undefined;
+}
+
+/** Resolves when clients can connect, or when other brokers have already taken over. */
+async function startInstance(
+  instance: Node,
+  deps: BrokerLifecycleDeps,
+  onClaimed: () => void,
+): Promise<StartedInstance> {
+  const { steps } = instance;
+  const { meta, journal } = deps;
+  const claim = await steps.step(STEPS.claim, { deadlineMs: STANDBY_MS_MAX }, (signal) =>
+    claimBroker(instance, deps, signal),
+  );
+  onClaimed();
+  const { lost } = claim;
+  // A restore invalidates everything that the broker has read from the metadata, including revisions.
+  const restored = meta.nextRestore?.();
+  restored?.addEventListener('abort', () => claim.lose(restored.reason), { signal: lost });
+  const epoch = claim.join ? undefined : claim.epoch;
+  try {
+    // A single node uses its journal directly; in a cluster the shards are reached over gRPC.
+    const own = journal?.isStandalone ? journal.storage : undefined;
+    const storages = await steps.step(STEPS.storage, { signal: lost }, (signal) =>
+      startStorageRole(instance, { meta, journal: own, claim }, signal),
+    );
+    await steps.step(STEPS.broker, { signal: lost }, (signal) =>
+      startBrokerRole(instance, { claim, meta, storages }, signal),
+    );
+    // Registered after the broker's own abort listener. The broker sends no more responses by then, but would wait for
+    // appends to an unreachable journal.
+    onAbort(lost, () => void storages[Symbol.asyncDispose]().then(undefined, () => {})); // the teardown awaits it
+  } catch (error) {
+    if (!lost.aborted && !wasReplaced(error)) throw error;
+    return { lost: lost.aborted ? lost : AbortSignal.abort(error), epoch };
+  }
+  return { lost, epoch };
+}
+
+/** Whether startup failed because the metadata or storage has fenced this instance. */
+export function wasReplaced(error: unknown): boolean {
+  return fencedBy(error) !== undefined;
+}
+
+function fencedBy(error: unknown): 'metadata' | 'storage' | undefined {
+  for (let cause = error; cause instanceof Error; cause = cause.cause) {
+    if (cause instanceof MetaError && cause.code === 'FENCED') return 'metadata';
+    if (cause instanceof StorageError && cause.code === 'CLAIM_FENCED') return 'storage';
+  }
+  return undefined;
+}
+
+/** Returns a function that closes the components of an instance, and removes what they registered with the node. */
+function prepareTeardown(node: Node, metrics: { end(): void }): () => Promise<void> {
+  const { steps, health, addresses, reloadable, exampleCommands, facts } = node;
+  const closeComponents = steps.mark();
+  const forgetChecks = health.mark();
+  const before = { addresses: new Set(addresses.keys()), facts: { ...facts } };
+  const lengths = { reloadable: reloadable.length, exampleCommands: exampleCommands.length };
+  return async () => {
+    await closeComponents().catch(() => {}); // already logged; acknowledged messages are in storage
+    metrics.end();
+    forgetChecks();
+    for (const name of addresses.keys()) if (!before.addresses.has(name)) addresses.delete(name);
+    reloadable.length = lengths.reloadable;
+    exampleCommands.length = lengths.exampleCommands;
+    for (const name of Object.keys(facts) as (keyof typeof facts)[]) delete facts[name]; // keys() is typed as string[]
+    Object.assign(facts, before.facts);
+  };
+}
+
+interface LostInstance extends Pick<StartedInstance, 'epoch'> {
+  readonly teardown: () => Promise<void>;
+  readonly cause: unknown;
+}
+
+/**
+ * Rejects with the cause if the instance does not close in time, because it may still hold resources that the next one
+ * needs. Errors: BROKER_TAKEN if a broker of another cluster took over.
+ */
+async function stepDown(
+  node: Node,
+  { meta }: BrokerLifecycleDeps,
+  { teardown, epoch, cause }: LostInstance,
+): Promise<void> {
+  const { clock, health, log } = node;
+  health.standBy(errorMessage(cause));
+  if ((await waitAtMost(clock, TEARDOWN_MS_MAX, teardown())) === 'late') throw cause;
+  if (
+    fencedBy(cause) === 'storage' &&
+    describeRollback(cause) === undefined &&
+    (await isLatestEpoch(epoch, meta.client))
+  ) {
+    const text = 'another cluster uses the same message storage: give each cluster its own bucket, prefix or schema';
+    throw new RuntimeError('BROKER_TAKEN', text, { cause });
+  }
+  log.warn(
+    'this node is on standby, and serves clients again as soon as possible; its metadata and journal roles keep running',
+  );
+}
+
+/**
+ * Whether this broker has the latest epoch in the metadata. If so, it was fenced by another cluster that uses the same
+ * storage, and the two would keep replacing each other.
+ */
+async function isLatestEpoch(epoch: number | undefined, meta: MetaClient): Promise<boolean> {
+  const newest = await meta.get(BROKER_KEYS.newest).catch(() => undefined); // the next instance checks again
+  return newest !== undefined && Number(newest.value.toString()) === epoch;
+}
+
+/** If the restart fails, the process exits and its supervisor restarts it. */
+async function restartBroker(node: Node, deps: BrokerLifecycleDeps, lost: LostInstance): Promise<void> {
+  const { context, recoveryRequested } = node;
+  const isStopping = () => context.stopSignal.aborted || recoveryRequested.aborted;
+  if (isStopping()) return;
+  try {
+    await stepDown(node, deps, lost);
+    await serveClients(node, deps);
+    await reportServingAgain(node, deps.registration);
+  } catch (error) {
+    if (!isStopping()) context.fail(error);
+  }
+}

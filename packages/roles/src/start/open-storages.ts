@@ -1,0 +1,213 @@
+// Opens the message storages of a broker: the storage of storage.type, and those named by rules and streams.
+
+import { chmod } from 'node:fs/promises';
+import { RemoteShardStorage } from '@robustmq/journal-engine/client';
+import { type CheckResult, type Config, otherStorages, RuntimeError } from '@robustmq/node-runtime';
+import { unreachable } from '@robustmq/stdx/assert';
+import {
+  LevelShardStorage,
+  MemoryShardStorage,
+  parseOffset,
+  type ShardStorage,
+  StorageError,
+} from '@robustmq/storage-adapter';
+import {
+  ExternalShardStorage,
+  openPostgresStorage,
+  openRedisStorage,
+  openS3Storage,
+} from '@robustmq/storage-adapter/external';
+import { RoutedShardStorage } from '@robustmq/storage-adapter/routed';
+import type { BrokerClaim } from '../broker-election/active-broker-election.js';
+import { cachedProbe } from '../health/cached-probe.js';
+import { StorageHealth } from '../health/storage-health.js';
+import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
+import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
+import { JournalNodeList } from './journal-node-cache.js';
+import type { MetaRole } from './meta-role.js';
+import { StorageOffsets } from './storage-rollback-detector.js';
+
+type StorageType = Config['storage']['type'];
+
+export interface StorageRole extends AsyncDisposable {
+  readonly storage: ShardStorage;
+  /** Additional storages, by the name used in storage rules and streams. */
+  readonly others: Readonly<Partial<Record<StorageType, ShardStorage>>>;
+}
+
+export interface StorageRoleDeps {
+  readonly meta: Pick<MetaRole, 'client' | 'clientOf'>;
+  /** The local journal, if it is standalone. The caller closes it. */
+  readonly journal: ShardStorage | undefined;
+  /** A broker that has peers always uses the remote journal client. */
+  readonly claim: BrokerClaim;
+}
+
+/** How long publishers are blocked while a shard accepts no writes. After that, their messages are rejected. */
+const BLOCKED_MS_MAX = 300_000;
+/**
+ * Offsets reserved per millisecond. This exceeds any stream's rate, so each instance starts above the previous
+ * instance's offsets.
+ */
+const OFFSETS_PER_MS = 1000;
+
+/** Waits for unavailable storages until the step's deadline. */
+export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal: AbortSignal): Promise<StorageRole> {
+  const { config } = node;
+  const { type, rules } = config.storage;
+  const opened: Pick<ShardStorage, 'close'>[] = [];
+  const close = closeOnRecovery(node, async () => {
+    for (const storage of opened.reverse()) await storage.close();
+  });
+  const open = async (wanted: StorageType): Promise<ShardStorage> => {
+    if (wanted === 'journal' && deps.journal && deps.claim.join === undefined) return deps.journal;
+    const mayRollBack = wanted === 'redis' || wanted === 'postgres';
+    const offsets = mayRollBack
+      ? await StorageOffsets.read(wanted, {
+          meta: deps.meta.client,
+          clock: node.clock,
+          logger: node.log.child({ part: 'storage' }),
+        })
+      : undefined;
+    const storage = await retryUntilReady(node, `the storage ${wanted}`, {
+      signal,
+      open: () =>
+        openStorage(node, wanted, { meta: deps.meta, offsets }).catch((error: unknown) => {
+          throw withSetting(error, `storage.${wanted}`);
+        }),
+    });
+    if (offsets && storage instanceof ExternalShardStorage) {
+      offsets.follow(storage);
+      opened.push(offsets); // closed after the storage, to include its last appends
+    }
+    opened.push(storage);
+    return storage;
+  };
+  try {
+    const main = await open(type);
+    // A node with the journal role already has a health check for its local journal.
+    if (!runsRole(node, 'journal') || type !== 'journal') {
+      const health = new StorageHealth(type, main, node.clock);
+      node.health.bind(
+        'storage',
+        cachedProbe(() => health.check(), node.clock),
+      );
+    } else if (main instanceof RemoteShardStorage) {
+      const health = new StorageHealth(type, main, node.clock);
+      node.health.bind('shards', () => health.checkWrites());
+    }
+    const others: Partial<Record<StorageType, ShardStorage>> = {};
+    for (const name of otherStorages(config)) {
+      // A `-` prefix discards the messages in that storage.
+      const other = rules.includes(`-${name}`) ? volatileStorage(node) : await open(name);
+      others[name] = other;
+      const health = new StorageHealth(name, other, node.clock);
+      node.health.bind(
+        `storage ${name}`,
+        cachedProbe(async () => asDegraded(await health.check()), node.clock),
+      );
+    }
+    return { storage: withMemoryStreams(node, main), others, [Symbol.asyncDispose]: close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+/** Prefixes a permanent driver error with the configuration table that must be corrected. */
+export function withSetting(error: unknown, table: string): unknown {
+  if (!(error instanceof StorageError) || error.next !== 'never') return error;
+  const text = `${table}: ${error.message}`;
+  return error.code === 'INVALID_ARGUMENT'
+    ? new RuntimeError('CONFIG_INVALID', text, { cause: error })
+    : new StorageError(error.code, text, { cause: error });
+}
+
+/**
+ * Creates an in-memory storage. Its first offset rises with every restart, so that returning readers detect the loss.
+ */
+function volatileStorage({ clock }: Node): MemoryShardStorage {
+  return new MemoryShardStorage({ clock, firstOffset: parseOffset(Math.floor(clock.wallTime()) * OFFSETS_PER_MS) });
+}
+
+/** Routes streams with store=memory to an in-memory storage, and everything else to `storage`. */
+function withMemoryStreams(node: Node, storage: ShardStorage): ShardStorage {
+  if (!node.config.mqtt.topics.streams.some((line) => / store=memory /.test(line))) return storage;
+  return new RoutedShardStorage({ fallback: storage, memory: volatileStorage(node) });
+}
+
+/** Each cluster uses its own prefix or schema, because the storage service may be shared. */
+async function openStorage(
+  node: Node,
+  type: StorageType,
+  { meta, offsets }: Pick<StorageRoleDeps, 'meta'> & { readonly offsets: StorageOffsets | undefined },
+): Promise<ShardStorage> {
+  const { clock, log, config } = node;
+  const { storage, cluster_name: cluster } = config;
+  const deps = { clock, logger: log.child({ part: 'storage' }), ...(offsets && { resumeAt: offsets.resumeAt }) };
+  switch (type) {
+    case 'journal':
+      return await openRemoteJournal(node, meta);
+    case 'memory':
+      return volatileStorage(node);
+    case 'level': {
+      const directory = pathOf(node, 'level');
+      // Earlier versions left the directory, and so all messages, world-readable.
+      await chmod(directory, 0o750).catch(() => {}); // it does not exist yet, or another user owns it
+      return await LevelShardStorage.open({ directory }, deps);
+    }
+    case 'redis': {
+      const { url = '', prefix, settings_check: settingsCheck } = storage.redis; // validation requires a url
+      const { sentinels: addresses, sentinel_username: username, sentinel_password: password } = storage.redis;
+      const sentinel = addresses.length === 0 ? undefined : { addresses, username, password };
+      return await openRedisStorage({ url, sentinel, prefix: `${prefix}${cluster}:`, settingsCheck }, deps);
+    }
+    case 's3': {
+      // validation requires a bucket
+      const { bucket = '', endpoint, region, prefix, access_key_id: id, secret_access_key: secret } = storage.s3;
+      const credentials =
+        id === undefined || secret === undefined ? {} : { credentials: { accessKeyId: id, secretAccessKey: secret } };
+      const location = { bucket, prefix: `${prefix}${cluster}/`, ...credentials };
+      const givenRegion = node.loaded.given.has('storage.s3.region') && { region }; // otherwise the SDK resolves it
+      return await openS3Storage(
+        { ...location, ...(endpoint === undefined ? {} : { endpoint }), ...givenRegion },
+        deps,
+      );
+    }
+    case 'postgres': {
+      const { url = '', schema } = storage.postgres; // validation requires a url
+      return await openPostgresStorage({ url, schema }, deps);
+    }
+    default:
+      return unreachable(type);
+  }
+}
+
+function openRemoteJournal(
+  { config, clock, prng, metrics, tls, log }: Node,
+  { client: meta, clientOf }: StorageRoleDeps['meta'],
+): Promise<RemoteShardStorage> {
+  // Use only live nodes, because a call to a stalled node would hang while its shards have already failed over.
+  const nodes = new JournalNodeList(meta, clock, 'alive');
+  const findNodes = () => nodes.find();
+  return RemoteShardStorage.open(
+    {
+      ...{ clusterName: config.cluster_name, secret: config.grpc.secret, credentials: tls?.client },
+      giveUpMs: BLOCKED_MS_MAX,
+    },
+    {
+      logger: log.child({ part: 'storage' }),
+      clock,
+      prng: prng.fork('journal'),
+      metrics,
+      meta,
+      offsets: clientOf('offset'),
+      findNodes,
+      nodeId: config.node_id,
+    },
+  );
+}
+
+/** Downgrades a failure to degraded, because topics in the other storages are still served. */
+const asDegraded = (result: CheckResult): CheckResult =>
+  result.ok ? result : { ok: true, degraded: true, detail: result.reason };

@@ -1,0 +1,23 @@
+import { describe, expect, it } from '@jest/globals';
+import { ownCopy, PackedBytes } from './buffer-slab-allocator.js';
+
+describe('packed bytes', () => {
+  it('are copies that share blocks, and large ones have memory of their own', () => {
+    const packed = new PackedBytes();
+    const pieces = Array.from({ length: 100 }, (_, i) => Buffer.alloc(1000 * ((i % 12) + 1), i));
+    const copies = pieces.map((piece) => packed.copy(piece));
+    for (const piece of pieces) piece.fill(255);
+    expect(copies.filter((copy, i) => !copy.equals(Buffer.alloc(1000 * ((i % 12) + 1), i)))).toEqual([]);
+    const buffers = new Set(copies.map(({ buffer }) => buffer));
+    const held = [...buffers].reduce((sum, { byteLength }) => sum + byteLength, 0);
+    const asked = copies.reduce((sum, { length }) => sum + length, 0);
+    expect(held).toBeLessThan(asked * 1.25);
+    expect(buffers.size).toBeLessThan(copies.length / 2);
+  });
+});
+
+it('a copy of its own has memory that holds nothing else', () => {
+  const own = ownCopy(Buffer.from('a small one'));
+  expect(own.toString()).toBe('a small one');
+  expect(own.buffer.byteLength).toBe(own.length);
+});

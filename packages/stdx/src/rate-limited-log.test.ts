@@ -1,0 +1,26 @@
+import { expect, it } from '@jest/globals';
+import { ManualClock } from './clock.js';
+import { nullLogger } from './logger.js';
+import { LimitedLog } from './rate-limited-log.js';
+
+it('writes so many lines in a window, says afterwards how many were left out, and begins again', () => {
+  const clock = new ManualClock();
+  const lines: unknown[] = [];
+  const write = (level: string) => (fields: unknown, message?: string) => void lines.push([level, fields, message]);
+  const log = new LimitedLog(
+    clock,
+    { ...nullLogger, info: write('info'), warn: write('warn') },
+    { linesMax: 2, windowMs: 100 },
+  );
+  for (let n = 1; n <= 5; n++) log.say({ n }, () => `refused ${n}`);
+  expect(lines).toEqual([
+    ['info', { n: 1 }, 'refused 1'],
+    ['info', { n: 2 }, 'refused 2'],
+  ]);
+  clock.advance(100);
+  expect(lines.slice(2)).toEqual([['warn', { leftOut: 3, like: 'refused 3' }, expect.stringMatching(/suppressed/)]]);
+  log.say({ client: 'x'.repeat(200) }, 'refused again');
+  expect(lines.slice(3)).toEqual([['info', { client: `${'x'.repeat(160)}… (200 characters)` }, 'refused again']]);
+  clock.advance(1_000);
+  expect([lines.length, clock.pendingTimers]).toEqual([4, 0]);
+});

@@ -1,0 +1,76 @@
+import { expect, it } from '@jest/globals';
+import type { Clock } from './clock.js';
+import { inPortions, PortionedLoop, SharedPortions } from './time-sliced-loop.js';
+
+/** A clock on which every look takes a millisecond, and what waits for a later turn. */
+function slowClock() {
+  const turns: (() => void)[] = [];
+  let nowMs = 0;
+  const clock = { now: () => nowMs++, setImmediate: (fire: () => void) => turns.push(fire) };
+  return { clock: clock as unknown as Clock, turns }; // the methods of a Clock that are called
+}
+
+it('goes through many in portions, and through all of them again after another change', () => {
+  const { clock, turns } = slowClock();
+  const items = new Set(Array.from({ length: 10 }, (_, i) => i));
+  const visited: number[] = [];
+  const loop = new PortionedLoop(clock, { items: () => items, visit: (item: number) => visited.push(item) });
+  loop.begin();
+  const first = visited.length;
+  expect(first).toBeGreaterThan(0);
+  expect(first).toBeLessThan(5);
+  items.delete(9); // left meanwhile
+  loop.begin();
+  loop.begin();
+  expect(visited).toHaveLength(first); // nobody waits for it
+  let most = 0;
+  for (let turn = turns.shift(); turn !== undefined; turn = turns.shift()) {
+    const before = visited.length;
+    turn();
+    most = Math.max(most, visited.length - before);
+  }
+  expect(visited).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 0, 1, 2, 3, 4, 5, 6, 7, 8]);
+  expect(most).toBeLessThan(9);
+  loop.begin();
+  expect(visited.length).toBe(18 + first);
+});
+
+it('goes through many once, and others have their turns in between', async () => {
+  const { clock, turns } = slowClock();
+  const visited: number[] = [];
+  const done = inPortions(
+    clock,
+    Array.from({ length: 10 }, (_, i) => i),
+    (item) => visited.push(item),
+  );
+  let most = visited.length;
+  for (let turn = turns.shift(); turn !== undefined; turn = turns.shift()) {
+    const before = visited.length;
+    turn();
+    await Promise.resolve();
+    most = Math.max(most, visited.length - before);
+  }
+  await done;
+  expect(visited).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+  expect(most).toBeLessThan(5);
+});
+
+it('has all who share portions use no more time of a turn than one of them', async () => {
+  const { clock, turns } = slowClock();
+  const portions = new SharedPortions(clock);
+  const visited: string[] = [];
+  const visit = (name: string) => portions.visit(Array(5).fill(name), (item) => visited.push(item));
+  const done = Promise.all(['a', 'b', 'c'].map(visit));
+  let most = visited.length;
+  while (turns.length > 0) {
+    const before = visited.length;
+    for (const turn of turns.splice(0)) {
+      turn();
+      await Promise.resolve();
+    }
+    most = Math.max(most, visited.length - before);
+  }
+  await done;
+  expect(visited.join('')).toBe('aaaaabbbbbccccc');
+  expect(most).toBeLessThanOrEqual(2);
+});

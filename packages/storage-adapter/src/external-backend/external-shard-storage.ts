@@ -1,0 +1,291 @@
+// The backend-independent part of the external drivers.
+
+import { randomUUID } from 'node:crypto';
+import { Backoff } from '@robustmq/stdx/backoff';
+import { type Clock, systemClock, type Timer } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import { createPrng } from '@robustmq/stdx/prng';
+import { Rounds } from '@robustmq/stdx/periodic-task';
+import type { Capabilities } from '../contract/capabilities.js';
+import { StorageError } from '../contract/errors.js';
+import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
+import {
+  type AppendOptions,
+  type AppendResult,
+  type EndListener,
+  type GroupOffset,
+  type KeyQuery,
+  type ReadOptions,
+  type ReadResult,
+  type ShardConfig,
+  type ShardDescription,
+  ShardStorage,
+  type TagQuery,
+} from '../contract/shard-storage.js';
+import type { WriterClaim } from '../contract/writer-fencing-rules.js';
+import { EngineAppends } from './append-batcher.js';
+import type { ExternalEngine } from './backend-interface.js';
+import type { ResolvedExternalStorageOptions } from './external-options.js';
+import { EndPoller } from './log-end-poller.js';
+import { ROLLBACK_MARGIN, type Rollback, RollbackDetector, RollbackError } from './rollback-detector.js';
+
+export interface ExternalStorageDeps {
+  readonly clock: Clock;
+  readonly logger?: Logger;
+  /**
+   * Called for Redis and PostgreSQL when `createShard()` opens a shard whose log end is `end`. If it returns a higher
+   * offset, the shard continues there. An application that stores `confirmedEnds` elsewhere can use it to skip the
+   * offsets of lost records.
+   */
+  readonly resumeAt?: (shard: ShardId, end: number) => Promise<number>;
+}
+
+/** The default dependencies. */
+export const SYSTEM_DEPS: ExternalStorageDeps = { clock: systemClock };
+
+/** The approximate per-record overhead. */
+const RECORD_OVERHEAD_BYTES = 64;
+
+export class ExternalShardStorage extends ShardStorage {
+  readonly capabilities: Capabilities;
+  readonly #engine: ExternalEngine;
+  readonly #options: ResolvedExternalStorageOptions;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #ends: EndPoller;
+  readonly #appends = new Map<ShardId, EngineAppends>();
+  /** A unique writer id, which keeps the attempts of different processes apart. */
+  readonly #writer = randomUUID();
+  #pendingBytes = 0;
+  readonly #detector: RollbackDetector | undefined;
+  readonly #resumeAt: ExternalStorageDeps['resumeAt'];
+  #rollback: RollbackError | undefined;
+  /** Repeats this instance's claim, if it has one. */
+  #claimAgain: (() => Promise<void>) | undefined;
+  readonly #retention: Rounds;
+
+  constructor(engine: ExternalEngine, options: ResolvedExternalStorageOptions, deps: ExternalStorageDeps) {
+    super();
+    const { clock, logger = nullLogger } = deps;
+    this.capabilities = {
+      durability: engine.durability,
+      compaction: true,
+      readByKey: true,
+      readByTag: true,
+      idempotentAppend: true,
+      groupGenerations: engine.groupGenerations,
+      manyWriters: engine.manyWriters !== undefined,
+      denseOffsets: true,
+    };
+    this.#engine = engine;
+    this.#options = options;
+    this.#clock = clock;
+    this.#logger = logger;
+    this.#ends = new EndPoller(engine, {
+      clock,
+      logger,
+      pollEveryMs: options.pollEveryMs,
+      onPolled: (shard, end) => this.#detector?.recordEnd(shard, end),
+    });
+    this.#resumeAt = deps.resumeAt;
+    this.#detector =
+      engine.rollbacks &&
+      new RollbackDetector({
+        ...{ clock, logger, engine: engine.rollbacks, writer: this.#writer },
+        probe: () => engine.probe(),
+        onRollback: (rollbacks, missing) => this.#onRollback(rollbacks, missing),
+      });
+    this.#retention = new Rounds(() => this.#housekeep(), { clock, intervalMs: options.retentionEveryMs });
+    this.#retention.start();
+  }
+
+  /** The highest log end of each shard that Redis or PostgreSQL has acknowledged to this instance. */
+  get confirmedEnds(): ReadonlyMap<ShardId, number> {
+    return this.#detector?.ends ?? new Map();
+  }
+
+  /** The lost records that caused this instance to be fenced. */
+  get rollbacks(): readonly Rollback[] {
+    return this.#rollback?.rollbacks ?? [];
+  }
+
+  /** Probes the backend once. Rejects with the backend's error, or with UNAVAILABLE on timeout. */
+  async probe(timeoutMs: number): Promise<void> {
+    let timer: Timer | undefined;
+    const late = new Promise<never>((_, reject) => {
+      const text = `${this.#engine.name} did not respond within ${timeoutMs} ms`;
+      timer = this.#clock.setTimer(timeoutMs, () => reject(new StorageError('UNAVAILABLE', text)));
+    });
+    try {
+      await Promise.race([this.#engine.probe(), late]);
+    } finally {
+      timer?.cancel();
+    }
+  }
+
+  /** See ExternalEngine.diagnose(). Also undefined on timeout, which probe() reports. */
+  async diagnose(timeoutMs: number): Promise<string | undefined> {
+    const diagnosis = Promise.resolve(this.#engine.diagnose?.()).catch(() => undefined);
+    return (await waitAtMost(this.#clock, timeoutMs, diagnosis)) === 'done' ? await diagnosis : undefined;
+  }
+
+  protected override async _claim(epoch: number): Promise<void> {
+    await this.#engine.claim(epoch);
+    this.#claimAgain = () => this._claim(epoch);
+  }
+
+  protected override async _claimAs(claim: WriterClaim): Promise<void> {
+    await this.#engine.manyWriters?.claimAs(claim);
+    this.#claimAgain = () => this._claimAs(claim);
+  }
+
+  protected override async _fence(claim: WriterClaim): Promise<void> {
+    await this.#engine.manyWriters?.fence(claim);
+  }
+
+  protected override async _createShard(shard: ShardId, config: ShardConfig): Promise<void> {
+    await this.#engine.createShard(shard, config);
+    const { rollbacks } = this.#engine;
+    if (rollbacks === undefined || this.#resumeAt === undefined) return;
+    const { end } = await this.#engine.describeShard(shard);
+    const resumeAt = await this.#resumeAt(shard, end);
+    if (resumeAt > end) await rollbacks.advanceEnd(shard, resumeAt);
+    this.#detector?.recordEnd(shard, Math.max(end, resumeAt));
+  }
+
+  protected override async _deleteShard(shard: ShardId): Promise<void> {
+    await this.#appends.get(shard)?.drain();
+    this.#detector?.forget(shard);
+    await this.#engine.deleteShard(shard);
+  }
+
+  protected override _listShards(prefix: string): Promise<ShardId[]> {
+    return this.#engine.listShards(prefix);
+  }
+
+  protected override _describeShard(shard: ShardId): Promise<ShardDescription> {
+    return this.#engine.describeShard(shard);
+  }
+
+  protected override _append(
+    shard: ShardId,
+    records: readonly AppendRecord[],
+    { producer, ifEnd, priority }: AppendOptions,
+  ): Promise<AppendResult> {
+    let bytes = 0;
+    for (const { payload } of records) bytes += payload.length + RECORD_OVERHEAD_BYTES;
+    const { pendingBytesMax } = this.#options;
+    if (this.#pendingBytes > 0 && this.#pendingBytes + bytes > pendingBytesMax) {
+      const text = `${this.#pendingBytes} bytes are pending for ${this.#engine.name}; the limit is ${pendingBytesMax}`;
+      return Promise.reject(new StorageError('OVERLOADED', text));
+    }
+    this.#pendingBytes += bytes;
+    return this.#queue(shard).append({ records, producer, ifEnd, priority }, bytes);
+  }
+
+  /**
+   * Fences a claim holder, which then restarts. Without a claim there is no owner to notify, so the shards continue
+   * after a gap.
+   */
+  async #onRollback(rollbacks: readonly Rollback[], missing: ReadonlySet<ShardId>): Promise<void> {
+    if (this.#claimAgain) {
+      // Missing shards may have been deleted by a process that replaced this one.
+      const refusal: unknown = missing.size > 0 && (await this.#claimAgain().catch((error: unknown) => error));
+      if (refusal instanceof StorageError && refusal.code === 'CLAIM_FENCED') this.fenced(refusal);
+      else {
+        this.#rollback ??= new RollbackError(this.#engine.name, rollbacks);
+        this.fenced(this.#rollback);
+      }
+      return;
+    }
+    for (const { shard, from, to } of rollbacks) {
+      if (!missing.has(shard)) {
+        await this.#engine.rollbacks?.advanceEnd(shard, to + ROLLBACK_MARGIN);
+        this.#logger.error(
+          { shard, from, to: to - 1 },
+          `${this.#engine.name} has lost records: their offsets are skipped`,
+        );
+      }
+      this.#detector?.forget(shard);
+    }
+  }
+
+  #queue(shard: ShardId): EngineAppends {
+    let queue = this.#appends.get(shard);
+    if (!queue) {
+      const prng = createPrng(this.#writer);
+      queue = new EngineAppends(shard, {
+        engine: this.#engine,
+        clock: this.#clock,
+        writer: this.#writer,
+        giveUpMs: this.#options.giveUpMs,
+        newBackoff: () => new Backoff({ firstMs: 20, longestMs: 1000 }, prng),
+        expected: () => {
+          if (this.#rollback) throw this.#rollback;
+          return this.#detector?.expectedOf(shard) ?? { end: 0, sequence: 0 };
+        },
+        onAppended: (attempt) => {
+          this.#detector?.recordAttempt(shard, attempt);
+          this.#ends.grew(shard, attempt.end);
+        },
+        onSettled: (bytes) => {
+          this.#pendingBytes -= bytes;
+        },
+      });
+      this.#appends.set(shard, queue);
+    }
+    return queue;
+  }
+
+  protected override _read(shard: ShardId, options: ReadOptions): Promise<ReadResult> {
+    return this.#engine.read(shard, options);
+  }
+
+  protected override _readByTag(shard: ShardId, query: TagQuery): Promise<ReadResult> {
+    return this.#engine.readByTag(shard, query);
+  }
+
+  protected override _readByKey(shard: ShardId, query: KeyQuery): Promise<StoredRecord | undefined> {
+    return this.#engine.readByKey(shard, query);
+  }
+
+  protected override _offsetAtTime(shard: ShardId, timestampMs: number): Promise<Offset> {
+    return this.#engine.offsetAtTime(shard, timestampMs);
+  }
+
+  protected override _onEnd(shard: ShardId, listener: EndListener): () => void {
+    return this.#ends.listen(shard, listener);
+  }
+
+  protected override _trim(shard: ShardId, before: Offset): Promise<void> {
+    return this.#engine.trim(shard, before);
+  }
+
+  protected override _commitOffsets(group: string, offsets: readonly GroupOffset[], generation: number): Promise<void> {
+    return this.#engine.commitOffsets(group, offsets, generation);
+  }
+
+  protected override _committedOffsets(group: string): Promise<readonly GroupOffset[]> {
+    return this.#engine.committedOffsets(group);
+  }
+
+  protected override _deleteGroup(group: string): Promise<void> {
+    return this.#engine.deleteGroup(group);
+  }
+
+  protected override async _close(): Promise<void> {
+    await Promise.all([this.#retention.stop(), ...[...this.#appends.values()].map((queue) => queue.drain())]);
+    await Promise.all([this.#ends.stop(), this.#detector?.stop()]);
+    await this.#engine.close();
+  }
+
+  async #housekeep(): Promise<void> {
+    try {
+      await this.#engine.housekeep();
+    } catch (error) {
+      this.#logger.warn({ engine: this.#engine.name }, `retention failed and will be retried: ${errorMessage(error)}`);
+    }
+  }
+}

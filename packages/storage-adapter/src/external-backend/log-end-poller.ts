@@ -1,0 +1,80 @@
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { EndListeners } from '../contract/log-end-listeners.js';
+import type { ShardId } from '../contract/record.js';
+import type { EndListener } from '../contract/shard-storage.js';
+import type { ExternalEngine } from './backend-interface.js';
+
+interface EndPollerDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly pollEveryMs: number;
+  /** Called with each polled log end, before the listeners are notified. */
+  readonly onPolled: (shard: ShardId, end: number) => void;
+}
+
+/** Polls the backend for the log ends of shards with listeners, because other processes may append to them. */
+export class EndPoller {
+  readonly #engine: ExternalEngine;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #pollEveryMs: number;
+  readonly #onPolled: EndPollerDeps['onPolled'];
+  readonly #listeners = new EndListeners();
+  #timer: Timer | undefined;
+  #polling: Promise<void> = Promise.resolve();
+  #state: 'running' | 'stopped' = 'running';
+
+  constructor(engine: ExternalEngine, deps: EndPollerDeps) {
+    this.#engine = engine;
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
+    this.#pollEveryMs = deps.pollEveryMs;
+    this.#onPolled = deps.onPolled;
+  }
+
+  listen(shard: ShardId, listener: EndListener): () => void {
+    const stop = this.#listeners.listen(shard, listener);
+    this.#schedule();
+    return stop;
+  }
+
+  /** Reports a log end that is known from a local append. */
+  grew(shard: ShardId, end: number): void {
+    this.#listeners.grew(shard, end);
+  }
+
+  async stop(): Promise<void> {
+    this.#state = 'stopped';
+    this.#timer?.cancel();
+    await this.#polling;
+  }
+
+  #schedule(): void {
+    if (this.#timer || this.#state === 'stopped') return;
+    this.#timer = this.#clock.setTimer(this.#pollEveryMs, () => {
+      this.#polling = this.#poll().finally(() => {
+        this.#timer = undefined;
+        if (this.#listeners.shards.length > 0) this.#schedule();
+      });
+    });
+  }
+
+  async #poll(): Promise<void> {
+    const { shards } = this.#listeners;
+    try {
+      const ends = await this.#engine.endsOf(shards);
+      if (this.#state === 'stopped') return;
+      for (const [i, shard] of shards.entries()) {
+        const now = ends[i];
+        if (now === undefined) continue; // the shard was deleted
+        this.#onPolled(shard, now);
+        // The first poll may repeat a known log end, which is better than missing earlier records.
+        this.#listeners.grew(shard, now);
+      }
+    } catch (error) {
+      this.#logger.debug({ engine: this.#engine.name }, `polling log ends failed: ${errorMessage(error)}`);
+    }
+  }
+}
