@@ -14,36 +14,36 @@ import { StoredProducers } from './batch/producer-table.js';
 import { NodeReplication } from './cluster/replication-wiring.js';
 import { JournalDisk } from './disk/journal-disk.js';
 import type { FailedDisk } from './disk/missing-disk-check.js';
-import { JournalDisks } from './disk/node-disk-set.js';
+import { NodeDiskSet } from './disk/node-disk-set.js';
 import { type OpenDisk, shareOf } from './disk/open-disk.js';
 import { JournalError } from './model/errors.js';
 import type { SegmentRecord } from './model/meta-records.js';
 import type { ResolvedJournalOptions } from './model/options.js';
 import { noPeers, type ReplicaTransport } from './model/replica-transport.js';
 import type { RecoveredShard } from './recovery/recover-shards.js';
-import type { JournalRegistry, LoadedRegistry, RegisteredShard } from './registry/journal-metadata-store.js';
-import { ShardRegistration } from './registry/shard-metadata-updater.js';
+import type { JournalMetadataStore, LoadedRegistry, RegisteredShard } from './registry/journal-metadata-store.js';
+import { ShardMetadataUpdater } from './registry/shard-metadata-updater.js';
 import { Compactor } from './retention/compactor.js';
 import { RetentionScheduler } from './retention/retention-scheduler.js';
 import { Scrubber } from './retention/scrubber.js';
 import { SegmentRepair } from './retention/segment-repair.js';
 import { ShardTrimmer } from './retention/shard-trimmer.js';
-import { LabelIndexes } from './secondary-index/key-tag-index-cache.js';
-import { LabelReader } from './secondary-index/key-tag-reader.js';
+import { KeyTagIndexCache } from './secondary-index/key-tag-index-cache.js';
+import { KeyTagReader } from './secondary-index/key-tag-reader.js';
 import { SegmentIndexes } from './segment/index-cache.js';
 import type { ObjectStore } from './segment/object-store.js';
 import { Segment } from './segment/segment.js';
 import type { SegmentFiles } from './segment/segment-file-handles.js';
-import { TieredSegments } from './segment/tiered-segment-reader.js';
+import { TieredSegmentReader } from './segment/tiered-segment-reader.js';
 import { ShardMover } from './shard/move-to-healthy-disk.js';
-import { type HomeDisk, type ShardHandle, ShardMap } from './shard/open-shard-handles.js';
+import { type HomeDisk, OpenShardHandles, type ShardHandle } from './shard/open-shard-handles.js';
 import { Roller } from './shard/segment-roller.js';
 import { ShardLog } from './shard/shard-log.js';
 import type { ShardLogState } from './shard/shard-log-initial-state.js';
 import { ShardReader } from './shard/shard-reader.js';
 import { assertClaim, type StorageClaims } from './shard/writer-fencing.js';
 import { AbortableStore } from './tier/abortable-store.js';
-import { OrphanCollector } from './tier/orphan-object-collector.js';
+import { OrphanObjectCollector } from './tier/orphan-object-collector.js';
 import { SegmentUploader } from './tier/segment-uploader.js';
 import { TieringScheduler } from './tier/tiering-scheduler.js';
 
@@ -74,7 +74,7 @@ export interface JournalEngineDeps {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly logger: Logger;
-  readonly registry: JournalRegistry;
+  readonly registry: JournalMetadataStore;
   readonly claims: StorageClaims;
   readonly meta: MetaClient;
   readonly transport: ReplicaTransport;
@@ -83,10 +83,10 @@ export interface JournalEngineDeps {
 }
 
 export class JournalEngine {
-  readonly shards = new ShardMap();
-  readonly disks: JournalDisks;
+  readonly shards = new OpenShardHandles();
+  readonly disks: NodeDiskSet;
   readonly reader: ShardReader;
-  readonly labels: LabelReader;
+  readonly labels: KeyTagReader;
   readonly claims: StorageClaims;
   readonly roller: Roller;
   readonly mover: ShardMover;
@@ -96,7 +96,7 @@ export class JournalEngine {
   readonly segmentRepair: SegmentRepair;
   readonly scrubber: Scrubber;
   readonly replication: NodeReplication;
-  readonly tiered: TieredSegments;
+  readonly tiered: TieredSegmentReader;
   /** Undefined without an object store. */
   readonly tierer: TieringScheduler | undefined;
   readonly #deps: JournalEngineDeps;
@@ -110,7 +110,7 @@ export class JournalEngine {
 
     // Segment locations: local disks, peers' disks and the object store.
     this.#objects = deps.objects && new AbortableStore(deps.objects);
-    this.tiered = new TieredSegments(this.#objects, { cacheBytes: options.tierCacheBytes, logger });
+    this.tiered = new TieredSegmentReader(this.#objects, { cacheBytes: options.tierCacheBytes, logger });
     const { tiered: tier } = this;
     const indexes = new SegmentIndexes(files, options.indexIntervalBytes, tier);
     this.disks = this.#newDisks(indexes);
@@ -119,7 +119,10 @@ export class JournalEngine {
     // Reading.
     this.reader = new ShardReader({ files, indexes, tier }, this.replication.remote);
     const { disks, reader } = this;
-    this.labels = new LabelReader(new LabelIndexes(options.labelIndexBytes, { clock, logger, files, reader }), reader);
+    this.labels = new KeyTagReader(
+      new KeyTagIndexCache(options.labelIndexBytes, { clock, logger, files, reader }),
+      reader,
+    );
 
     // Rolling and moving segments.
     this.roller = this.#newRoller();
@@ -171,14 +174,14 @@ export class JournalEngine {
     void this.compactor.compactIfDirty(handle);
   }
 
-  #newDisks(indexes: SegmentIndexes): JournalDisks {
+  #newDisks(indexes: SegmentIndexes): NodeDiskSet {
     const { options, clock, logger, transport } = this.#deps;
     const { shards } = this;
     const ofEach = { ...options, tailCacheBytes: shareOf(options, 'tailCacheBytes') };
     const damaged = (segment: Segment) => this.scrubber.suspect(segment);
     const deps = { clock, logger, indexes, transport, shards, damaged };
     const disks = this.#deps.disks.map((disk) => new JournalDisk(ofEach, disk, deps));
-    return new JournalDisks(disks, this.#deps);
+    return new NodeDiskSet(disks, this.#deps);
   }
 
   #newRoller(): Roller {
@@ -230,7 +233,7 @@ export class JournalEngine {
     let isStopped = () => false;
     const uploader = new SegmentUploader({ ...options, store, files, indexes, isStopped: () => isStopped() });
     const isCollector = () => !this.#isClustered || this.replication.isAuditor;
-    const orphans = new OrphanCollector({ clock, logger, store, registry, isCollector });
+    const orphans = new OrphanObjectCollector({ clock, logger, store, registry, isCollector });
     const tierer = new TieringScheduler(options, {
       ...{ clock, logger, registry, indexes, uploader, orphans },
       shards: this.shards,
@@ -474,7 +477,7 @@ export class JournalEngine {
     assert(state.uid === registered.record.uid, 'a shard is opened with its own record');
     const segmentBytes = segmentBytesOf(state.config, options);
     const log = new ShardLog(state, { ...options, segmentBytes }, { clock, writer: disk.writer });
-    const handle = { log, registration: new ShardRegistration(registry, registered), disk };
+    const handle = { log, registration: new ShardMetadataUpdater(registry, registered), disk };
     this.shards.add(handle);
     return handle;
   }

@@ -1,7 +1,7 @@
 import type { MetricSample, MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { NodeReplication } from './cluster/replication-wiring.js';
 import type { JournalDisk } from './disk/journal-disk.js';
-import type { DiskReport, JournalDisks } from './disk/node-disk-set.js';
+import type { DiskReport, NodeDiskSet } from './disk/node-disk-set.js';
 import type { JournalEngine } from './journal-engine.js';
 import type { QuorumWriter } from './replication/quorum-writer.js';
 
@@ -45,7 +45,7 @@ export function registerJournalMetrics(metrics: MetricsRegistry, engine: Journal
 }
 
 /** Registers the per-disk metrics, labeled with the directory. */
-function registerDiskMetrics(metrics: MetricsRegistry, disks: JournalDisks): void {
+function registerDiskMetrics(metrics: MetricsRegistry, disks: NodeDiskSet): void {
   const each = (read: (disk: JournalDisk) => number) => () =>
     disks.all.map((disk) => ({ labels: { disk: disk.directory }, value: read(disk) }));
   const report = (read: (disk: DiskReport) => number) => () =>

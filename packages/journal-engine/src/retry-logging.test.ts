@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { FreeSpace } from './disk/free-space-monitor.js';
+import { FreeSpaceMonitor } from './disk/free-space-monitor.js';
 import { Compactor } from './retention/compactor.js';
 import { RetentionScheduler } from './retention/retention-scheduler.js';
 import { Scrubber } from './retention/scrubber.js';
@@ -76,7 +76,7 @@ const WORK: Readonly<Record<string, (deps: object, clock: ManualClock) => () => 
   },
   'a look at the free space': (deps) => {
     const options = { directory: '/data', diskReserveBytes: 0, diskCheckIntervalMs: 1 };
-    const space = new FreeSpace(options, { ...deps, disk: { freeBytes: fails } } as never);
+    const space = new FreeSpaceMonitor(options, { ...deps, disk: { freeBytes: fails } } as never);
     return () => space.check();
   },
 };

@@ -25,7 +25,7 @@ import { type JournalOptions, type ResolvedJournalOptions, resolveJournalOptions
 import { noPeers, type ReplicaTransport } from './model/replica-transport.js';
 import { enableReplication } from './recovery/enable-replication.js';
 import { recoverShards } from './recovery/recover-shards.js';
-import { JournalRegistry } from './registry/journal-metadata-store.js';
+import { JournalMetadataStore } from './registry/journal-metadata-store.js';
 import type { ObjectStore } from './segment/object-store.js';
 import type { ServedClaims } from './service/journal-grpc-server.js';
 import { StorageClaims } from './shard/writer-fencing.js';
@@ -136,7 +136,7 @@ async function recoverEngine(
   const { disk, clock, meta, logger = nullLogger, metrics = nullMetrics, transport = noPeers } = deps;
   const { onProgress = () => {} } = deps;
   const startedMs = clock.now();
-  const registry = new JournalRegistry(meta, options.nodeId);
+  const registry = new JournalMetadataStore(meta, options.nodeId);
   await registry.startInstance();
   for (const { directory, incarnation } of found.directories) await assertNotGivenUp(meta, directory, incarnation);
   const loaded = await registry.load(onProgress);

@@ -2,7 +2,7 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { createPrng } from '@robustmq/stdx/prng';
 import type { AppendRecord, Offset, ShardConfig, ShardId, StoredRecord } from '@robustmq/storage-adapter';
 import { keyHash, tagHash } from '../src/secondary-index/key-tag-hash.js';
-import { LabelIndex } from '../src/secondary-index/key-tag-index.js';
+import { KeyTagIndex } from '../src/secondary-index/key-tag-index.js';
 import { Segment } from '../src/segment/segment.js';
 import type { RunningJournal } from '../src/start-journal.js';
 import { SimulatedJournal } from './simulated-journal.js';
@@ -141,14 +141,14 @@ describe('reading by key and tag', () => {
 
 describe('the index of a segment', () => {
   it('names every block of a label once, merged or not, written and read back', () => {
-    const index = new LabelIndex(0);
+    const index = new KeyTagIndex(0);
     for (let i = 0; i < 6000; i++) {
       const tags = ['everywhere', ...Array.from({ length: 20 }, (_, tag) => `${i}/${tag}`)];
       index.add({ offset: offset(i), timestampMs: 0, key: `${i}`, tags, payload: Buffer.alloc(0) });
     }
     const record = { epoch: 1, state: 'closed', base: 0, end: 6000, generation: 0, replicas: [] } as const;
     const segment = Segment.closed(1, record);
-    const kept = LabelIndex.decode(index.encode(segment), segment);
+    const kept = KeyTagIndex.decode(index.encode(segment), segment);
     for (const found of [index, kept]) {
       expect(found?.rangesOf(tagHash('everywhere'))).toEqual(
         [0, 1024, 2048, 3072, 4096, 5120].map((from) => ({ from, to: Math.min(from + 1024, 6000) })),

@@ -7,8 +7,8 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { Auditor } from '../src/cluster/re-replication-controller.js';
 import { encodeRecord, JOURNAL_KEYS, type Replica, type SegmentRecord } from '../src/model/meta-records.js';
 import { noPeers, type ReplicaAnswer, type ReplicaRequest } from '../src/model/replica-transport.js';
-import { JournalRegistry } from '../src/registry/journal-metadata-store.js';
-import { NodeDirectory } from '../src/registry/node-list-cache.js';
+import { JournalMetadataStore } from '../src/registry/journal-metadata-store.js';
+import { NodeListCache } from '../src/registry/node-list-cache.js';
 import { ReplicaClient } from '../src/replica/replica-client.js';
 
 const clock = new ManualClock();
@@ -34,7 +34,7 @@ const silent = { ...noPeers, call: () => Promise.reject(new Error('no answer in 
 /** An auditor on node 1 of a journal with one segment, and with these disks in the nodes now. */
 async function auditorOf(segment: SegmentRecord, disks: readonly Disk[], repairBytesPerSecond = 1e9) {
   const client = meta.connect();
-  const registry = new JournalRegistry(client, 1);
+  const registry = new JournalMetadataStore(client, 1);
   const shard = { name: 's', config: { cleanup: 'keep' }, epoch: 1, logStart: 0, replication: 3 } as const;
   const created = await registry.createShard({ ...shard, writer: { node: 2, token: 't' } }, segment);
   for (const [at, disk] of disks.entries()) {
@@ -43,7 +43,7 @@ async function auditorOf(segment: SegmentRecord, disks: readonly Disk[], repairB
     await client.put(JOURNAL_KEYS.liveNode(at + 1), encodeRecord(live));
   }
   await client.put(JOURNAL_KEYS.auditor, Buffer.from('1'));
-  const directory = new NodeDirectory(client);
+  const directory = new NodeListCache(client);
   await directory.load();
   const handle = jest.fn(
     async (_to: Replica, _request: ReplicaRequest): Promise<ReplicaAnswer> => ({ kind: 'unknown' }),

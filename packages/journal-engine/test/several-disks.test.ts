@@ -7,7 +7,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import type { ShardConfig, ShardId } from '@robustmq/storage-adapter';
 import { SimDisk } from '@robustmq/wal/testing';
 import type { JournalOptions } from '../src/model/options.js';
-import { JournalRegistry } from '../src/registry/journal-metadata-store.js';
+import { JournalMetadataStore } from '../src/registry/journal-metadata-store.js';
 import type { ObjectStore } from '../src/segment/object-store.js';
 import { type RunningJournal, startJournal } from '../src/start-journal.js';
 import { MemoryObjects } from '../src/testing/memory-object-store.js';
@@ -236,7 +236,7 @@ it('brings to the object store what a disk had not in its files when it failed',
   await machine.fill(journal);
   await journal.checkpoint();
   await journal.houseKeep();
-  const { segments } = await new JournalRegistry(machine.meta.connect(), 1).load();
+  const { segments } = await new JournalMetadataStore(machine.meta.connect(), 1).load();
   const closed = [...segments.values()].flat().filter(({ state }) => state === 'closed');
   expect(closed.length).toBeGreaterThan(SHARDS.length);
   expect(closed.filter(({ tier }) => tier === undefined)).toEqual([]);

@@ -5,7 +5,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { decodeSegment, type SegmentRecord } from '../src/model/meta-records.js';
 import type { JournalOptions } from '../src/model/options.js';
 import type { SegmentKey } from '../src/model/replica-transport.js';
-import { JournalRegistry } from '../src/registry/journal-metadata-store.js';
+import { JournalMetadataStore } from '../src/registry/journal-metadata-store.js';
 import { type JournalInstance, SimJournalNode } from '../src/testing/simulation/sim-journal-node.js';
 import { SimMeta } from '../src/testing/simulation/sim-meta.js';
 import { SimReplicaNetwork } from '../src/testing/simulation/sim-replica-network.js';
@@ -79,8 +79,8 @@ export class SimulatedNodes {
   }
 
   /** What a node would read and write of the metadata. */
-  registryOf({ id }: SimJournalNode): JournalRegistry {
-    return new JournalRegistry(this.#meta.memory, id);
+  registryOf({ id }: SimJournalNode): JournalMetadataStore {
+    return new JournalMetadataStore(this.#meta.memory, id);
   }
 
   async segments(): Promise<readonly SegmentRecord[]> {

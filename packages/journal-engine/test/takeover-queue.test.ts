@@ -6,8 +6,8 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { TakeoverQueue } from '../src/cluster/takeover-queue.js';
 import { encodeRecord, JOURNAL_KEYS, type SegmentRecord } from '../src/model/meta-records.js';
 import { noPeers, type ReplicaAnswer, type ReplicaRequest } from '../src/model/replica-transport.js';
-import { JournalRegistry } from '../src/registry/journal-metadata-store.js';
-import { NodeDirectory } from '../src/registry/node-list-cache.js';
+import { JournalMetadataStore } from '../src/registry/journal-metadata-store.js';
+import { NodeListCache } from '../src/registry/node-list-cache.js';
 import { ReplicaClient } from '../src/replica/replica-client.js';
 
 /** More than are taken over at the same time. */
@@ -17,7 +17,7 @@ const REPLICAS = [1, 2, 3].map((node) => ({ node, incarnation: 'a' }));
 it('takes over what can be taken over, however many shards wait for their disks', async () => {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock }).connect();
-  const registry = new JournalRegistry(meta, 1);
+  const registry = new JournalMetadataStore(meta, 1);
   const record = { config: { cleanup: 'keep' }, epoch: 1, logStart: 0, replication: 3 } as const;
   const first: SegmentRecord = { epoch: 1, state: 'open', base: 0, generation: 0, replicas: REPLICAS };
   const names = Array.from({ length: WAITING + 1 }, (_, at) => `s${at}`);
@@ -28,7 +28,7 @@ it('takes over what can be taken over, however many shards wait for their disks'
     await meta.put(JOURNAL_KEYS.node(node), encodeRecord({ incarnation }));
     await meta.put(JOURNAL_KEYS.liveNode(node), encodeRecord({ incarnation, freeBytes: 1e12, leads: 0 }));
   }
-  const directory = new NodeDirectory(meta);
+  const directory = new NodeListCache(meta);
   await directory.load();
   const answer = async (request: ReplicaRequest): Promise<ReplicaAnswer> => {
     if (request.kind !== 'fence' || request.shardUid !== present) return { kind: 'unknown' };

@@ -4,7 +4,7 @@ import type { Offset, ShardConfig } from '@robustmq/storage-adapter';
 import type { JournalDisk } from '../src/disk/journal-disk.js';
 import type { JournalOptions } from '../src/model/options.js';
 import { assembleShard } from '../src/recovery/assemble-shard.js';
-import { JournalRegistry } from '../src/registry/journal-metadata-store.js';
+import { JournalMetadataStore } from '../src/registry/journal-metadata-store.js';
 import { type RunningJournal, startEngine } from '../src/start-journal.js';
 import { readAll, SimulatedJournal, texts } from './simulated-journal.js';
 
@@ -297,7 +297,7 @@ describe('tiering', () => {
     const other = { ...world.options, directory: '/other', nodeId: 2 };
     const engine = await startEngine(other, { ...deps, objects: world.objects.connect(world.clock) });
     const [{ files }] = engine.disks.all as readonly [JournalDisk]; // of its one directory
-    const registry = new JournalRegistry(deps.meta, 2);
+    const registry = new JournalMetadataStore(deps.meta, 2);
     const registered = await registry.findShard(shard);
     const segments = (await registry.segmentsOf(registered?.record.uid ?? 0)).map(({ record }) => record);
     const open = segments.at(-1);

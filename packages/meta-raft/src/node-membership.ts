@@ -6,7 +6,7 @@ import { CHANNEL_OPTIONS } from './client/endpoint-connections.js';
 import { channelCredentials } from './client/first-byte-timeout.js';
 import { allMembers, isMember } from './core/membership.js';
 import type { Incarnation, Membership, MembershipStep, NodeId } from './core/types.js';
-import { GroupAlignment, hasCaughtUp } from './driver/group-membership-sync.js';
+import { GroupMembershipSync, hasCaughtUp } from './driver/group-membership-sync.js';
 import type { PeerTransport } from './driver/peer-transport.js';
 import type { RaftGroup } from './driver/raft-group.js';
 import { MetaError } from './errors.js';
@@ -38,7 +38,7 @@ export class NodeCluster implements ClusterAccess {
   readonly #addresses: MemberAddresses;
   readonly #group: RaftGroup<CommandResult>;
   readonly #others: readonly RaftGroup<CommandResult>[];
-  readonly #alignment: GroupAlignment;
+  readonly #alignment: GroupMembershipSync;
   readonly #closed = new AbortController();
   /** The last known leader; undefined before the first election. */
   #lastLeader: NodeId | undefined;
@@ -59,7 +59,7 @@ export class NodeCluster implements ClusterAccess {
       this.#membersOfAllGroups(),
     );
     const { clock, logger } = deps;
-    this.#alignment = new GroupAlignment({ first, others, clock, logger, retryMs: options.electionMs });
+    this.#alignment = new GroupMembershipSync({ first, others, clock, logger, retryMs: options.electionMs });
   }
 
   membership(): Membership {

@@ -1,12 +1,12 @@
 import { expect, it } from '@jest/globals';
 import { catchUp } from './startup-catch-up.js';
-import { RaftCluster } from './testing/driver-test-cluster.js';
+import { DriverTestCluster } from './testing/driver-test-cluster.js';
 
 /**
  * A leader, and a follower that needs a snapshot of 300 chunks at 30 ms each. `beforePart` gets each chunk's number.
  */
 async function withOneBehind(beforePart: (part: number) => void = () => {}) {
-  const cluster = await RaftCluster.start([1, 2, 3]);
+  const cluster = await DriverTestCluster.start([1, 2, 3]);
   const { clock } = cluster;
   const leader = await cluster.leader();
   const [away] = cluster.nodes.filter((node) => node !== leader);

@@ -8,13 +8,13 @@ import { fromRpcFailure } from '../src/client/rpc-status.js';
 import { isVoter } from '../src/core/membership.js';
 import { MetaError } from '../src/errors.js';
 import type { ClusterServer, MemberAddResponse } from '../src/gen/etcdserverpb/rpc.js';
-import { createClusterService } from '../src/service/etcd-member-api.js';
+import { createMemberApi } from '../src/service/etcd-member-api.js';
 import type { ClusterAccess } from '../src/service/membership-operations-interface.js';
 import type { ServiceContext } from '../src/service/service-context.js';
-import { type ClusterNode, RaftCluster } from '../src/testing/driver-test-cluster.js';
+import { type ClusterNode, DriverTestCluster } from '../src/testing/driver-test-cluster.js';
 
 /** The service of a node that gets its peers' addresses from the membership. `special` overrides its methods. */
-function serviceOf(node: ClusterNode, cluster: RaftCluster, special: Partial<ClusterAccess> = {}): ClusterServer {
+function serviceOf(node: ClusterNode, cluster: DriverTestCluster, special: Partial<ClusterAccess> = {}): ClusterServer {
   const status = () => node.group.status();
   const access: ClusterAccess = {
     membership: () => status().membership,
@@ -40,7 +40,7 @@ function serviceOf(node: ClusterNode, cluster: RaftCluster, special: Partial<Clu
     clock: cluster.clock,
     prng: createPrng('service'),
   };
-  return createClusterService(context as unknown as ServiceContext); // the Cluster service needs no more of it
+  return createMemberApi(context as unknown as ServiceContext); // the Cluster service needs no more of it
 }
 
 type Handler = (call: unknown, answer: (failure: unknown, response: unknown) => void) => void;
@@ -63,7 +63,7 @@ const add = (service: ClusterServer, port: number) =>
   ask(service, 'memberAdd', { peerURLs: [`http://127.0.0.1:${port}`], isLearner: true }) as Promise<MemberAddResponse>;
 
 it('concurrently added members each get their own id', async () => {
-  const cluster = await RaftCluster.start([1]);
+  const cluster = await DriverTestCluster.start([1]);
   const node = await cluster.leader();
   const service = serviceOf(node, cluster);
   const ports = [1, 2, 3, 4, 5, 6, 7, 8];
@@ -75,7 +75,7 @@ it('concurrently added members each get their own id', async () => {
 });
 
 it('a change waits for a joint configuration to be left, and reports a timeout', async () => {
-  const cluster = await RaftCluster.start([1]);
+  const cluster = await DriverTestCluster.start([1]);
   const node = await cluster.leader();
   const service = serviceOf(node, cluster);
   await cluster.pass(10);
@@ -100,7 +100,7 @@ it('a change waits for a joint configuration to be left, and reports a timeout',
 });
 
 it('a leader with an outdated membership rejects no member', async () => {
-  const cluster = await RaftCluster.start([1, 2, 3]);
+  const cluster = await DriverTestCluster.start([1, 2, 3]);
   const leader = await cluster.leader();
   await cluster.pass(500);
   const followers = cluster.nodes.filter((node) => node !== leader);
@@ -120,7 +120,7 @@ it('a leader with an outdated membership rejects no member', async () => {
 });
 
 it('a change whose outcome was lost with its leader is made once, and acknowledged', async () => {
-  const cluster = await RaftCluster.start([1]);
+  const cluster = await DriverTestCluster.start([1]);
   const node = await cluster.leader();
   let losses = 0;
   const service = serviceOf(node, cluster, {
@@ -146,7 +146,7 @@ it('a change whose outcome was lost with its leader is made once, and acknowledg
 });
 
 it('a retried change gets only the remaining time', async () => {
-  const cluster = await RaftCluster.start([1]);
+  const cluster = await DriverTestCluster.start([1]);
   const node = await cluster.leader();
   const given: number[] = [];
   const service = serviceOf(node, cluster, {

@@ -1,14 +1,16 @@
 import { describe, expect, it } from '@jest/globals';
 import type { LogStore } from '../src/driver/log-store-interface.js';
 import type { Leadership } from '../src/driver/raft-group-interface.js';
-import { type ClusterNode, RaftCluster } from '../src/testing/driver-test-cluster.js';
+import { type ClusterNode, DriverTestCluster } from '../src/testing/driver-test-cluster.js';
 
 const bytes = (text: string) => Buffer.from(text);
 
 /** Every node's commands, for comparison as a whole. */
-const states = (cluster: RaftCluster) => cluster.nodes.map((node) => node.state.commands);
+const states = (cluster: DriverTestCluster) => cluster.nodes.map((node) => node.state.commands);
 
-async function leaderAndFollowers(cluster: RaftCluster): Promise<{ leader: ClusterNode; followers: ClusterNode[] }> {
+async function leaderAndFollowers(
+  cluster: DriverTestCluster,
+): Promise<{ leader: ClusterNode; followers: ClusterNode[] }> {
   const leader = await cluster.leader();
   await cluster.settled(leader.group.readBarrier());
   return { leader, followers: cluster.nodes.filter((node) => node !== leader) };
@@ -16,7 +18,7 @@ async function leaderAndFollowers(cluster: RaftCluster): Promise<{ leader: Clust
 
 describe('one node', () => {
   it('becomes leader before the first tick, and serves requests', async () => {
-    const cluster = await RaftCluster.start([1]);
+    const cluster = await DriverTestCluster.start([1]);
     await cluster.pass(10);
     const { group } = cluster.node(1);
     expect(group.status()).toMatchObject({ role: 'leader', term: 2, appliedIndex: 2 });
@@ -26,7 +28,7 @@ describe('one node', () => {
   });
 
   it('writes one turn with one fsync', async () => {
-    const cluster = await RaftCluster.start([1]);
+    const cluster = await DriverTestCluster.start([1]);
     const { group, logDisk } = await cluster.leader();
     await cluster.pass(10);
     const before = logDisk.syncs;
@@ -36,7 +38,7 @@ describe('one node', () => {
   });
 
   it('retains acknowledged writes after a power loss', async () => {
-    const cluster = await RaftCluster.start([1]);
+    const cluster = await DriverTestCluster.start([1]);
     const { group } = await cluster.leader();
     await cluster.settled(group.propose(bytes('kept')));
     const lost = group.propose(bytes('not synced'));
@@ -50,7 +52,7 @@ describe('one node', () => {
   });
 
   it('finishes what it accepted before it closes', async () => {
-    const cluster = await RaftCluster.start([1]);
+    const cluster = await DriverTestCluster.start([1]);
     const { group } = await cluster.leader();
     await cluster.settled(group.readBarrier());
     const accepted = group.propose(bytes('accepted'));
@@ -60,7 +62,7 @@ describe('one node', () => {
   });
 
   it('stores and acknowledges nothing after a failed fsync', async () => {
-    const cluster = await RaftCluster.start([1]);
+    const cluster = await DriverTestCluster.start([1]);
     const node = await cluster.leader();
     await cluster.pass(10);
     node.log.health = 'fails';
@@ -73,7 +75,7 @@ describe('one node', () => {
   });
 
   it('restarts from a state and the subsequent log after compaction', async () => {
-    const cluster = await RaftCluster.start([1]);
+    const cluster = await DriverTestCluster.start([1]);
     const { group } = await cluster.leader();
     for (let i = 0; i < 300; i++) await cluster.settled(group.propose(bytes(`${i}`)));
     expect(group.status().firstIndex).toBeGreaterThan(100);
@@ -85,7 +87,7 @@ describe('one node', () => {
   });
 
   it('has no timer while idle, and still times out calls', async () => {
-    const cluster = await RaftCluster.start([1]);
+    const cluster = await DriverTestCluster.start([1]);
     const { group, log } = await cluster.leader();
     await cluster.pass(1000);
     expect(cluster.clock.pendingTimers).toBe(0);
@@ -98,7 +100,7 @@ describe('one node', () => {
   });
 
   it('sends heartbeats once another node has joined', async () => {
-    const cluster = await RaftCluster.start([1]);
+    const cluster = await DriverTestCluster.start([1]);
     const { group } = await cluster.leader();
     await cluster.pass(1000);
     const other = await cluster.add(2);
@@ -111,7 +113,7 @@ describe('one node', () => {
   });
 
   it('changes its members serially, and reports which change can be retried', async () => {
-    const cluster = await RaftCluster.start([1]);
+    const cluster = await DriverTestCluster.start([1]);
     const { group } = await cluster.leader();
     await cluster.pass(10);
     const basis = group.status().membership;
@@ -127,7 +129,7 @@ describe('one node', () => {
   });
 
   it('rejects requests beyond its limits', async () => {
-    const cluster = await RaftCluster.start([1]);
+    const cluster = await DriverTestCluster.start([1]);
     const { group } = await cluster.leader();
     const outcomes = Promise.allSettled(Array.from({ length: 1010 }, (_, i) => group.propose(bytes(`${i}`))));
     const refused = (await cluster.settled(outcomes)).filter((outcome) => outcome.status === 'rejected');
@@ -138,7 +140,7 @@ describe('one node', () => {
 
 describe('three nodes', () => {
   it('elect one leader, and converge on the same state', async () => {
-    const cluster = await RaftCluster.start([1, 2, 3]);
+    const cluster = await DriverTestCluster.start([1, 2, 3]);
     const { leader } = await leaderAndFollowers(cluster);
     await cluster.settled(Promise.all(['a', 'b'].map((text) => leader.group.propose(bytes(text)))));
     await cluster.pass(200);
@@ -151,7 +153,7 @@ describe('three nodes', () => {
   });
 
   it('drop and count entries when the buffer for a full disk is full, and receive them later', async () => {
-    const cluster = await RaftCluster.start([1, 2, 3]);
+    const cluster = await DriverTestCluster.start([1, 2, 3]);
     const { leader, followers } = await leaderAndFollowers(cluster);
     const [full] = followers;
     if (!full) throw new Error('there are two followers');
@@ -167,7 +169,7 @@ describe('three nodes', () => {
   });
 
   it('reject a proposal on a follower, and name the leader', async () => {
-    const cluster = await RaftCluster.start([1, 2, 3]);
+    const cluster = await DriverTestCluster.start([1, 2, 3]);
     const { leader, followers } = await leaderAndFollowers(cluster);
     const refused = cluster.settled((followers[0] as ClusterNode).group.propose(bytes('x'))); // there are two
     await expect(refused).rejects.toMatchObject({
@@ -177,7 +179,7 @@ describe('three nodes', () => {
   });
 
   it('read on a follower what was acknowledged on the leader', async () => {
-    const cluster = await RaftCluster.start([1, 2, 3]);
+    const cluster = await DriverTestCluster.start([1, 2, 3]);
     const { leader, followers } = await leaderAndFollowers(cluster);
     for (const follower of followers) {
       await cluster.settled(leader.group.propose(bytes(`for ${follower.id}`)));
@@ -187,14 +189,14 @@ describe('three nodes', () => {
   });
 
   it('serve a read even if the round trip exceeds the request timeout', async () => {
-    const cluster = await RaftCluster.start([1, 2, 3]);
+    const cluster = await DriverTestCluster.start([1, 2, 3]);
     const { leader, followers } = await leaderAndFollowers(cluster);
     cluster.wires.delayMs = 150;
     for (const { group } of [leader, ...followers]) await cluster.settled(group.readBarrier({ timeoutMs: 2_000 }));
   });
 
   it('continue when the leader dies, and readmit it when it returns', async () => {
-    const cluster = await RaftCluster.start([1, 2, 3]);
+    const cluster = await DriverTestCluster.start([1, 2, 3]);
     const { leader: first } = await leaderAndFollowers(cluster);
     await cluster.settled(first.group.propose(bytes('before')));
     await first.kill();
@@ -213,7 +215,7 @@ describe('three nodes', () => {
   });
 
   it('survive a power loss on all nodes', async () => {
-    const cluster = await RaftCluster.start([1, 2, 3]);
+    const cluster = await DriverTestCluster.start([1, 2, 3]);
     const { leader } = await leaderAndFollowers(cluster);
     await cluster.settled(leader.group.propose(bytes('kept')));
     for (const node of cluster.nodes) await node.kill();
@@ -223,7 +225,7 @@ describe('three nodes', () => {
   });
 
   it('serve no read and commit no write on a partitioned leader', async () => {
-    const cluster = await RaftCluster.start([1, 2, 3]);
+    const cluster = await DriverTestCluster.start([1, 2, 3]);
     const { leader: old, followers } = await leaderAndFollowers(cluster);
     await cluster.settled(old.group.propose(bytes('before')));
     cluster.wires.isolate(old.id);
@@ -245,7 +247,7 @@ describe('three nodes', () => {
   });
 
   it('report when a node gains and loses leadership', async () => {
-    const cluster = await RaftCluster.start([1, 2, 3]);
+    const cluster = await DriverTestCluster.start([1, 2, 3]);
     const told: Leadership[] = [];
     cluster.node(1).group.onLeadership((leadership) => told.push(leadership));
     const { leader } = await leaderAndFollowers(cluster);
@@ -266,7 +268,7 @@ describe('three nodes', () => {
   });
 
   it('replace a leader whose disk is stalled', async () => {
-    const cluster = await RaftCluster.start([1, 2, 3]);
+    const cluster = await DriverTestCluster.start([1, 2, 3]);
     const { leader: hung, followers } = await leaderAndFollowers(cluster);
     hung.log.health = 'hangs';
     // The followers keep it: an entry needs a quorum of disks, not the leader's.
@@ -283,7 +285,7 @@ describe('three nodes', () => {
   });
 
   it('send a snapshot to a node that was offline for longer than the log covers', async () => {
-    const cluster = await RaftCluster.start([1, 2, 3]);
+    const cluster = await DriverTestCluster.start([1, 2, 3]);
     const { leader, followers } = await leaderAndFollowers(cluster);
     const [away] = followers as [ClusterNode, ClusterNode];
     await away.kill();
@@ -300,7 +302,7 @@ describe('three nodes', () => {
   });
 
   it('need only one snapshot for a node that installs it under heavy writes', async () => {
-    const cluster = await RaftCluster.start([1, 2, 3]);
+    const cluster = await DriverTestCluster.start([1, 2, 3]);
     const { leader, followers } = await leaderAndFollowers(cluster);
     const [away] = followers as [ClusterNode, ClusterNode];
     await away.kill();
@@ -327,7 +329,7 @@ describe('three nodes', () => {
   });
 
   it('let a node join as a learner, promote it, and continue after the leader is removed', async () => {
-    const cluster = await RaftCluster.start([1, 2, 3]);
+    const cluster = await DriverTestCluster.start([1, 2, 3]);
     const { leader } = await leaderAndFollowers(cluster);
     await cluster.settled(leader.group.propose(bytes('before')));
     const joining = await cluster.add(4);

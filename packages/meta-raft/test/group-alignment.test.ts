@@ -2,13 +2,13 @@
 
 import { expect, it } from '@jest/globals';
 import { GROUP_IDS, type GroupName } from '../src/driver/group-id.js';
-import { type ClusterNode, RaftCluster } from '../src/testing/driver-test-cluster.js';
+import { type ClusterNode, DriverTestCluster } from '../src/testing/driver-test-cluster.js';
 
 const GROUPS: readonly GroupName[] = ['metadata', 'mqtt'];
 
 const leadsAll = (node: ClusterNode) => GROUPS.every((name) => node.groupOf(name).status().role === 'leader');
 
-async function leaderOfAll(cluster: RaftCluster, among = cluster.nodes): Promise<ClusterNode> {
+async function leaderOfAll(cluster: DriverTestCluster, among = cluster.nodes): Promise<ClusterNode> {
   await cluster.until('one node leads all groups', () => among.some(leadsAll));
   return among.find(leadsAll) as ClusterNode; // there is one
 }
@@ -21,7 +21,7 @@ const haveVoters = (among: readonly ClusterNode[], voters: string) => () =>
   among.every((node) => votersOf(node).every((known) => known === voters));
 
 it('the only voter of a group is not removed before another node has the group', async () => {
-  const cluster = await RaftCluster.start([1], GROUPS);
+  const cluster = await DriverTestCluster.start([1], GROUPS);
   const one = await leaderOfAll(cluster);
   const two = await cluster.add(2);
   cluster.wires.loses = ({ group, message }) => group === GROUP_IDS.mqtt && message.to === 2;
@@ -42,7 +42,7 @@ it('the only voter of a group is not removed before another node has the group',
 });
 
 it('an interrupted removal is rolled back by the next leader', async () => {
-  const cluster = await RaftCluster.start([1, 2, 3], GROUPS);
+  const cluster = await DriverTestCluster.start([1, 2, 3], GROUPS);
   const leader = await leaderOfAll(cluster);
   const [goes, stays] = cluster.nodes.filter((node) => node !== leader) as [ClusterNode, ClusterNode]; // of three
   // The second group lets it go, and the first never hears of it.
@@ -58,7 +58,7 @@ it('an interrupted removal is rolled back by the next leader', async () => {
 });
 
 it('a removed node that leads a group transfers its leadership', async () => {
-  const cluster = await RaftCluster.start([1, 2, 3], GROUPS);
+  const cluster = await DriverTestCluster.start([1, 2, 3], GROUPS);
   const leader = await leaderOfAll(cluster);
   const [stranger, stays] = cluster.nodes.filter((node) => node !== leader) as [ClusterNode, ClusterNode]; // of three
   // It does not get rid of the second group before it has forgotten who leads the first.
@@ -76,7 +76,7 @@ it('a removed node that leads a group transfers its leadership', async () => {
 });
 
 it('no node is removed that the live nodes need for a quorum', async () => {
-  const cluster = await RaftCluster.start([1, 2, 3]);
+  const cluster = await DriverTestCluster.start([1, 2, 3]);
   const leader = await cluster.leader();
   const [dead, alive] = cluster.nodes.filter((node) => node !== leader) as [ClusterNode, ClusterNode]; // of three
   await dead.kill();

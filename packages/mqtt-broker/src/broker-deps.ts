@@ -15,16 +15,16 @@ import { Permission } from './access/fail-closed-authorizer.js';
 import type { PolicyPermissions } from './access/permission-recheck.js';
 import type { BrokerAedes } from './aedes/aedes-api-adapter.js';
 import type { BrokerHooks } from './connection/broker-hooks.js';
-import { ClientLog } from './connection/connect-disconnect-log.js';
+import { ConnectDisconnectLog } from './connection/connect-disconnect-log.js';
 import { type ConnectionDeps, newConnectionCounters } from './connection/connection-deps.js';
 import { HookRunner, type HookRunnerDeps } from './connection/hook-runner.js';
 import { sharedByConnections } from './connection/shared-resources.js';
-import type { OutboundMemory } from './delivery/outbound-memory-pool.js';
+import type { OutboundMemoryPool } from './delivery/outbound-memory-pool.js';
 import type { ObservedEngine } from './engine/engine.js';
 import type { InProcessPubSub } from './in-process-pubsub.js';
-import { LimitReport } from './limits/limit-violation-reporter.js';
+import { LimitViolationReporter } from './limits/limit-violation-reporter.js';
 import { ProtocolChecks } from './limits/protocol-strictness.js';
-import { OwnershipCheck } from './metadata/replaced-broker-check.js';
+import { ReplacedBrokerCheck } from './metadata/replaced-broker-check.js';
 import type { ResolvedBrokerOptions } from './options.js';
 import type { OpenListener } from './transport/listener.js';
 
@@ -42,11 +42,11 @@ export interface BrokerDeps<Opened = never> {
   /** Client bans. open() takes ownership of them. */
   readonly bans?: Bans;
   /** Detects whether another process may have replaced this broker. Default: the broker is never replaced. */
-  readonly ownership?: OwnershipCheck;
+  readonly ownership?: ReplacedBrokerCheck;
   /** The memory budget for messages that clients have not read. Default: only the per-client limit applies. */
-  readonly waiting?: OutboundMemory;
+  readonly waiting?: OutboundMemoryPool;
   /** Records which limits were reached; shared with the engine. Default: a new report. */
-  readonly reached?: LimitReport;
+  readonly reached?: LimitViolationReporter;
   /** Generates an id for a client that sends none. Default: 16 random bytes. */
   readonly newClientId?: () => string;
   /** Returns the id of this broker's cluster. Errors: MetaError. Default: a random id per broker. */
@@ -85,7 +85,7 @@ export function hooksOf({ options, deps }: Pick<BrokerComponents, 'options' | 'd
 /** Builds the dependencies that all connections of a broker share. */
 export function connectionDepsOf({ engine, options, deps }: BrokerComponents): ConnectionDeps {
   const { clock, logger = nullLogger } = deps;
-  const reached = deps.reached ?? new LimitReport(clock, logger);
+  const reached = deps.reached ?? new LimitViolationReporter(clock, logger);
   const authorizer = authorizerOf(deps);
   const authenticators = [...(deps.access?.authenticators ?? []), ...(deps.hooks?.authenticators ?? [])];
   const authenticate = authenticateInOrder(authenticators, options.auth);
@@ -110,13 +110,13 @@ export function connectionDepsOf({ engine, options, deps }: BrokerComponents): C
     ...shared,
     clock,
     logger,
-    clients: new ClientLog(clock, logger, reached.events),
+    clients: new ConnectDisconnectLog(clock, logger, reached.events),
     refusals: new LimitedLog(clock, logger, { level: deps.refusalsAt ?? 'info' }),
     denials: new LimitedLog(clock, logger, { level: deps.refusalsAt ?? 'info' }),
     denialCause: new DenialCause(deps.access?.acl),
     bans: deps.bans,
     removedUsers: deps.access?.removedUsers,
-    ownership: deps.ownership ?? new OwnershipCheck(clock),
+    ownership: deps.ownership ?? new ReplacedBrokerCheck(clock),
     reached,
     checks: new ProtocolChecks(options.checks, { clock, logger }),
     limits: options.limits,

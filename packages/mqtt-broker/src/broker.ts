@@ -28,8 +28,8 @@ import type { ObservedEngine } from './engine/engine.js';
 import type { EngineStats } from './engine-api/engine-contract.js';
 import { InProcessPubSub, type ProgramMessage } from './in-process-pubsub.js';
 import { ConnectLimiter, type LimitRefusal, type ListenerLoad } from './limits/connect-limiter.js';
-import type { LimitName, LimitReport } from './limits/limit-violation-reporter.js';
-import { OpenSockets } from './limits/open-socket-limiter.js';
+import type { LimitName, LimitViolationReporter } from './limits/limit-violation-reporter.js';
+import { OpenSocketLimiter } from './limits/open-socket-limiter.js';
 import type { ProtocolChecks } from './limits/protocol-strictness.js';
 import { refusalLog } from './limits/refused-connection-log.js';
 import { registerBrokerMetrics } from './metrics.js';
@@ -75,7 +75,7 @@ export class Broker implements AsyncDisposable {
   readonly #listeners: Listener[] = [];
   /** Detach functions returned by attachWebSocket(). */
   readonly #attached = new Set<() => void>();
-  readonly #sockets: OpenSockets;
+  readonly #sockets: OpenSocketLimiter;
   readonly #openListener: OpenListener;
   /** `drained`: the broker accepts no clients until serve() is called. */
   #state: 'open' | 'drained' | 'closing' | 'closed' = 'open';
@@ -109,7 +109,7 @@ export class Broker implements AsyncDisposable {
     this.#openListener = deps.openListener ?? openListener;
     this.#connections = new ChurnSet();
     this.#connectLimiter = new ConnectLimiter(options.connects, clock);
-    this.#sockets = new OpenSockets(options.connects.connectionsMax + REFUSING_MAX, (address) =>
+    this.#sockets = new OpenSocketLimiter(options.connects.connectionsMax + REFUSING_MAX, (address) =>
       this.#countRejected('connections', address),
     );
     this.#connectionDeps = connectionDepsOf(parts);
@@ -172,7 +172,7 @@ export class Broker implements AsyncDisposable {
   }
 
   /** How often each limit was reached. */
-  get limits(): Pick<LimitReport, 'countOf'> {
+  get limits(): Pick<LimitViolationReporter, 'countOf'> {
     return this.#connectionDeps.reached;
   }
 

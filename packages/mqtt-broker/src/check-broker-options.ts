@@ -10,7 +10,7 @@ import { isKindOfStore } from './log/stream-config-parser.js';
 import { type BrokerOptions, type ListenerOptions, resolveBrokerOptions } from './options.js';
 import { MqttError } from './protocol/errors.js';
 import { TlsCredentials } from './transport/tls-credentials.js';
-import { TrustedAddresses } from './transport/trusted-address-set.js';
+import { TrustedAddressSet } from './transport/trusted-address-set.js';
 
 export interface CheckBrokerDeps {
   readonly clock: Clock;
@@ -60,8 +60,8 @@ function checkStorages(given: NonNullable<BrokerOptions['engine']>, storages: re
 }
 
 async function checkListener(listener: ListenerOptions, deps: CheckBrokerDeps): Promise<void> {
-  if (listener.kind !== 'quic') new TrustedAddresses(listener.proxyProtocol ?? []);
-  if (listener.kind === 'ws' || listener.kind === 'wss') new TrustedAddresses(listener.trustedProxies ?? []);
+  if (listener.kind !== 'quic') new TrustedAddressSet(listener.proxyProtocol ?? []);
+  if (listener.kind === 'ws' || listener.kind === 'wss') new TrustedAddressSet(listener.trustedProxies ?? []);
   if (listener.kind === 'tcp' || listener.kind === 'ws') return;
   (await TlsCredentials.load(listener.tls, deps)).close();
 }

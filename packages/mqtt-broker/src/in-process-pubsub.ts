@@ -8,7 +8,7 @@ import { type Durability, StorageError } from '@robustmq/storage-adapter';
 import { canBeSent } from './connection/hook-result-validation.js';
 import type { ListenedTo, LocalMessage, MessageListener } from './delivery/in-process-message-types.js';
 import type { SessionEngine } from './engine-api/engine-contract.js';
-import { CountingLog } from './limits/rate-limited-event-log.js';
+import { RateLimitedEventLog } from './limits/rate-limited-event-log.js';
 import { MqttError } from './protocol/errors.js';
 import { TEXT_BYTES_MAX } from './protocol/packet-writer.js';
 import { type MessageProperties, type QoS, VARIABLE_BYTE_INTEGER_MAX } from './protocol/packets.js';
@@ -47,7 +47,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
   readonly #limits: TopicLimits;
   readonly #logger: Logger;
   readonly #durability: Durability | undefined;
-  readonly #refusals: CountingLog<'publish()' | 'subscribe()'>;
+  readonly #refusals: RateLimitedEventLog<'publish()' | 'subscribe()'>;
   /** `closed and said`: the warning about calls after close() has been logged. */
   #state: 'open' | 'closed' | 'closed and said' = 'open';
 
@@ -56,7 +56,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
     this.#limits = deps.limits;
     this.#logger = deps.logger;
     this.#durability = deps.durability;
-    this.#refusals = new CountingLog(deps.clock, (call, fields) =>
+    this.#refusals = new RateLimitedEventLog(deps.clock, (call, fields) =>
       deps.logger.warn(fields, `${call} was called with an invalid argument and has no effect`),
     );
   }

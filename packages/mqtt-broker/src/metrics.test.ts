@@ -2,18 +2,18 @@ import { readFile } from 'node:fs/promises';
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { MetricDescription, MetricsRegistry } from '@robustmq/stdx/metrics';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { Bans } from './access/ban-enforcer.js';
 import { HttpAuthorizer } from './access/http-authorizer.js';
 import { registerClusterMetrics } from './cluster-metrics.js';
 import { newConnectionCounters } from './connection/connection-deps.js';
 import { ReadScheduler } from './connection/read-scheduler.js';
 import { FlushScheduler } from './delivery/flush-scheduler.js';
-import { InboundMemory } from './delivery/inbound-memory-budget.js';
+import { InboundMemoryBudget } from './delivery/inbound-memory-budget.js';
 import { resolveFlapping } from './limits/flap-detector.js';
-import { LimitReport } from './limits/limit-violation-reporter.js';
+import { LimitViolationReporter } from './limits/limit-violation-reporter.js';
 import { ProtocolChecks } from './limits/protocol-strictness.js';
 import { registerBrokerMetrics } from './metrics.js';
 import { registerProcessMetrics } from './processes/process-metrics.js';
@@ -36,8 +36,8 @@ describe('The metrics of the broker', () => {
       counters: newConnectionCounters(),
       turn: new FlushScheduler(clock),
       reads: new ReadScheduler(clock),
-      packets: new InboundMemory(clock, 0),
-      limits: new LimitReport(clock, nullLogger),
+      packets: new InboundMemoryBudget(clock, 0),
+      limits: new LimitViolationReporter(clock, nullLogger),
       checks: new ProtocolChecks({}, { clock, logger: nullLogger }),
       connections: () => 0,
       connectionsRejected: () => 0,

@@ -5,7 +5,7 @@ import { nearestKey } from '@robustmq/stdx/nearest-key';
 import { type AclOptions, AUTH_METHODS, type AuthOptions } from './access/auth-options.js';
 import type { BrokerHooks } from './connection/broker-hooks.js';
 import type { CreateBrokerOptions } from './create-broker-options.js';
-import { OutboundMemory } from './delivery/outbound-memory-pool.js';
+import { OutboundMemoryPool } from './delivery/outbound-memory-pool.js';
 import { ENGINE_OPTIONS } from './engine-api/engine-options.js';
 import { CHECK_OPTIONS, CONNECTION_OPTIONS, FLAPPING_OPTIONS } from './limits/option-tables.js';
 import type { ListenerOptions } from './options.js';
@@ -93,7 +93,7 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   rights: internal(having('mayRead')),
   bans: internal(having('onChange')),
   ownership: internal(having('refresh')),
-  waiting: internal({ ...OBJECT, isLegal: (value) => value instanceof OutboundMemory }),
+  waiting: internal({ ...OBJECT, isLegal: (value) => value instanceof OutboundMemoryPool }),
   reached: internal(having('countOf')),
   soleUntilMs: internal(FUNCTION),
   soleUntilWallMs: internal(FUNCTION),

@@ -6,7 +6,7 @@ import { type AuthOptions, LIBRARY_ADVICE } from './access/auth-options.js';
 import type { AnonymousRule } from './access/authenticator.js';
 import { AutoSubscribe, type AutoSubscription } from './connection/auto-subscribe.js';
 import type { ConnectionLimits } from './connection/connection-deps.js';
-import { TopicResolver } from './connection/effective-topic-resolver.js';
+import { EffectiveTopicResolver } from './connection/effective-topic-resolver.js';
 import { TopicRewrite } from './connection/topic-rewrite.js';
 import { type EngineOptions, type ResolvedEngineOptions, resolveEngineOptions } from './engine-api/engine-options.js';
 import type { ConnectLimits } from './limits/connect-limiter.js';
@@ -57,7 +57,7 @@ export interface ResolvedBrokerOptions {
   readonly flapping: ResolvedFlappingOptions;
   readonly permissionTimeoutMs: number;
   readonly engine: ResolvedEngineOptions;
-  readonly topics: TopicResolver;
+  readonly topics: EffectiveTopicResolver;
   readonly sysIntervalMs: number;
   /** One warning per stream, storage rule, rewrite rule or automatic subscription that is probably a mistake. */
   readonly warnings: readonly string[];
@@ -99,7 +99,7 @@ export function resolveBrokerOptions(given: BrokerOptions): ResolvedBrokerOption
     flapping: resolveFlapping(given.flapping ?? {}),
     permissionTimeoutMs: limits.permissionTimeoutMs,
     engine,
-    topics: new TopicResolver({
+    topics: new EffectiveTopicResolver({
       rewrite: TopicRewrite.of(given.rewrite ?? [], warn),
       autoSubscribe: AutoSubscribe.of(given.autoSubscribe ?? [], warn),
       delayMaxSeconds: engine.delayMaxSeconds,

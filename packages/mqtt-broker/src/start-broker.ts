@@ -11,10 +11,10 @@ import { Broker } from './broker.js';
 import type { BrokerDeps } from './broker-deps.js';
 import { ClusterFacade, type ClusterPlace } from './cluster/cluster-facade.js';
 import { singleNodeCluster } from './cluster/single-node-cluster.js';
-import { OutboundMemory } from './delivery/outbound-memory-pool.js';
+import { OutboundMemoryPool } from './delivery/outbound-memory-pool.js';
 import type { ObservedEngine } from './engine/engine.js';
 import { createEngine } from './engine/engine.js';
-import { LimitReport } from './limits/limit-violation-reporter.js';
+import { LimitViolationReporter } from './limits/limit-violation-reporter.js';
 import { lockStorages } from './log/in-process-storage-lock.js';
 import { clusterIdIn } from './metadata/cluster-id.js';
 import { type BrokerOptions, type ResolvedBrokerOptions, resolveBrokerOptions } from './options.js';
@@ -103,7 +103,7 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
   const kept = { storage, meta: given.sessions ?? meta, tenant, logger };
   const { stored, access: clock } = await plausibleClocks(given.clock, { ...kept, datedBy });
   const deps = { ...given, clock };
-  const reached = deps.reached ?? new LimitReport(clock, logger);
+  const reached = deps.reached ?? new LimitViolationReporter(clock, logger);
   const sessions = deps.sessions ?? meta;
   const storages = [storage, ...Object.values(deps.storages ?? {})];
   // A single-node cluster uses the caller's clock even if that clock is not set, because `soleUntilWallMs` refers to
@@ -112,7 +112,7 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
     ? new ClusterFacade(deps.cluster, { meta, sessions, storages, clock, logger, reached })
     : singleNodeCluster({ ...given, logger, reached });
   const ownership = others.ownershipCheck();
-  const waiting = new OutboundMemory(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
+  const waiting = new OutboundMemoryPool(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
   const watching = { meta, tenant, clock, logger, metrics, onProgress: deps.onProgress };
   const { permissionTimeoutMs, limits } = options;
   const [access, bans] = await bothOpen(

@@ -13,10 +13,10 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { exportJWK, SignJWT } from 'jose';
 import type { Authentication, Credentials } from '../src/access/authenticator.js';
-import { CertificateUsers } from '../src/access/certificate-authenticator.js';
+import { CertificateAuthenticator } from '../src/access/certificate-authenticator.js';
 import { HttpAuthenticator } from '../src/access/http-authenticator.js';
 import { JwtAuthenticator, type JwtOptions } from '../src/access/jwt-authenticator.js';
-import { PasswordUsers } from '../src/access/password-authenticator.js';
+import { PasswordAuthenticator } from '../src/access/password-authenticator.js';
 import { PasswordFile } from '../src/access/password-file.js';
 import { AccessStore, hashPassword, ReasonCode } from '../src/index.js';
 import { TestBroker } from '../src/testing/index.js';
@@ -57,7 +57,7 @@ describe('A password file', () => {
     const errors: object[] = [];
     const logger = { ...nullLogger, error: (fields: object) => errors.push(fields) };
     const file = await PasswordFile.open(path, { clock, logger: logger as never });
-    const users = new PasswordUsers([file]);
+    const users = new PasswordAuthenticator([file]);
     expect(await users.authenticate(credentials({ username: 'ann', password: 'secret' }))).toEqual(accepted('ann'));
     expect(await users.authenticate(credentials({ username: 'bob', password: 'pass' }))).toEqual(accepted('bob'));
     for (const password of ['secreT', 'SECRET', 'secre', 'secret ', '', undefined]) {
@@ -82,7 +82,7 @@ describe('A password file', () => {
     const text = `# Gäste\r\nann:${await hashPassword('secret', randomBytes(16))} \r\n`;
     for (const bytes of [Buffer.from(`\ufeff${text}`), Buffer.from(`\ufeff${text}`, 'utf16le')]) {
       const file = await PasswordFile.open(await newFile('passwords', bytes), { clock, logger: nullLogger });
-      const users = new PasswordUsers([file]);
+      const users = new PasswordAuthenticator([file]);
       expect(await users.authenticate(credentials({ username: 'ann', password: 'secret' }))).toEqual(accepted('ann'));
     }
     const path = await newFile('passwords', Buffer.from(text, 'latin1'));
@@ -438,7 +438,7 @@ describe('A client certificate', () => {
   });
 
   it('is a user name, where it has one', () => {
-    const byCommonName = new CertificateUsers('common_name');
+    const byCommonName = new CertificateAuthenticator('common_name');
     expect(byCommonName.authenticate(shown('sensor-7'))).toEqual(accepted('sensor-7'));
     expect(byCommonName.authenticate({ ...shown('sensor-7'), username: 'sensor-7' })).toEqual(accepted('sensor-7'));
     expect(byCommonName.authenticate({ ...shown('sensor-7'), username: 'sensor-8' })).toEqual({
@@ -447,7 +447,7 @@ describe('A client certificate', () => {
     });
     expect(byCommonName.authenticate(shown(undefined))).toMatchObject(unknown);
     expect(byCommonName.authenticate(credentials({}))).toEqual(unknown);
-    const byAlternativeName = new CertificateUsers('alternative_name');
+    const byAlternativeName = new CertificateAuthenticator('alternative_name');
     expect(byAlternativeName.authenticate(shown('x', ['sensor-7']))).toEqual(accepted('sensor-7'));
     expect(byAlternativeName.authenticate(shown('x', ['a', 'b']))).toMatchObject(unknown);
   });

@@ -9,8 +9,8 @@ import { ClusterFacade } from '../src/cluster/cluster-facade.js';
 import { createEngine } from '../src/engine/engine.js';
 import type { SessionEngine } from '../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
-import { LimitReport } from '../src/limits/limit-violation-reporter.js';
-import { OwnershipCheck } from '../src/metadata/replaced-broker-check.js';
+import { LimitViolationReporter } from '../src/limits/limit-violation-reporter.js';
+import { ReplacedBrokerCheck } from '../src/metadata/replaced-broker-check.js';
 import { KillableMeta, KillableStorage } from '../src/testing/crash-simulating-stores.js';
 import { transportPair } from '../src/testing/transport-pair.js';
 import type { ClientTransport } from '../src/transport/transport.js';
@@ -83,9 +83,9 @@ export class Cluster {
         },
         onLost: (error) => this.lost.push(error),
       },
-      { meta, sessions: meta, storages: [storage], clock, logger, reached: new LimitReport(clock, logger) },
+      { meta, sessions: meta, storages: [storage], clock, logger, reached: new LimitViolationReporter(clock, logger) },
     );
-    const ownership = new OwnershipCheck(
+    const ownership = new ReplacedBrokerCheck(
       clock,
       () => others.certainUntilMs,
       () => others.certainUntilWallMs,

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
 import { pause } from '@robustmq/stdx/pause';
-import { OwnershipCheck } from '../src/metadata/replaced-broker-check.js';
+import { ReplacedBrokerCheck } from '../src/metadata/replaced-broker-check.js';
 import { type Cluster, type Life, threeBrokers } from './cluster-fixture.js';
 import { durable } from './engine-fixture.js';
 import { ScriptedClient } from './scripted-client.js';
@@ -136,7 +136,7 @@ it('A broker whose machine was suspended, or its clock set ahead, is certain aga
   const client = await cluster.connect(a, durable('c'));
   await cluster.pass(1_000);
   const { others, meta } = a;
-  const check = new OwnershipCheck(
+  const check = new ReplacedBrokerCheck(
     cluster.clock,
     () => others.certainUntilMs,
     () => others.certainUntilWallMs,

@@ -6,7 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { OpenSockets } from '../src/limits/open-socket-limiter.js';
+import { OpenSocketLimiter } from '../src/limits/open-socket-limiter.js';
 import { ALIVE_EVERY_MS, FRAMES_VERSION } from '../src/processes/control-messages.js';
 import { IpcChannel } from '../src/processes/ipc-channel.js';
 import { FrameKind } from '../src/processes/ipc-frames.js';
@@ -38,7 +38,7 @@ async function listening() {
   const processes = new ListenerProcesses({ count: 1, socketsMax: 9, here: 'serves only', start, clock, logger });
   const { port } = await processes.open(resolveListener({ kind: 'tcp', host: '127.0.0.1', port: 0 }, 'listener'), {
     ...{ clock, logger, connectTimeoutMs: 60_000, packetBytes: { ofClients: 100, ofStrangers: 100 } },
-    ...{ sockets: new OpenSockets(9, () => {}), refusals: { say: () => {} }, reached: { reached: () => {} } },
+    ...{ sockets: new OpenSocketLimiter(9, () => {}), refusals: { say: () => {} }, reached: { reached: () => {} } },
     accept: (transport) => void events.emit('accepted', transport),
   });
   const client = async () => {

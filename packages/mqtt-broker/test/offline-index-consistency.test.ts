@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { Offset } from '@robustmq/storage-adapter';
 import { StoredMessage } from '../src/log/stored-message-codec.js';
-import { LogPositions, type UnreadRange } from '../src/log/unread-offset-tracker.js';
+import { UnreadOffsetTracker, type UnreadRange } from '../src/log/unread-offset-tracker.js';
 import { TestBroker } from '../src/testing/index.js';
 
 /** Offsets that are closer may share a range (offset-ranges.ts). */
@@ -14,20 +14,20 @@ const GAP = 16;
 const FILTERS = ['a/+', 'b/#', '+/c', 'c/c', 'a/a', '#'] as const;
 const NAMES = ['a', 'b', 'c'] as const;
 
-const { arrive } = LogPositions.prototype;
+const { arrive } = UnreadOffsetTracker.prototype;
 /** What the session had not been handed that came back last. */
 let noted: UnreadRange[] = [];
 let broker: TestBroker;
 
 beforeEach(async () => {
-  LogPositions.prototype.arrive = function (this: LogPositions) {
+  UnreadOffsetTracker.prototype.arrive = function (this: UnreadOffsetTracker) {
     if (this.isOffline) noted = [...this.unreadRanges()];
     arrive.call(this);
   };
   broker = await TestBroker.start({ engine: { trimIntervalMs: 1_000 } });
 });
 afterEach(async () => {
-  LogPositions.prototype.arrive = arrive;
+  UnreadOffsetTracker.prototype.arrive = arrive;
   await broker.close();
 });
 

@@ -11,7 +11,7 @@ import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { MqttClient } from 'mqtt';
 import { encodeConnect, encodeSubscribe } from '../src/client/index.js';
 import { createBroker } from '../src/index.js';
-import { OpenSockets } from '../src/limits/open-socket-limiter.js';
+import { OpenSocketLimiter } from '../src/limits/open-socket-limiter.js';
 import type { LimitOptions, ListenerOptions } from '../src/options.js';
 import { listenQuic } from '../src/transport/quic-listener.js';
 import type { ClientTransport } from '../src/transport/transport.js';
@@ -130,7 +130,7 @@ whereQuicRuns('QUIC', () => {
   });
 
   it('asks a quiet client for a sign of life: its keep alive may be longer than QUIC waits', async () => {
-    const sockets = new OpenSockets(1, () => {});
+    const sockets = new OpenSocketLimiter(1, () => {});
     const deps = { clock: systemClock, logger: nullLogger, connectTimeoutMs: 60_000, sockets };
     const tls = { certificates: [{ cert: files.cert, key: files.key }] };
     const options = { kind: 'quic', host: '127.0.0.1', port: 0, tls } as const;
@@ -155,7 +155,13 @@ whereQuicRuns('QUIC', () => {
     const accepted = new Promise<ClientTransport>((resolve) => {
       accept = resolve;
     });
-    const deps = { clock, logger: nullLogger, connectTimeoutMs: 60_000, sockets: new OpenSockets(1, () => {}), accept };
+    const deps = {
+      clock,
+      logger: nullLogger,
+      connectTimeoutMs: 60_000,
+      sockets: new OpenSocketLimiter(1, () => {}),
+      accept,
+    };
     const tls = { certificates: [{ cert: files.cert, key: files.key }] };
     const listener = await listenQuic({ kind: 'quic', host: '127.0.0.1', port: 0, tls }, deps as never);
     const client = await dial(listener.port, 'mqtt');

@@ -5,9 +5,9 @@ import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { PasswordUsers } from '../src/access/password-authenticator.js';
+import { PasswordAuthenticator } from '../src/access/password-authenticator.js';
 import { formatPasswordHash } from '../src/access/password-hash.js';
-import { StoredUsers } from '../src/access/stored-user-authenticator.js';
+import { StoredUserAuthenticator } from '../src/access/stored-user-authenticator.js';
 
 const KEY = 'mqtt/default/users/ann';
 
@@ -17,9 +17,14 @@ it('a hash that costs too little is replaced when its user logs in', async () =>
   const key = scryptSync('secret', salt, 32, { cost: 1024, blockSize: 8, parallelization: 1 });
   const hash = formatPasswordHash({ kind: 'scrypt', cost: 1024, blockSize: 8, parallelization: 1, salt, key });
   const { revision } = await meta.put(KEY, Buffer.from(JSON.stringify({ hash, scram: 'none' })));
-  const kept = await StoredUsers.open({ meta, tenant: 'default', clock: new ManualClock(), logger: nullLogger });
+  const kept = await StoredUserAuthenticator.open({
+    meta,
+    tenant: 'default',
+    clock: new ManualClock(),
+    logger: nullLogger,
+  });
   const transact = jest.spyOn(meta, 'transact');
-  const users = new PasswordUsers([kept]);
+  const users = new PasswordAuthenticator([kept]);
   const peer = { address: '192.0.2.1', port: 1, scope: 'remote' } as const;
   const credentials = { clientId: 'c', username: 'ann', password: Buffer.from('secret'), peer, version: 5 } as const;
   expect(await users.authenticate(credentials)).toMatchObject({ kind: 'accepted' });
@@ -38,7 +43,12 @@ it('a hash that costs too little is replaced when its user logs in', async () =>
 it('the upgrade of a stored password does not bring back a user who is removed meanwhile', async () => {
   const meta = createMemoryMeta();
   await meta.put(KEY, Buffer.from('{}')); // no verifier for SCRAM yet
-  const kept = await StoredUsers.open({ meta, tenant: 'default', clock: new ManualClock(), logger: nullLogger });
+  const kept = await StoredUserAuthenticator.open({
+    meta,
+    tenant: 'default',
+    clock: new ManualClock(),
+    logger: nullLogger,
+  });
   const transact = jest.spyOn(meta, 'transact');
   const verified = kept.onVerified('ann', Buffer.from('secret'));
   await meta.delete({ key: KEY });

@@ -3,7 +3,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { loadConfig } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { Logins, newCode } from '../src/http-api/login-sessions.js';
+import { LoginSessions, newCode } from '../src/http-api/login-sessions.js';
 import { createLoginApi } from '../src/http-api/routes/login-routes.js';
 import { protectedRoutes } from '../src/http-api/routes/protected-routes.js';
 import { DashboardFixture } from './dashboard-fixture.js';
@@ -40,7 +40,7 @@ it('a login ends after twelve hours', async () => {
 it('a link that was not used expires after an hour', async () => {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
-  const logins = new Logins(meta, clock);
+  const logins = new LoginSessions(meta, clock);
   const [early, late] = [await newCode(meta), await newCode(meta)];
   await clock.advanceAndSettle(59 * 60_000);
   expect(await logins.redeemCode(early)).toMatchObject({ role: 'admin' });
@@ -51,8 +51,8 @@ it('a link that was not used expires after an hour', async () => {
 it('a signature is valid only for its own cookie, and only in its own cluster', async () => {
   const clock = new ManualClock();
   const [ours, theirs] = [
-    new Logins(createMemoryMeta({ clock }), clock),
-    new Logins(createMemoryMeta({ clock }), clock),
+    new LoginSessions(createMemoryMeta({ clock }), clock),
+    new LoginSessions(createMemoryMeta({ clock }), clock),
   ];
   const viewer = (await ours.sign({ name: 'ann', role: 'view' })).value;
   const admin = (await theirs.sign({ name: 'ann', role: 'admin' })).value;
@@ -68,7 +68,7 @@ it.each([
 ])('with http.login=%s, an unencrypted wrong password from %s gets %s', async (login, remoteAddress, code) => {
   const clock = new ManualClock();
   const { config } = loadConfig({ set: [`http.login=${login}`] });
-  const logins = () => new Logins(createMemoryMeta({ clock }), clock);
+  const logins = () => new LoginSessions(createMemoryMeta({ clock }), clock);
   const { identify } = createLoginApi({ config, version: '1', clock, logins });
   const headers = { authorization: `Basic ${btoa('ann:x')}`, 'x-forwarded-proto': 'https' };
   await expect(identify({ headers, socket: { remoteAddress } } as unknown as IncomingMessage)).rejects.toMatchObject({

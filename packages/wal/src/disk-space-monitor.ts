@@ -6,7 +6,7 @@ import type { Disk } from './disk/disk.js';
 const CHECK_INTERVAL_MS = 1000;
 
 /** Detects that a full disk has space again. Rejected appends drive the checks, so it needs no timer. */
-export class SpaceWatch {
+export class DiskSpaceMonitor {
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #want: { readonly directory: string; readonly bytes: number };

@@ -3,7 +3,7 @@ import { crc32 } from '@robustmq/stdx/crc32';
 import fc from 'fast-check';
 import { encodeCheckpoint, parseCheckpoint } from './checkpoint-file.js';
 import { FRAME_HEADER_BYTES, frameBytes, frameIsIntact, frameSeed, readFrameHeader } from './frame.js';
-import { GroupEncoder } from './group-commit-encoder.js';
+import { GroupCommitEncoder } from './group-commit-encoder.js';
 
 const place = fc.record({
   generation: fc.integer({ min: 1, max: 2 ** 32 - 1 }),
@@ -32,7 +32,7 @@ function toWrite(given: { kind: number; parts: Uint8Array[]; isSummed: boolean }
 describe('the frame format', () => {
   it('is what the head of frame.ts says', () => {
     const bytes = Buffer.concat(
-      new GroupEncoder().encode([{ kind: 3, sequence: 5, parts: [Buffer.from('ab')], length: 2 }], {
+      new GroupCommitEncoder().encode([{ kind: 3, sequence: 5, parts: [Buffer.from('ab')], length: 2 }], {
         generation: 1,
         position: 0,
       }),
@@ -44,7 +44,7 @@ describe('the frame format', () => {
   });
 
   it('gives back every group that was encoded', () => {
-    const encoder = new GroupEncoder();
+    const encoder = new GroupCommitEncoder();
     fc.assert(
       fc.property(frames, place, firstSequence, (given, { generation, position }, first) => {
         const group = toWrite(given, first);
@@ -74,7 +74,7 @@ describe('the frame format', () => {
       lastCrc: crc32(payload.subarray(7)),
     };
     const after = { kind: 3, sequence: 2, length: 3, parts: [Buffer.from('end')] };
-    const parts = new GroupEncoder().encode([...others, large, after], { generation: 9, position: 64 });
+    const parts = new GroupCommitEncoder().encode([...others, large, after], { generation: 9, position: 64 });
     expect(parts.length).toBe(4);
     const bytes = Buffer.concat(parts);
     const at = frameBytes(6);
@@ -89,7 +89,7 @@ describe('the frame format', () => {
         const [frame] = toWrite(given, 1);
         if (!frame) return;
         const { length } = frame;
-        const bytes = Buffer.concat(new GroupEncoder().encode([frame], written));
+        const bytes = Buffer.concat(new GroupCommitEncoder().encode([frame], written));
         if (frameSeed(written) !== frameSeed(other))
           expect(frameIsIntact(bytes, 0, { length, location: other })).toBe(false);
         const sameFile = { generation: written.generation, position: written.position + 8 };

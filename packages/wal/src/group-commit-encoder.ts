@@ -23,7 +23,7 @@ const KEPT_SCRATCH_BYTES = 8 * 1024 * 1024;
  * Encodes the frames of a group for one write. The scratch buffer can be reused, because only one write is in flight at
  * a time.
  */
-export class GroupEncoder {
+export class GroupCommitEncoder {
   #scratch = Buffer.allocUnsafe(64 * 1024);
 
   /** Returns the buffers to write at the given file and position. */

@@ -1,5 +1,5 @@
 import { isForNow } from './errors.js';
-import { GroupEncoder } from './group-commit-encoder.js';
+import { GroupCommitEncoder } from './group-commit-encoder.js';
 import type { LogFiles } from './log-files.js';
 import type { FrameGroup, PendingFrames } from './pending-frames.js';
 
@@ -12,10 +12,10 @@ export type GroupOutcome =
   | { readonly kind: 'failed'; readonly group: FrameGroup | undefined; readonly cause: unknown };
 
 /** Writes the next group of pending frames to disk with one write and one sync. */
-export class GroupWriter {
+export class GroupCommitWriter {
   readonly #files: LogFiles;
   readonly #groupBytesMax: number;
-  readonly #encoder = new GroupEncoder();
+  readonly #encoder = new GroupCommitEncoder();
 
   constructor(files: LogFiles, groupBytesMax: number) {
     this.#files = files;

@@ -9,7 +9,7 @@ import type { Disk } from './disk/disk.js';
 import { datasyncOnce, syncDirectoryOnce } from './disk/sync-failure.js';
 import { WalError } from './errors.js';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, frameBytes, frameIsIntact, readFrameHeader } from './frame.js';
-import { GroupEncoder } from './group-commit-encoder.js';
+import { GroupCommitEncoder } from './group-commit-encoder.js';
 import { logFileName, logFileNumbers, minimumFileSize } from './log-files.js';
 import { resolveWalOptions } from './options.js';
 import { isTruncated, missingFile, type WalFrame } from './replay.js';
@@ -131,7 +131,7 @@ export async function replaceLog(
   let position = 0;
   try {
     await file.truncate(0);
-    const encoder = new GroupEncoder();
+    const encoder = new GroupCommitEncoder();
     for (const [at, { kind, payload: parts }] of frames.entries()) {
       const length = parts.reduce((sum, part) => sum + part.length, 0);
       // Each frame forms its own group.

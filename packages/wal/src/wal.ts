@@ -10,10 +10,10 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { Disk, DiskLock } from './disk/disk.js';
-import { SpaceWatch } from './disk-space-monitor.js';
+import { DiskSpaceMonitor } from './disk-space-monitor.js';
 import { isForNow, shortageOf, WalError } from './errors.js';
 import { frameBytes } from './frame.js';
-import { GroupWriter } from './group-commit-writer.js';
+import { GroupCommitWriter } from './group-commit-writer.js';
 import { LogFiles } from './log-files.js';
 import { WalMetrics } from './metrics.js';
 import { type ResolvedWalOptions, resolveWalOptions, type WalOptions } from './options.js';
@@ -40,7 +40,7 @@ export interface WriteWatch {
 type WalState =
   | { readonly kind: 'open' }
   /** A temporary shortage (isForNow). Appends are rejected, and occasionally trigger a free-space check. */
-  | { readonly kind: 'full'; readonly error: WalError; readonly space: SpaceWatch }
+  | { readonly kind: 'full'; readonly error: WalError; readonly space: DiskSpaceMonitor }
   /** A sync failed, or a failed write could not be truncated. Nothing is acknowledged any more. */
   | { readonly kind: 'failed'; readonly error: WalError }
   | { readonly kind: 'closed' };
@@ -54,7 +54,7 @@ export class Wal {
   readonly #writes: WriteWatch | undefined;
   readonly #files: LogFiles;
   readonly #lock: DiskLock;
-  readonly #writer: GroupWriter;
+  readonly #writer: GroupCommitWriter;
   readonly #pending = new PendingFrames();
   #state: WalState = { kind: 'open' };
   #nextSequence: number;
@@ -103,7 +103,7 @@ export class Wal {
     this.#logger = deps.logger ?? nullLogger;
     this.#writes = deps.writes;
     this.#files = parts.files;
-    this.#writer = new GroupWriter(parts.files, parts.options.groupBytesMax);
+    this.#writer = new GroupCommitWriter(parts.files, parts.options.groupBytesMax);
     this.#lock = parts.lock;
     this.#nextSequence = recovered.nextSequence;
     this.#durableSequence = recovered.nextSequence;
@@ -284,7 +284,7 @@ export class Wal {
     this.#logger.error({ directory }, `wal: appends are rejected. ${shortageOf(cause)}`);
     // Twice the space for one growth step and one group.
     const want = { directory, bytes: 2 * (growBytes + groupBytesMax) };
-    this.#state = { kind: 'full', error, space: new SpaceWatch(this.#disk, this.#clock, want) };
+    this.#state = { kind: 'full', error, space: new DiskSpaceMonitor(this.#disk, this.#clock, want) };
     return error;
   }
 

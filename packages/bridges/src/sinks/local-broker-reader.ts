@@ -47,7 +47,7 @@ interface Subscription {
 
 const OFFSET_DIGITS_MAX = 24;
 
-export class StreamSource {
+export class LocalBrokerReader {
   readonly connection: ClientConnection;
   readonly #active: Queue['active'];
   readonly #subscriptions: ReadonlyMap<number, Subscription>;
@@ -62,7 +62,7 @@ export class StreamSource {
   static async open(
     { queue, window }: SourceOptions,
     { sink, ...deps }: LocalSessionDeps & { readonly sink: Sink },
-  ): Promise<StreamSource> {
+  ): Promise<LocalBrokerReader> {
     await (sink.connect?.() ?? sink.check?.());
     const active: Subscription[] = [];
     for (const { filter, shard, since, topicFilter: asBefore } of queue.active) {
@@ -81,7 +81,7 @@ export class StreamSource {
       throw error;
     }
     const retired = queue.retired.map(({ replay, ...one }) => ({ ...one, shard: replay?.shard, isRetired: true }));
-    return new StreamSource(connection, queue, [...active, ...retired]);
+    return new LocalBrokerReader(connection, queue, [...active, ...retired]);
   }
 
   /** Returns undefined for a duplicate that a former or overlapping subscription delivered. */

@@ -18,7 +18,7 @@ import { BridgeError } from '../errors.js';
 import type { LocalBroker } from '../queue/local-session.js';
 import type { Queue } from '../queue/queue-preparation.js';
 import { DeadLetterPublisher } from './dead-letter-publisher.js';
-import { type SourceMessage, StreamSource } from './local-broker-reader.js';
+import { LocalBrokerReader, type SourceMessage } from './local-broker-reader.js';
 import { type Queued, SendQueue } from './send-queue.js';
 
 export interface SinkSessionOptions {
@@ -65,7 +65,7 @@ export class SinkSession {
   readonly #options: SinkSessionOptions;
   readonly #deps: SinkSessionDeps;
   readonly #stop = new AbortController();
-  #source: StreamSource | undefined;
+  #source: LocalBrokerReader | undefined;
   #deadLetters: DeadLetterPublisher | undefined;
   /** Messages that arrive before the subscriptions are set up. */
   #early: PublishPacket[] = [];
@@ -140,7 +140,7 @@ export class SinkSession {
     const { name, queue } = this.#options;
     const { sink } = this.#deps;
     const window = sink.window ?? Math.max(2 * sink.batchMax, WINDOW_MIN);
-    const source = await StreamSource.open(
+    const source = await LocalBrokerReader.open(
       { queue, window },
       {
         ...this.#deps,

@@ -5,13 +5,13 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { parseShardId, StorageError } from '@robustmq/storage-adapter';
 import type { AppendConnection, ConnectedQueue } from './append-connection.js';
 import type { AppendGroup } from './append-group.js';
-import { AppendQueues } from './append-queue-manager.js';
+import { AppendQueueManager } from './append-queue-manager.js';
 
 it('says within seconds which shard takes nothing, and why, and when that is over', async () => {
   const clock = new ManualClock();
   const said: string[] = [];
   const say = (...given: unknown[]) => void said.push(String(given.at(-1)));
-  const queues = new AppendQueues(
+  const queues = new AppendQueueManager(
     { giveUpMs: 300_000, pendingBytesMax: 1e6 },
     {
       ...{ clock, prng: createPrng('queues'), logger: { ...nullLogger, warn: say, info: say } },
@@ -45,7 +45,7 @@ it('leaves a node that cannot be connected to as soon as another one writes the 
     { node: 2, isUp: true, send: taken },
   ] as unknown as readonly AppendConnection[];
   let writer = 1;
-  const queues = new AppendQueues(
+  const queues = new AppendQueueManager(
     { giveUpMs: 300_000, pendingBytesMax: 1e6 },
     {
       ...{ clock, prng: createPrng('queues'), logger: nullLogger },

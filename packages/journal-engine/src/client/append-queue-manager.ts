@@ -48,7 +48,7 @@ export interface AppendQueuesDeps extends Pick<AppendQueueDeps, 'findWriter' | '
   readonly logger: Logger;
 }
 
-export class AppendQueues {
+export class AppendQueueManager {
   readonly #options: AppendQueuesOptions;
   readonly #deps: AppendQueuesDeps;
   readonly #queues = new Map<ShardId, AppendQueue>();

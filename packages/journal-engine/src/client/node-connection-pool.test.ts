@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
-import { NodeConnections } from './node-connection-pool.js';
+import { NodeConnectionPool } from './node-connection-pool.js';
 import { resolveRemoteStorageOptions } from './remote-options.js';
 
 it('a node is found as it was known while the metadata does not answer, and only the first call waits', async () => {
@@ -12,7 +12,7 @@ it('a node is found as it was known while the metadata does not answer, and only
     return [{ node: 1, address: 'localhost:1' }]; // nothing is sent there
   };
   const deps = { clock, prng: createPrng('nodes'), findNodes };
-  const nodes = new NodeConnections(resolveRemoteStorageOptions({ clusterName: 'test' }), deps);
+  const nodes = new NodeConnectionPool(resolveRemoteStorageOptions({ clusterName: 'test' }), deps);
   /** How long it takes, in milliseconds. */
   const find = async (): Promise<number> => {
     const sinceMs = clock.now();

@@ -25,7 +25,7 @@ export interface NodeConnectionsDeps {
   readonly findNodes: () => Promise<readonly JournalNode[]>;
 }
 
-export class NodeConnections {
+export class NodeConnectionPool {
   #options: ResolvedRemoteStorageOptions & Partial<Claim>;
   readonly #deps: NodeConnectionsDeps;
   readonly #connections = new Map<number, NodeConnection>();

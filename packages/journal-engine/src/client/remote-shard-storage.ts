@@ -44,11 +44,11 @@ import {
 import { type GroupOffsets, groupOffsetsOf } from '../registry/group-offsets.js';
 import { decodePage } from '../transport/read-response-codec.js';
 import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
-import { AppendQueues } from './append-queue-manager.js';
+import { AppendQueueManager } from './append-queue-manager.js';
 import { RemoteCalls } from './call-retries.js';
 import { LogEndWatch } from './log-end-watch.js';
 import type { JournalNode, NodeConnection, RequestOf, ResponseOf, UnaryMethod } from './node-connection.js';
-import { NodeConnections } from './node-connection-pool.js';
+import { NodeConnectionPool } from './node-connection-pool.js';
 import { rejectIfMoved } from './reject-if-shard-moved.js';
 import {
   type RemoteStorageOptions,
@@ -56,7 +56,7 @@ import {
   resolveRemoteStorageOptions,
 } from './remote-options.js';
 import { TailFollower } from './tail-follower.js';
-import { UnreachableNodes } from './unreachable-node-reporter.js';
+import { UnreachableNodeReporter } from './unreachable-node-reporter.js';
 import { WriterLookup } from './writer-lookup.js';
 
 /** A claim updates every shard record. Concurrent updates share the syncs of the metadata service. */
@@ -92,15 +92,15 @@ export class RemoteShardStorage extends ShardStorage {
   readonly capabilities: Capabilities;
   readonly #options: ResolvedRemoteStorageOptions;
   readonly #clock: Clock;
-  readonly #unreached: UnreachableNodes;
+  readonly #unreached: UnreachableNodeReporter;
   readonly #writers: WriterLookup;
-  readonly #nodes: NodeConnections;
+  readonly #nodes: NodeConnectionPool;
   readonly #calls: RemoteCalls;
   readonly #watch: LogEndWatch;
   readonly #followers = new Set<TailFollower>();
   readonly #offsetsMeta: MetaClient;
   #offsets: GroupOffsets;
-  readonly #queues: AppendQueues;
+  readonly #queues: AppendQueueManager;
 
   private constructor(parts: {
     readonly options: ResolvedRemoteStorageOptions;
@@ -108,7 +108,7 @@ export class RemoteShardStorage extends ShardStorage {
     readonly prng: Prng;
     readonly meta: MetaClient;
     readonly offsets: MetaClient;
-    readonly nodes: NodeConnections;
+    readonly nodes: NodeConnectionPool;
     readonly capabilities: Capabilities;
     readonly logger: Logger;
     readonly nodeId: number | undefined;
@@ -118,7 +118,7 @@ export class RemoteShardStorage extends ShardStorage {
     this.capabilities = capabilities;
     this.#options = options;
     this.#clock = clock;
-    this.#unreached = new UnreachableNodes({
+    this.#unreached = new UnreachableNodeReporter({
       ...{ clock, logger, meta, client: Math.floor(prng.next() * 2 ** 48).toString(36), nodeId },
       ask: (node, timeoutMs) => this.#nodes.ask(node, timeoutMs),
       ids: () => this.#nodes.ids(),
@@ -133,7 +133,7 @@ export class RemoteShardStorage extends ShardStorage {
       findWriter: (shard) => this.#findWriter(shard),
       forgetWriter: (shard) => this.#writers.forget(shard),
     });
-    this.#queues = new AppendQueues(options, {
+    this.#queues = new AppendQueueManager(options, {
       ...{ clock, prng, logger },
       findWriter: async (shard) => (await this.#findWriter(shard)).append,
       forgetWriter: (shard) => {
@@ -151,7 +151,7 @@ export class RemoteShardStorage extends ShardStorage {
     const options = resolveRemoteStorageOptions(given);
     const { clock = systemClock, prng = createPrng(randomUUID()), meta, findNodes, metrics = nullMetrics } = deps;
     const { offsets = meta, logger = nullLogger, nodeId } = deps;
-    const nodes = new NodeConnections(options, { clock, prng, findNodes });
+    const nodes = new NodeConnectionPool(options, { clock, prng, findNodes });
     try {
       const calls = new RemoteCalls(options, { clock, prng });
       const described = await calls.retry(

@@ -4,7 +4,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { JOURNAL_KEYS } from '../model/meta-records.js';
-import { UnreachableNodes } from './unreachable-node-reporter.js';
+import { UnreachableNodeReporter } from './unreachable-node-reporter.js';
 
 const REPORT = 'journal/unreached/3/c by node 1';
 
@@ -17,7 +17,7 @@ let questions: number;
 /** How long the answer of node 3 takes, or the end of the wait for it. */
 let answerMs: number;
 let reported: () => Promise<string[]>;
-let unreached: UnreachableNodes;
+let unreached: UnreachableNodeReporter;
 
 beforeEach(() => {
   clock = new ManualClock();
@@ -32,7 +32,7 @@ beforeEach(() => {
     return state;
   };
   const ids = async () => [1, 2, 3];
-  unreached = new UnreachableNodes({ clock, logger: nullLogger, meta, client: 'c', nodeId: 1, ask, ids });
+  unreached = new UnreachableNodeReporter({ clock, logger: nullLogger, meta, client: 'c', nodeId: 1, ask, ids });
 });
 
 async function settle() {

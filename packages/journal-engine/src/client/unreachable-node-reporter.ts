@@ -39,7 +39,7 @@ const LEASE_MS = 15_000;
 
 assert(FAILED_PROBES_MIN * PROBE_INTERVAL_MS > PROBE_TIMEOUT_MS, 'at least one probe starts after a process pause');
 
-export class UnreachableNodes {
+export class UnreachableNodeReporter {
   readonly #deps: UnreachableNodesDeps;
   /** The nodes being probed. */
   readonly #checked = new Set<number>();

@@ -16,7 +16,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { encodeRecord, JOURNAL_KEYS, type LiveRecord } from '../model/meta-records.js';
-import type { NodeDirectory } from '../registry/node-list-cache.js';
+import type { NodeListCache } from '../registry/node-list-cache.js';
 import { KeyWatch } from './metadata-prefix-watch.js';
 import { PeerDiskWarnings } from './peer-disk-warnings.js';
 import type { Auditor } from './re-replication-controller.js';
@@ -32,7 +32,7 @@ export interface NodeHeartbeatDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly meta: MetaClient;
-  readonly directory: NodeDirectory;
+  readonly directory: NodeListCache;
   readonly auditor: Auditor;
   readonly queue: TakeoverQueue;
   /** Returns this node's liveness record, or undefined if all its disks have failed. */

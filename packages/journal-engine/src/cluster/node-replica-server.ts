@@ -7,7 +7,7 @@
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { JournalDisk } from '../disk/journal-disk.js';
-import type { JournalDisks } from '../disk/node-disk-set.js';
+import type { NodeDiskSet } from '../disk/node-disk-set.js';
 import type { Replica } from '../model/meta-records.js';
 import { isSameDisk } from '../model/replica-placement.js';
 import type {
@@ -18,12 +18,12 @@ import type {
   ReplicaRequest,
   ReplicaService,
 } from '../model/replica-transport.js';
-import type { JournalRegistry } from '../registry/journal-metadata-store.js';
+import type { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import { filesOfSegment, type SegmentName, segmentFileName } from '../segment/segment.js';
 
 export interface NodeReplicaServerDeps {
-  readonly disks: JournalDisks;
-  readonly registry: JournalRegistry;
+  readonly disks: NodeDiskSet;
+  readonly registry: JournalMetadataStore;
   /** Called when a stream from a peer ends. */
   readonly peerEnded: () => void;
 }

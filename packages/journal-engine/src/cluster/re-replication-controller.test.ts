@@ -3,8 +3,8 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { encodeRecord, JOURNAL_KEYS } from '../model/meta-records.js';
-import { JournalRegistry } from '../registry/journal-metadata-store.js';
-import { NodeDirectory } from '../registry/node-list-cache.js';
+import { JournalMetadataStore } from '../registry/journal-metadata-store.js';
+import { NodeListCache } from '../registry/node-list-cache.js';
 import { Auditor, type AuditorDeps } from './re-replication-controller.js';
 
 /**
@@ -14,7 +14,7 @@ import { Auditor, type AuditorDeps } from './re-replication-controller.js';
 async function takeOvers(...auditors: readonly number[]): Promise<readonly string[]> {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
-  const registry = new JournalRegistry(meta, 1);
+  const registry = new JournalMetadataStore(meta, 1);
   const replicas = [1, 2, 3].map((node) => ({ node, incarnation: 'a' }));
   await registry.createShard(
     {
@@ -28,7 +28,7 @@ async function takeOvers(...auditors: readonly number[]): Promise<readonly strin
     if (node !== 2)
       await meta.put(JOURNAL_KEYS.liveNode(node), encodeRecord({ incarnation, freeBytes: 1e12, leads: 0 }));
   }
-  const directory = new NodeDirectory(meta);
+  const directory = new NodeListCache(meta);
   await directory.load();
   const options = { nodeId: 1, auditIntervalMs: 10_000, repairGraceMs: 1, spreadAfterMs: 0, repairBytesPerSecond: 1 };
   const deps = { clock, logger: nullLogger, meta, registry, directory } as unknown as AuditorDeps; // it copies nothing
@@ -49,7 +49,7 @@ async function takeOvers(...auditors: readonly number[]): Promise<readonly strin
 async function holders(nodes: number, draining: readonly number[], leftAlone?: 'goes on'): Promise<readonly string[]> {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
-  const registry = new JournalRegistry(meta, 1);
+  const registry = new JournalMetadataStore(meta, 1);
   const [disks, incarnation] = [Array.from({ length: nodes }, (_, at) => at + 1), 'a'];
   const replicas = [1, 2, 3].map((node) => ({ node, incarnation }));
   const writer = { node: nodes, token: 't' };
@@ -64,7 +64,7 @@ async function holders(nodes: number, draining: readonly number[], leftAlone?: '
     await meta.put(JOURNAL_KEYS.liveNode(node), encodeRecord({ incarnation, freeBytes: 1e12, leads: 0 }));
   }
   await meta.put(JOURNAL_KEYS.auditor, Buffer.from('1'));
-  const directory = new NodeDirectory(meta);
+  const directory = new NodeListCache(meta);
   await directory.load();
   const options = { nodeId: 1, auditIntervalMs: 1, repairGraceMs: 1, spreadAfterMs: 1e9, repairBytesPerSecond: 1e9 };
   const access = { request: async () => ({ kind: 'done' }) }; // every copy can be made

@@ -28,12 +28,12 @@ import {
 } from '../model/meta-records.js';
 import { countLive, countReliable, isSameDisk, type NodeView, placeReplacement } from '../model/replica-placement.js';
 import type { ReplicaAnswer } from '../model/replica-transport.js';
-import type { JournalRegistry, LoadedRegistry } from '../registry/journal-metadata-store.js';
-import type { NodeDirectory } from '../registry/node-list-cache.js';
+import type { JournalMetadataStore, LoadedRegistry } from '../registry/journal-metadata-store.js';
+import type { NodeListCache } from '../registry/node-list-cache.js';
 import { OPERATIONS_MAX } from '../registry/transaction-builders.js';
 import type { ReplicaClient } from '../replica/replica-client.js';
 import { segmentFileName } from '../segment/segment.js';
-import { FailedRepairs, type WantedCopy } from './repair-failure-tracker.js';
+import { RepairFailureTracker, type WantedCopy } from './repair-failure-tracker.js';
 import { planBalance, type WriterMove } from './writer-balance.js';
 import { selectWriter, viewOf } from './writer-selection.js';
 
@@ -49,8 +49,8 @@ export interface AuditorDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly meta: MetaClient;
-  readonly registry: JournalRegistry;
-  readonly directory: NodeDirectory;
+  readonly registry: JournalMetadataStore;
+  readonly directory: NodeListCache;
   readonly access: ReplicaClient;
 }
 
@@ -69,7 +69,7 @@ export class Auditor {
   readonly #options: AuditorOptions;
   readonly #deps: AuditorDeps;
   readonly #goneSinceMs = new Map<string, number>();
-  readonly #failed: FailedRepairs;
+  readonly #failed: RepairFailureTracker;
   #lastStandings = '';
   #auditedAtMs = Number.NEGATIVE_INFINITY;
   #nextRepairMs = 0;
@@ -86,7 +86,7 @@ export class Auditor {
   constructor(options: AuditorOptions, deps: AuditorDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#failed = new FailedRepairs(deps);
+    this.#failed = new RepairFailureTracker(deps);
   }
 
   /** Runs one audit round. Throws metadata errors. */

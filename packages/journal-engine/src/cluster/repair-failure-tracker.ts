@@ -28,7 +28,7 @@ const DAMAGED_PAUSE_MS = 60_000;
 
 const ADVICE = 'start the nodes that are down, or stop one of these nodes and restore the file from a backup';
 
-export class FailedRepairs {
+export class RepairFailureTracker {
   readonly #deps: { readonly clock: Clock; readonly logger: Logger };
   /** Failures by file name, oldest first. */
   readonly #failures = new Map<string, Failure>();

@@ -7,7 +7,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
 import { type ShardId, StorageError } from '@robustmq/storage-adapter';
-import type { JournalDisks } from '../disk/node-disk-set.js';
+import type { NodeDiskSet } from '../disk/node-disk-set.js';
 import { assertNotGivenUp } from '../lost-nodes/declare-nodes-lost.js';
 import { JournalError } from '../model/errors.js';
 import type { NodeMode, Replica, ShardRecord, ShardWriter } from '../model/meta-records.js';
@@ -17,10 +17,10 @@ import { isSameDisk } from '../model/replica-placement.js';
 import type { ReplicaTransport } from '../model/replica-transport.js';
 import { assembleShard } from '../recovery/assemble-shard.js';
 import type { TakenShard } from '../recovery/writer-takeover.js';
-import type { JournalRegistry, LoadedRegistry, RegisteredShard } from '../registry/journal-metadata-store.js';
-import { NodeDirectory } from '../registry/node-list-cache.js';
+import type { JournalMetadataStore, LoadedRegistry, RegisteredShard } from '../registry/journal-metadata-store.js';
+import { NodeListCache } from '../registry/node-list-cache.js';
 import type { LocalReplica } from '../replica/local-replica.js';
-import { RemoteSegments } from '../replica/remote-segment-reader.js';
+import { RemoteSegmentReader } from '../replica/remote-segment-reader.js';
 import { ReplicaClient } from '../replica/replica-client.js';
 import { SegmentDistributor } from '../replica/segment-distributor.js';
 import { Replicator } from '../replication/replicator.js';
@@ -28,8 +28,8 @@ import type { RepairOutcome } from '../retention/segment-repair.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
 import type { Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-file-handles.js';
-import type { TieredSegments } from '../segment/tiered-segment-reader.js';
-import type { HomeDisk, ShardHandle, ShardMap } from '../shard/open-shard-handles.js';
+import type { TieredSegmentReader } from '../segment/tiered-segment-reader.js';
+import type { HomeDisk, OpenShardHandles, ShardHandle } from '../shard/open-shard-handles.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import type { ShardLogState } from '../shard/shard-log-initial-state.js';
 import { CrashDetector } from './crash-detector.js';
@@ -45,15 +45,15 @@ export interface NodeReplicationDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly prng: Prng;
-  readonly disks: JournalDisks;
+  readonly disks: NodeDiskSet;
   /** The segment files on all disks. */
   readonly files: SegmentFiles;
   readonly indexes: SegmentIndexes;
-  readonly tier: TieredSegments;
+  readonly tier: TieredSegmentReader;
   readonly meta: MetaClient;
-  readonly registry: JournalRegistry;
+  readonly registry: JournalMetadataStore;
   readonly transport: ReplicaTransport;
-  readonly shards: ShardMap;
+  readonly shards: OpenShardHandles;
   /** Opens a shard for writing on the given disk and returns its handle. */
   readonly open: (state: ShardLogState, registered: RegisteredShard, disk: HomeDisk) => ShardHandle;
   /** Called when a segment of a local shard has been closed. */
@@ -61,8 +61,8 @@ export interface NodeReplicationDeps {
 }
 
 export class NodeReplication {
-  readonly remote: RemoteSegments;
-  readonly directory: NodeDirectory;
+  readonly remote: RemoteSegmentReader;
+  readonly directory: NodeListCache;
   readonly replicator: Replicator;
   readonly queue: TakeoverQueue;
   readonly auditor: Auditor;
@@ -96,9 +96,9 @@ export class NodeReplication {
     this.#server = new NodeReplicaServer({ disks, registry, peerEnded });
     this.#access = new ReplicaClient({ node, clock, server: this.#server, transport, timeoutMs: requestTimeoutMs });
     const access = this.#access;
-    this.remote = new RemoteSegments(access, registry, clock);
+    this.remote = new RemoteSegmentReader(access, registry, clock);
     this.removal = new SegmentFileCleanup({ registry, disks, indexes, remote: this.remote, shards });
-    this.directory = new NodeDirectory(meta);
+    this.directory = new NodeListCache(meta);
     const { directory } = this;
     this.spreader = new SegmentDistributor({ clock, access, copies: registry.copies, directory });
     const deposed = ({ log, registration }: ShardHandle) => this.#writerEnded(log, registration.current.record);

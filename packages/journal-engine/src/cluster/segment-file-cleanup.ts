@@ -10,11 +10,11 @@
 //     were thought deleted.
 
 import type { JournalDisk } from '../disk/journal-disk.js';
-import type { JournalDisks } from '../disk/node-disk-set.js';
-import type { JournalRegistry } from '../registry/journal-metadata-store.js';
+import type { NodeDiskSet } from '../disk/node-disk-set.js';
+import type { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import { isOnlyTiered, obsoleteFiles, surplusFiles } from '../registry/obsolete-files.js';
 import { deletedShards } from '../registry/transaction-builders.js';
-import type { RemoteSegments } from '../replica/remote-segment-reader.js';
+import type { RemoteSegmentReader } from '../replica/remote-segment-reader.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
 import {
   filesOfSegment,
@@ -23,14 +23,14 @@ import {
   type SegmentName,
   segmentFileName,
 } from '../segment/segment.js';
-import type { ShardMap } from '../shard/open-shard-handles.js';
+import type { OpenShardHandles } from '../shard/open-shard-handles.js';
 
 export interface SegmentFileCleanupDeps {
-  readonly registry: JournalRegistry;
-  readonly disks: JournalDisks;
+  readonly registry: JournalMetadataStore;
+  readonly disks: NodeDiskSet;
   readonly indexes: SegmentIndexes;
-  readonly remote: RemoteSegments;
-  readonly shards: ShardMap;
+  readonly remote: RemoteSegmentReader;
+  readonly shards: OpenShardHandles;
 }
 
 export class SegmentFileCleanup {

@@ -15,9 +15,9 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import { ackQuorum } from '../model/quorum.js';
 import { countNodes, countReliable, type NodeView } from '../model/replica-placement.js';
-import type { JournalRegistry } from '../registry/journal-metadata-store.js';
-import type { NodeDirectory } from '../registry/node-list-cache.js';
-import type { ShardMap } from '../shard/open-shard-handles.js';
+import type { JournalMetadataStore } from '../registry/journal-metadata-store.js';
+import type { NodeListCache } from '../registry/node-list-cache.js';
+import type { OpenShardHandles } from '../shard/open-shard-handles.js';
 import type { NodeHeartbeat } from './node-heartbeat.js';
 import type { TakeoverQueue } from './takeover-queue.js';
 
@@ -31,9 +31,9 @@ export interface HandoverDeps {
   readonly node: number;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly shards: ShardMap;
-  readonly directory: NodeDirectory;
-  readonly registry: JournalRegistry;
+  readonly shards: OpenShardHandles;
+  readonly directory: NodeListCache;
+  readonly registry: JournalMetadataStore;
   readonly queue: TakeoverQueue;
   readonly rounds: NodeHeartbeat;
 }

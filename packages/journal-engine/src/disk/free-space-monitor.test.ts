@@ -5,14 +5,14 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
 import { DiskState } from '../model/disk-state.js';
-import { FreeSpace } from './free-space-monitor.js';
+import { FreeSpaceMonitor } from './free-space-monitor.js';
 
 it('says how much space a full disk has now, and how much to free until it takes records again', async () => {
   const disk = new SimDisk(createPrng('free space'));
   const state = new DiskState('/data', nullLogger);
   const deps = { disk, state, clock: new ManualClock(), logger: nullLogger };
   const options = { directory: '/data', diskReserveBytes: 256 * MiB, diskCheckIntervalMs: 1_000 };
-  const space = new FreeSpace(options, deps);
+  const space = new FreeSpaceMonitor(options, deps);
   const reasonWith = async (freeBytes: number) => {
     disk.capacityBytes = freeBytes;
     await space.check();

@@ -7,8 +7,8 @@ import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { Ballast, type Disk, nextSpaceLookMs } from '@robustmq/wal';
 import type { DiskState } from '../model/disk-state.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
@@ -24,7 +24,7 @@ export interface FreeSpaceOptions {
   readonly diskCheckIntervalMs: number;
 }
 
-export class FreeSpace {
+export class FreeSpaceMonitor {
   readonly #options: FreeSpaceOptions;
   readonly #deps: { readonly disk: Disk; readonly clock: Clock; readonly logger: Logger; readonly state: DiskState };
   readonly #failures: LimitedLog;

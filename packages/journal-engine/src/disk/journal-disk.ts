@@ -19,11 +19,11 @@ import { ReplicaReader } from '../replica/serve-replica-reads.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
 import { type Segment, type SegmentName, segmentFileName } from '../segment/segment.js';
 import type { DirectoryFiles } from '../segment/segment-file-handles.js';
-import type { HomeDisk, ShardHandle, ShardMap } from '../shard/open-shard-handles.js';
+import type { HomeDisk, OpenShardHandles, ShardHandle } from '../shard/open-shard-handles.js';
 import type { WriteBudgetOptions } from '../shard/pending-write-limits.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import { TailCache } from '../shard/tail-cache.js';
-import { BatchWriter } from '../shard/wal-batch-writer.js';
+import { WalBatchWriter } from '../shard/wal-batch-writer.js';
 import type { OpenDisk } from './open-disk.js';
 import { Flusher, type FlusherOptions } from './segment-flusher.js';
 
@@ -38,14 +38,14 @@ export interface JournalDiskDeps {
   readonly indexes: SegmentIndexes;
   readonly transport: ReplicaTransport;
   /** All shards of the node. */
-  readonly shards: ShardMap;
+  readonly shards: OpenShardHandles;
   /** Called when a peer hits corruption in a segment on this disk. */
   readonly damaged: (segment: Segment) => void;
 }
 
 export class JournalDisk implements HomeDisk, DiskCapacity {
   readonly cache: TailCache;
-  readonly writer: BatchWriter<ShardLog>;
+  readonly writer: WalBatchWriter<ShardLog>;
   readonly store: ReplicaStore;
   readonly flusher: Flusher;
   readonly copier: SegmentCopier;
@@ -53,7 +53,7 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
   /** The number of shards being created here. A broker creates all its shards at once. */
   coming = 0;
   readonly #opened: OpenDisk;
-  readonly #shards: ShardMap;
+  readonly #shards: OpenShardHandles;
   readonly #logger: Logger;
 
   constructor(options: JournalDiskOptions, opened: OpenDisk, deps: JournalDiskDeps) {
@@ -64,7 +64,7 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
     this.#logger = logger;
     this.cache = new TailCache(options.tailCacheBytes);
     const memory = new BatchMemory(options.tailCacheBytes);
-    this.writer = new BatchWriter(options, { clock, wal, state, cache: this.cache, memory });
+    this.writer = new WalBatchWriter(options, { clock, wal, state, cache: this.cache, memory });
     const { writer, cache } = this;
     this.store = new ReplicaStore(options, {
       ...{ wal, state, logger },

@@ -27,7 +27,7 @@ export interface MissingDisks {
   readonly isComplete: boolean;
 }
 
-export class JournalDisks {
+export class NodeDiskSet {
   readonly all: readonly JournalDisk[];
   readonly #failed: readonly FailedDisk[];
   readonly #isComplete: boolean;

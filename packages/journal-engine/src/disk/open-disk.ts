@@ -17,7 +17,7 @@ import { encodeFences } from '../wal-frames/fence-frame.js';
 import { WAL_KIND } from '../wal-frames/frame-kind.js';
 import { ReplayedBatches } from '../wal-frames/replayed-batches.js';
 import type { JournalDirectory } from './directory-lock-and-identity.js';
-import { FreeSpace } from './free-space-monitor.js';
+import { FreeSpaceMonitor } from './free-space-monitor.js';
 import { HangDetector } from './hang-detector.js';
 import { recoverReplicas } from './recover-replicas.js';
 
@@ -28,7 +28,7 @@ export interface OpenDisk {
   readonly files: DirectoryFiles;
   readonly wal: Wal;
   readonly state: DiskState;
-  readonly guard: FreeSpace;
+  readonly guard: FreeSpaceMonitor;
   readonly hangs: HangDetector;
   /** The batches replayed from the WAL, used to recover unreplicated shards. */
   readonly replayed: ReplayedBatches;
@@ -57,7 +57,7 @@ export async function openDisk(
   const { disk, clock, logger, onProgress } = deps;
   const replica = { node: options.nodeId, incarnation };
   const state = new DiskState(directory, logger);
-  const guard = new FreeSpace({ ...options, directory }, { disk, clock, logger, state });
+  const guard = new FreeSpaceMonitor({ ...options, directory }, { disk, clock, logger, state });
   await guard.makeRoom();
   const syncFailed = (error: unknown) => void state.fail(error);
   const openFilesMax = Math.max(1, shareOf(options, 'openFilesMax'));

@@ -19,10 +19,10 @@ import type { ReplicaStore } from '../replica/replica-store.js';
 import { encodeSidecar } from '../segment/index-sidecar.js';
 import { type Segment, sidecarFileName, type UnwrittenBatch } from '../segment/segment.js';
 import type { DirectoryFiles, SegmentFiles } from '../segment/segment-file-handles.js';
-import type { ShardMap } from '../shard/open-shard-handles.js';
+import type { OpenShardHandles } from '../shard/open-shard-handles.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import type { TailCache } from '../shard/tail-cache.js';
-import type { BatchWriter } from '../shard/wal-batch-writer.js';
+import type { WalBatchWriter } from '../shard/wal-batch-writer.js';
 import { type DurableSegment, encodeCheckpointState } from '../wal-frames/checkpoint-state.js';
 import { encodeFences } from '../wal-frames/fence-frame.js';
 import { WAL_KIND } from '../wal-frames/frame-kind.js';
@@ -49,10 +49,10 @@ export interface FlusherDeps {
   readonly wal: Wal;
   readonly files: DirectoryFiles;
   readonly state: DiskState;
-  readonly writer: BatchWriter<ShardLog>;
+  readonly writer: WalBatchWriter<ShardLog>;
   readonly cache: TailCache;
   /** The shards that are written on this disk. */
-  readonly shards: Pick<ShardMap, 'all'>;
+  readonly shards: Pick<OpenShardHandles, 'all'>;
   readonly replicas: ReplicaStore;
 }
 

@@ -43,7 +43,7 @@ const BATCH_RECORDS_MAX = 1024;
 const GAP_MAX = 2 ** 20;
 const SEGMENT_SPAN_MAX = 2 ** 31;
 
-export class SegmentBuilder {
+export class BackupSegmentWriter {
   readonly #files: DirectoryFiles;
   readonly #options: SegmentBuilderOptions;
   readonly #closed: SegmentRecord[] = [];

@@ -21,7 +21,11 @@ import {
   type Replica,
   type SegmentRecord,
 } from '../model/meta-records.js';
-import { JournalRegistry, type RegisteredSegment, type RegisteredShard } from '../registry/journal-metadata-store.js';
+import {
+  JournalMetadataStore,
+  type RegisteredSegment,
+  type RegisteredShard,
+} from '../registry/journal-metadata-store.js';
 import { OPERATIONS_MAX, withMetaErrors } from '../registry/transaction-builders.js';
 import { type LostNodes, type NodeLossPlan, planNodeLoss } from './node-loss-plan.js';
 
@@ -55,7 +59,7 @@ export async function lookAtGivingUp(meta: MetaClient, options: GiveUpOptions): 
   const home = survivingDisk(known, nodes, survivor);
   if (!home) return { shards: 0, lost: [], isDone: known.size === 0 };
   const disks = await lostDisks(meta);
-  const { shards, segments } = await new JournalRegistry(meta, survivor).load();
+  const { shards, segments } = await new JournalMetadataStore(meta, survivor).load();
   const changes = shards.flatMap(
     ({ record }) =>
       planNodeLoss(record, segments.get(record.uid) ?? [], { nodes, disks, home, token: '', nowMs }) ?? [],
@@ -75,7 +79,7 @@ export async function giveUpNodes(meta: MetaClient, options: GiveUpOptions): Pro
   const home = survivingDisk(known, nodes, survivor);
   let shards = 0;
   if (home) {
-    const registry = new JournalRegistry(meta, survivor);
+    const registry = new JournalMetadataStore(meta, survivor);
     const token = `recovered/${randomUUID()}`;
     const disks = await lostDisks(meta);
     const { shards: all } = await registry.load();
@@ -167,7 +171,7 @@ interface PlannedChange {
 
 /** Removes the lost nodes from a shard. Returns false if the shard needed no change. */
 async function removeNodesFromShard(
-  { meta, registry }: { readonly meta: MetaClient; readonly registry: JournalRegistry },
+  { meta, registry }: { readonly meta: MetaClient; readonly registry: JournalMetadataStore },
   name: string,
   given: LostNodes,
 ): Promise<boolean> {

@@ -25,12 +25,12 @@ import {
   type ShardRecord,
 } from '../model/meta-records.js';
 import { type RetentionPause, withPause } from '../model/retention-pauses.js';
-import { JournalRegistry } from '../registry/journal-metadata-store.js';
+import { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import { OPERATIONS_MAX, withMetaErrors } from '../registry/transaction-builders.js';
 import { closedRecordAt } from '../segment/closed-segment-metadata.js';
 import { segmentFileName } from '../segment/segment.js';
 import { DirectoryFiles } from '../segment/segment-file-handles.js';
-import { SegmentBuilder } from './backup-segment-writer.js';
+import { BackupSegmentWriter } from './backup-segment-writer.js';
 import { holeOf, OFFSETS_OF_SEGMENT_MAX } from './node-loss-plan.js';
 import { batchesOfAny, type OldDirectories, OldJournal } from './offline-journal-reader.js';
 import { type ChainSegment, restoredChain } from './restored-segment-chain.js';
@@ -83,7 +83,7 @@ export async function restoreJournal(
   try {
     for (const from of options.from) sources.push(await OldJournal.open(from, deps));
     const found = (await Promise.all(sources.map((source) => source.segments()))).flat();
-    const { shards, segments } = await new JournalRegistry(meta, node).load();
+    const { shards, segments } = await new JournalMetadataStore(meta, node).load();
     await clearNodeRecords(meta);
     await registerDisk(meta, { node, directory, incarnation });
     if (options.replicationFactor > 1)
@@ -232,7 +232,7 @@ class ShardRestorer {
     const { end = old.logStart, pages = [] } = backup.shard(old.name) ?? {};
     const { segmentBytes, pause } = backup;
     const options = { shardUid: old.uid, firstEpoch: old.epoch + 1, segmentBytes, home: this.#home };
-    const builder = new SegmentBuilder(this.#files, options);
+    const builder = new BackupSegmentWriter(this.#files, options);
     for await (const records of pages) {
       await builder.add(records);
       this.records += records.length;

@@ -3,22 +3,22 @@
 import { assert } from '@robustmq/stdx/assert';
 import { parseShardId } from '@robustmq/storage-adapter';
 import { StoredProducers } from '../batch/producer-table.js';
-import type { JournalDisks } from '../disk/node-disk-set.js';
+import type { NodeDiskSet } from '../disk/node-disk-set.js';
 import type { SegmentRecord } from '../model/meta-records.js';
 import { readWholeSegment } from '../replica/read-whole-segment.js';
-import type { RemoteSegments } from '../replica/remote-segment-reader.js';
+import type { RemoteSegmentReader } from '../replica/remote-segment-reader.js';
 import { decodeSidecar, matchesSegment } from '../segment/index-sidecar.js';
 import { Segment, sidecarFileName } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-file-handles.js';
-import type { TieredSegments } from '../segment/tiered-segment-reader.js';
+import type { TieredSegmentReader } from '../segment/tiered-segment-reader.js';
 import type { ShardLogState } from '../shard/shard-log-initial-state.js';
 import type { TakenShard } from './writer-takeover.js';
 
 export interface AssemblyDeps {
-  readonly disks: JournalDisks;
+  readonly disks: NodeDiskSet;
   readonly files: SegmentFiles;
-  readonly remote: RemoteSegments;
-  readonly tier: TieredSegments;
+  readonly remote: RemoteSegmentReader;
+  readonly tier: TieredSegmentReader;
   readonly producersMax: number;
   readonly indexIntervalBytes: number;
 }

@@ -12,13 +12,13 @@ import { type ReplicaRecoveryContext, recoverReplicas } from '../disk/recover-re
 import type { ResolvedJournalOptions } from '../model/options.js';
 import { ackQuorum } from '../model/quorum.js';
 import { countNodes } from '../model/replica-placement.js';
-import type { JournalRegistry, LoadedRegistry, ShardChange } from '../registry/journal-metadata-store.js';
-import { NodeDirectory } from '../registry/node-list-cache.js';
+import type { JournalMetadataStore, LoadedRegistry, ShardChange } from '../registry/journal-metadata-store.js';
+import { NodeListCache } from '../registry/node-list-cache.js';
 import type { RecoveredShard } from './recover-shards.js';
 
 export interface EnableReplicationDeps {
   readonly meta: MetaClient;
-  readonly registry: JournalRegistry;
+  readonly registry: JournalMetadataStore;
   readonly logger: Logger;
   readonly options: Omit<ReplicaRecoveryContext, 'files' | 'replica'> &
     Pick<ResolvedJournalOptions, 'nodeId' | 'replicationFactor'>;
@@ -44,7 +44,7 @@ export async function enableReplication(found: StartedShards, deps: EnableReplic
     return config.durability?.kind !== 'relaxed' && (last === undefined || last.corrupt.length === 0);
   });
   if (shared.length === 0 || options.replicationFactor === 1) return found;
-  const others = (await new NodeDirectory(meta).load()).filter(({ replica }) => replica.node !== options.nodeId);
+  const others = (await new NodeListCache(meta).load()).filter(({ replica }) => replica.node !== options.nodeId);
   const live = countNodes(others.filter(({ standing }) => standing === 'live').map(({ replica }) => replica));
   if (live + 1 < ackQuorum(options.replicationFactor)) return found;
   const shards = await registry.changeAll(shared.map((shard) => changeOf(shard, options)));

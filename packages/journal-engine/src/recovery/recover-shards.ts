@@ -22,7 +22,7 @@ import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
 import { isSameDisk } from '../model/replica-placement.js';
 import type {
-  JournalRegistry,
+  JournalMetadataStore,
   LoadedRegistry,
   RegisteredShard,
   ShardChange,
@@ -49,7 +49,7 @@ export interface RecoveryContext {
   readonly lostDisks: readonly string[];
   /** The segment files on all disks. */
   readonly files: SegmentFiles;
-  readonly registry: JournalRegistry;
+  readonly registry: JournalMetadataStore;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly indexIntervalBytes: number;

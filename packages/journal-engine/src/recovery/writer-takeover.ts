@@ -27,8 +27,8 @@ import type { Replica, SegmentRecord, ShardWriter } from '../model/meta-records.
 import { ackQuorum } from '../model/quorum.js';
 import { countRegistered, placeAdded, placeSegment } from '../model/replica-placement.js';
 import type { ReplicaAnswer, Vote } from '../model/replica-transport.js';
-import type { JournalRegistry, RegisteredShard } from '../registry/journal-metadata-store.js';
-import type { NodeDirectory } from '../registry/node-list-cache.js';
+import type { JournalMetadataStore, RegisteredShard } from '../registry/journal-metadata-store.js';
+import type { NodeListCache } from '../registry/node-list-cache.js';
 import type { ReplicaClient } from '../replica/replica-client.js';
 import { closedRecordAt } from '../segment/closed-segment-metadata.js';
 import {
@@ -46,8 +46,8 @@ const PAUSES_MAX = 5;
 export interface TakeoverDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly registry: JournalRegistry;
-  readonly directory: NodeDirectory;
+  readonly registry: JournalMetadataStore;
+  readonly directory: NodeListCache;
   readonly access: ReplicaClient;
   /** Returns this node's disk for the next segment, or undefined if all disks have failed. */
   readonly ownDisk: () => Replica | undefined;

@@ -15,7 +15,7 @@ interface Known {
 
 const NONE: Known = { generation: 0, revision: 0 };
 
-export class GroupGenerations {
+export class GroupGenerationCache {
   /** Least recently updated first. */
   readonly #known = new Map<string, Known>();
 

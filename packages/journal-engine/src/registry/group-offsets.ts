@@ -36,7 +36,7 @@ import {
   StorageError,
 } from '@robustmq/storage-adapter';
 import { JOURNAL_KEYS, offsetPrefixesOf } from '../model/meta-records.js';
-import { GroupGenerations } from './group-generation-cache.js';
+import { GroupGenerationCache } from './group-generation-cache.js';
 import { toStorageError } from './metadata-error-mapping.js';
 
 /** Maximum operations per transaction, excluding the marker key. etcd's default limit is 128 per list. */
@@ -106,7 +106,7 @@ export class GroupOffsets {
   readonly #clock: Clock;
   readonly #intervalMs: number;
   readonly #marker: MarkerKey;
-  readonly #generations = new GroupGenerations();
+  readonly #generations = new GroupGenerationCache();
   /** The pending stages, all non-empty. New operations go into the last one. */
   #pending: Stage[] = [];
   /** The number of offsets and deletions in the pending stages. */

@@ -4,14 +4,14 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { encodeRecord, JOURNAL_KEYS, type SegmentRecord } from '../model/meta-records.js';
-import { JournalRegistry } from './journal-metadata-store.js';
+import { JournalMetadataStore } from './journal-metadata-store.js';
 
 const first: SegmentRecord = { epoch: 1, state: 'open', base: 0, generation: 0, replicas: [] };
 const next: SegmentRecord = { ...first, epoch: 2 };
 
 async function createShard() {
   const meta = createMemoryMeta({ clock: new ManualClock() }).connect();
-  const registry = new JournalRegistry(meta, 1);
+  const registry = new JournalMetadataStore(meta, 1);
   const shard = { name: 's', config: { cleanup: 'keep' }, epoch: 2, logStart: 0 } as const;
   const from = await registry.createShard(shard, first);
   if (!from) throw new Error('the name is taken');

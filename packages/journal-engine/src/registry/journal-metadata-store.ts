@@ -70,7 +70,7 @@ export interface LoadedRegistry {
   readonly tombstones: readonly string[];
 }
 
-export class JournalRegistry {
+export class JournalMetadataStore {
   /** The replica sets of closed segments. */
   readonly copies: ReplicaSets;
   readonly #meta: MetaClient;

@@ -10,7 +10,7 @@ import {
   type SegmentRecord,
 } from '../model/meta-records.js';
 import { fenceQuorum } from '../model/quorum.js';
-import { JournalRegistry } from './journal-metadata-store.js';
+import { JournalMetadataStore } from './journal-metadata-store.js';
 import { withMetaErrors } from './transaction-builders.js';
 
 export interface JournalNodeHoldings {
@@ -40,7 +40,7 @@ export async function listJournalNodes(meta: MetaClient): Promise<readonly Journ
     live.kvs.map(({ key, value }) => [Number(key.slice(JOURNAL_KEYS.live.length)), decodeLive(key, value)]),
   );
   const isAlone = kvs.length === 1 && alive.size === 0; // a standalone node has no liveness record
-  const { shards, segments } = await new JournalRegistry(meta, 0).load();
+  const { shards, segments } = await new JournalMetadataStore(meta, 0).load();
   // An unreplicated shard has no writer field, so use the node that holds it.
   const writers = shards.map(({ record: { uid, writer } }) => (writer ?? segments.get(uid)?.at(-1)?.replicas[0])?.node);
   const copies = [...segments.values()].flat().flatMap(({ replicas }) => replicas);
@@ -91,7 +91,7 @@ function isSpareIn(
  * Returns the highest replication factor of any shard, or 1 if there are no shards. Throws JournalError UNAVAILABLE.
  */
 export async function mostCopiesOfShards(meta: MetaClient): Promise<number> {
-  return await new JournalRegistry(meta, 0).highestReplicationFactor();
+  return await new JournalMetadataStore(meta, 0).highestReplicationFactor();
 }
 
 /**
@@ -99,7 +99,7 @@ export async function mostCopiesOfShards(meta: MetaClient): Promise<number> {
  * `unknown` if the node never ran the journal. Throws JournalError UNAVAILABLE.
  */
 export async function setJournalNodeMode(meta: MetaClient, node: number, mode: NodeMode): Promise<'set' | 'unknown'> {
-  return await new JournalRegistry(meta, node).setMode(mode);
+  return await new JournalMetadataStore(meta, node).setMode(mode);
 }
 
 /**
@@ -108,7 +108,7 @@ export async function setJournalNodeMode(meta: MetaClient, node: number, mode: N
  */
 export async function leaveJournalNodeOut(meta: MetaClient, node: number): Promise<'left out' | 'is live'> {
   if (await withMetaErrors(() => meta.get(JOURNAL_KEYS.liveNode(node)))) return 'is live';
-  await new JournalRegistry(meta, node).setAway();
+  await new JournalMetadataStore(meta, node).setAway();
   return 'left out';
 }
 

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { encodeRecord, JOURNAL_KEYS } from '../model/meta-records.js';
-import { NodeDirectory } from './node-list-cache.js';
+import { NodeListCache } from './node-list-cache.js';
 
 const disk = (incarnation: string) => ({ incarnation, directory: `/${incarnation}` });
 const live = (incarnation: string, open: number) => ({ incarnation, freeBytes: 100 * 1024 ** 3, leads: 0, open });
@@ -14,7 +14,7 @@ it('places segments that are begun at one moment on all disks of a node, before 
   };
   await meta.put(JOURNAL_KEYS.node(2), encodeRecord({ incarnation: 'a', disks: [disk('a'), disk('b')] }));
   await tell(0);
-  const directory = new NodeDirectory(meta);
+  const directory = new NodeListCache(meta);
   const next = async () => (await directory.place({ node: 1, incarnation: 'own' }, 2))?.[1]?.incarnation;
   expect([await next(), await next(), await next()]).toEqual(['a', 'b', 'a']);
   await tell(2);

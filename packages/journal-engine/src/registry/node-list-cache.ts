@@ -24,7 +24,7 @@ import {
 
 const NODES = 'journal/nodes/';
 
-export class NodeDirectory {
+export class NodeListCache {
   readonly #meta: MetaClient;
   #known: readonly NodeView[] = [];
   /** The result of countGoingOnAlone(). */

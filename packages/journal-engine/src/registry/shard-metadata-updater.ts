@@ -8,19 +8,19 @@
 import { assert } from '@robustmq/stdx/assert';
 import { JournalError } from '../model/errors.js';
 import { isSameRecord, type ShardRecord } from '../model/meta-records.js';
-import type { JournalRegistry, RegisteredShard, ShardChange } from './journal-metadata-store.js';
+import type { JournalMetadataStore, RegisteredShard, ShardChange } from './journal-metadata-store.js';
 
 /** Computes a change from the current record. Returns undefined if the change was already applied. */
 export type ChangeOf = (record: ShardRecord) => Omit<ShardChange, 'from'> | undefined;
 
-export class ShardRegistration {
-  readonly #registry: JournalRegistry;
+export class ShardMetadataUpdater {
+  readonly #registry: JournalMetadataStore;
   #current: RegisteredShard;
   /** The distinct records that changes with an unknown outcome may have written. */
   #unconfirmed: ShardRecord[] = [];
   #queue: Promise<unknown> = Promise.resolve();
 
-  constructor(registry: JournalRegistry, registered: RegisteredShard) {
+  constructor(registry: JournalMetadataStore, registered: RegisteredShard) {
     this.#registry = registry;
     this.#current = registered;
   }

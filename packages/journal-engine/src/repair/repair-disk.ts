@@ -14,7 +14,7 @@ import { readHeader } from '../batch/batch-format.js';
 import { IDENTITY, type Identity, readIdentity, writeIdentity } from '../disk/directory-lock-and-identity.js';
 import { batchesBelow } from '../disk/recover-replicas.js';
 import { isSameDisk } from '../model/replica-placement.js';
-import { JournalRegistry, type LoadedRegistry } from '../registry/journal-metadata-store.js';
+import { JournalMetadataStore, type LoadedRegistry } from '../registry/journal-metadata-store.js';
 import { segmentFileName } from '../segment/segment.js';
 import { DirectoryFiles } from '../segment/segment-file-handles.js';
 import { encodeCheckpointState } from '../wal-frames/checkpoint-state.js';
@@ -38,7 +38,7 @@ export async function lookAtJournal(
   options: JournalRepairOptions,
   deps: JournalRepairDeps,
 ): Promise<readonly DiskDamage[]> {
-  const loaded = await new JournalRegistry(deps.meta, options.nodeId).load();
+  const loaded = await new JournalMetadataStore(deps.meta, options.nodeId).load();
   return (await surveyAll(loaded, options, deps)).map(({ damage }) => damage);
 }
 
@@ -51,7 +51,7 @@ export async function repairJournal(
   deps: JournalRepairDeps,
 ): Promise<readonly DiskDamage[]> {
   const { disk, meta } = deps;
-  const loaded = await new JournalRegistry(meta, options.nodeId).load();
+  const loaded = await new JournalMetadataStore(meta, options.nodeId).load();
   const locks: DiskLock[] = [];
   try {
     for (const directory of options.directories)

@@ -5,16 +5,16 @@ import { type BatchHeader, extendDigest, readHeader } from '../batch/batch-forma
 import { JournalError } from '../model/errors.js';
 import type { Segment } from '../segment/segment.js';
 import { type SegmentBytes, scanDurable, scanSegment } from '../segment/segment-scan.js';
-import type { TieredSegments } from '../segment/tiered-segment-reader.js';
-import type { RemoteSegments } from './remote-segment-reader.js';
+import type { TieredSegmentReader } from '../segment/tiered-segment-reader.js';
+import type { RemoteSegmentReader } from './remote-segment-reader.js';
 
 const READ_BYTES = 1024 * 1024;
 
 export interface WholeSegmentDeps {
   readonly files: SegmentBytes;
-  readonly remote: RemoteSegments;
+  readonly remote: RemoteSegmentReader;
   /** Omitted for compacted shards, which are never in the object store. */
-  readonly tier?: TieredSegments;
+  readonly tier?: TieredSegmentReader;
 }
 
 export interface PlacedBatch {
@@ -67,7 +67,7 @@ async function* placedBatches(
   if (position < segment.bytes && segment.tier && tier) yield* storedBatches(segment, tier, position);
 }
 
-async function* storedBatches(segment: Segment, tier: TieredSegments, from: number): AsyncGenerator<PlacedBatch> {
+async function* storedBatches(segment: Segment, tier: TieredSegmentReader, from: number): AsyncGenerator<PlacedBatch> {
   for await (const step of scanSegment(tier.bytesOf(segment), segment, { from, to: segment.bytes })) {
     if (step.kind === 'damage') {
       tier.distrust(segment);

@@ -6,9 +6,9 @@ import type { StorageError } from '@robustmq/storage-adapter';
 import { writeBatchHeader } from '../batch/batch-format.js';
 import { JournalError } from '../model/errors.js';
 import { noPeers, type ReplicaTransport } from '../model/replica-transport.js';
-import { JournalRegistry } from '../registry/journal-metadata-store.js';
+import { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import { Segment } from '../segment/segment.js';
-import { RemoteSegments } from './remote-segment-reader.js';
+import { RemoteSegmentReader } from './remote-segment-reader.js';
 import { ReplicaClient } from './replica-client.js';
 
 const MiB = 2 ** 20;
@@ -35,12 +35,12 @@ function segmentOn(nodes: readonly number[], linkMs: number) {
   };
   const server = { handle: () => Promise.reject(new Error('not here')), accept: () => noSink };
   const access = new ReplicaClient({ node: 1, clock, server, transport, timeoutMs: 3_000 });
-  const registry = new JournalRegistry(createMemoryMeta({ clock }).connect(), 1);
+  const registry = new JournalMetadataStore(createMemoryMeta({ clock }).connect(), 1);
   const replicas = nodes.map((node) => ({ node, incarnation: 'a' }));
   const record = { epoch: 1, state: 'closed', base: 0, end: 1, bytes: 32 * MiB, generation: 0, replicas } as const;
   const segment = Segment.closed(7, record);
   segment.noteHolders(replicas);
-  const remote = new RemoteSegments(access, registry, clock);
+  const remote = new RemoteSegmentReader(access, registry, clock);
   /** What a reader gets, and after how long. */
   const read = async () => {
     let outcome: unknown;

@@ -8,7 +8,7 @@ import { splitBatches } from '../batch/split-batches.js';
 import { JournalError } from '../model/errors.js';
 import type { Replica } from '../model/meta-records.js';
 import type { ReadStart, ReplicaAnswer } from '../model/replica-transport.js';
-import type { JournalRegistry } from '../registry/journal-metadata-store.js';
+import type { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import type { Segment } from '../segment/segment.js';
 import type { ReplicaClient } from './replica-client.js';
 
@@ -20,12 +20,12 @@ type Refusal = 'damaged' | 'absent';
  */
 const HEDGE_FRACTION = 0.1;
 
-export class RemoteSegments {
+export class RemoteSegmentReader {
   readonly #access: ReplicaClient;
-  readonly #registry: JournalRegistry;
+  readonly #registry: JournalMetadataStore;
   readonly #clock: Clock;
 
-  constructor(access: ReplicaClient, registry: JournalRegistry, clock: Clock) {
+  constructor(access: ReplicaClient, registry: JournalMetadataStore, clock: Clock) {
     this.#access = access;
     this.#registry = registry;
     this.#clock = clock;

@@ -7,7 +7,7 @@ import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
 import { ackQuorum } from '../model/quorum.js';
 import { isSameDisk, placeSegment } from '../model/replica-placement.js';
-import type { NodeDirectory } from '../registry/node-list-cache.js';
+import type { NodeListCache } from '../registry/node-list-cache.js';
 import type { NodeInstance, ReplicaSets } from '../registry/replica-set-updates.js';
 import type { ReplicaClient } from './replica-client.js';
 
@@ -26,7 +26,7 @@ export interface SegmentDistributorDeps {
   readonly clock: Clock;
   readonly access: ReplicaClient;
   readonly copies: ReplicaSets;
-  readonly directory: NodeDirectory;
+  readonly directory: NodeListCache;
 }
 
 /** Maximum requests for one copy. A copy can outlast a request, and the next request joins it. */

@@ -24,14 +24,14 @@ import { closedRecordAt, type SegmentEnd } from '../segment/closed-segment-metad
 import type { Segment } from '../segment/segment.js';
 import type { BatchReplication, StoredBatch, WaitingAppends } from '../shard/pending-batch-types.js';
 import type { ShardLog } from '../shard/shard-log.js';
-import type { BatchWriter } from '../shard/wal-batch-writer.js';
+import type { WalBatchWriter } from '../shard/wal-batch-writer.js';
 import { Follower, type FollowerOwner } from './follower-sender.js';
 import type { PeerPush } from './peer-push-stream.js';
 import { isOverdue, type Moment, type RollLimits, shouldRoll } from './slow-replica-roll-policy.js';
 
 export interface QuorumWriterDeps {
   readonly clock: Clock;
-  readonly writer: BatchWriter<ShardLog>;
+  readonly writer: WalBatchWriter<ShardLog>;
   readonly self: Replica;
   readonly limits: RollLimits;
   readonly pushTo: (replica: Replica) => PeerPush;

@@ -31,10 +31,10 @@ import {
   placeSegment,
 } from '../model/replica-placement.js';
 import type { ReplicaTransport } from '../model/replica-transport.js';
-import type { NodeDirectory } from '../registry/node-list-cache.js';
+import type { NodeListCache } from '../registry/node-list-cache.js';
 import type { ReplicaClient } from '../replica/replica-client.js';
 import { Segment } from '../segment/segment.js';
-import type { HomeDisk, ShardHandle, ShardMap } from '../shard/open-shard-handles.js';
+import type { HomeDisk, OpenShardHandles, ShardHandle } from '../shard/open-shard-handles.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import { PeerPush } from './peer-push-stream.js';
 import { QuorumWriter } from './quorum-writer.js';
@@ -49,9 +49,9 @@ export interface ReplicatorDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly prng: Prng;
-  readonly shards: ShardMap;
+  readonly shards: OpenShardHandles;
   readonly access: ReplicaClient;
-  readonly directory: NodeDirectory;
+  readonly directory: NodeListCache;
   readonly transport: ReplicaTransport;
   /** Called when a segment has been closed. */
   readonly closed: (handle: ShardHandle) => void;

@@ -2,11 +2,11 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { Rounds } from '@robustmq/stdx/periodic-task';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
-import type { ShardHandle, ShardMap } from '../shard/open-shard-handles.js';
+import type { OpenShardHandles, ShardHandle } from '../shard/open-shard-handles.js';
 import type { Roller } from '../shard/segment-roller.js';
 import type { Compactor } from './compactor.js';
 import type { ShardTrimmer } from './shard-trimmer.js';
@@ -20,7 +20,7 @@ export interface RetentionSchedulerOptions {
 export interface RetentionSchedulerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly shards: ShardMap;
+  readonly shards: OpenShardHandles;
   readonly roller: Roller;
   readonly trimmer: ShardTrimmer;
   readonly compactor: Compactor;

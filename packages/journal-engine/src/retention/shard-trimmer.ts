@@ -12,16 +12,16 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Claim } from '@robustmq/storage-adapter';
-import type { JournalDisks } from '../disk/node-disk-set.js';
+import type { NodeDiskSet } from '../disk/node-disk-set.js';
 import { JournalError } from '../model/errors.js';
 import type { SegmentRecord } from '../model/meta-records.js';
 import { retentionCutoff } from '../model/retention-pauses.js';
-import type { JournalRegistry } from '../registry/journal-metadata-store.js';
+import type { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import { countPerTransaction } from '../registry/transaction-builders.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
 import { filesOfSegment, type Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-file-handles.js';
-import type { TieredSegments } from '../segment/tiered-segment-reader.js';
+import type { TieredSegmentReader } from '../segment/tiered-segment-reader.js';
 import type { ShardHandle } from '../shard/open-shard-handles.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import type { ShardReader } from '../shard/shard-reader.js';
@@ -32,10 +32,10 @@ export interface ShardTrimmerDeps {
   readonly logger: Logger;
   readonly files: SegmentFiles;
   readonly indexes: SegmentIndexes;
-  readonly disks: JournalDisks;
+  readonly disks: NodeDiskSet;
   readonly reader: ShardReader;
-  readonly registry: JournalRegistry;
-  readonly tier: TieredSegments;
+  readonly registry: JournalMetadataStore;
+  readonly tier: TieredSegmentReader;
 }
 
 /** A stream stays at its size limit, so this is logged rarely. */

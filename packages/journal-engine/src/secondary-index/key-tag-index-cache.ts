@@ -12,7 +12,7 @@ import { labelFileName, type Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-file-handles.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import type { ShardReader } from '../shard/shard-reader.js';
-import { LabelIndex } from './key-tag-index.js';
+import { KeyTagIndex } from './key-tag-index.js';
 
 /** The amount indexed per event-loop iteration. */
 const PAGE = { maxRecords: 2048, maxBytes: 1 * MiB };
@@ -25,14 +25,14 @@ export interface LabelIndexesDeps {
 }
 
 interface CachedIndex {
-  index: LabelIndex | undefined;
+  index: KeyTagIndex | undefined;
   /** Whether the index file has been loaded or a write has been attempted. */
   isWritten: boolean;
   /** Serializes the work on this index. */
   lock: Promise<void>;
 }
 
-export class LabelIndexes {
+export class KeyTagIndexCache {
   readonly #deps: LabelIndexesDeps;
   readonly #bytesMax: number;
   /** Least recently used first. */
@@ -44,7 +44,7 @@ export class LabelIndexes {
   }
 
   /** Returns the segment's index, updated to cover the records below the committed offset `to`. */
-  async of(log: ShardLog, segment: Segment, to: number): Promise<LabelIndex> {
+  async of(log: ShardLog, segment: Segment, to: number): Promise<KeyTagIndex> {
     const kept = this.#cache.get(segment) ?? { index: undefined, isWritten: false, lock: Promise.resolve() };
     this.#cache.delete(segment);
     this.#cache.set(segment, kept);
@@ -63,15 +63,15 @@ export class LabelIndexes {
     return index;
   }
 
-  async #load(segment: Segment, kept: CachedIndex): Promise<LabelIndex> {
+  async #load(segment: Segment, kept: CachedIndex): Promise<KeyTagIndex> {
     const bytes =
       segment.state === 'closed' && segment.isLocal && (await this.#deps.files.load(labelFileName(segment.fileName)));
-    const index = bytes ? LabelIndex.decode(bytes, segment) : undefined;
+    const index = bytes ? KeyTagIndex.decode(bytes, segment) : undefined;
     kept.isWritten = index !== undefined;
-    return index ?? new LabelIndex(segment.baseOffset);
+    return index ?? new KeyTagIndex(segment.baseOffset);
   }
 
-  async #cover(log: ShardLog, index: LabelIndex, to: number): Promise<void> {
+  async #cover(log: ShardLog, index: KeyTagIndex, to: number): Promise<void> {
     const { reader, clock } = this.#deps;
     index.coverTo(Math.min(log.logStart, to)); // skip trimmed records
     while (index.upTo < to) {

@@ -20,11 +20,11 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
+import { firstWhere } from '@robustmq/stdx/binary-search';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { KiB } from '@robustmq/stdx/byte-size';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { crc32 } from '@robustmq/stdx/crc32';
-import { firstWhere } from '@robustmq/stdx/binary-search';
 import type { StoredRecord } from '@robustmq/storage-adapter';
 import type { Segment } from '../segment/segment.js';
 import { keyHash, tagHash } from './key-tag-hash.js';
@@ -46,7 +46,7 @@ export interface OffsetRange {
   readonly to: number;
 }
 
-export class LabelIndex {
+export class KeyTagIndex {
   /** The first offset of each block. */
   readonly #blocks: number[];
   /** Entries of the form hash * 2^20 + block, ascending. */
@@ -130,7 +130,7 @@ export class LabelIndex {
   }
 
   /** Decodes an index file. Returns undefined if it is corrupt or does not match the segment. */
-  static decode(bytes: Buffer, segment: Segment): LabelIndex | undefined {
+  static decode(bytes: Buffer, segment: Segment): KeyTagIndex | undefined {
     if (bytes.length < HEADER_BYTES + 4 || bytes.readUInt32BE(0) !== MAGIC || bytes[8] !== VERSION) return undefined;
     if (crc32(bytes.subarray(CRC_START)) !== bytes.readUInt32BE(4)) return undefined;
     const reader = new ByteReader(bytes, 12);
@@ -140,7 +140,7 @@ export class LabelIndex {
     if (!isNamed || !isWhole) return undefined;
     const blocks = Array.from({ length: reader.count(8) }, () => reader.u64());
     const sorted = Float64Array.from({ length: reader.count(8) }, () => reader.u64());
-    const index = new LabelIndex(segment.baseOffset, { blocks, sorted });
+    const index = new KeyTagIndex(segment.baseOffset, { blocks, sorted });
     index.coverTo(endOffset);
     return index;
   }

@@ -8,7 +8,7 @@ import type { ShardLog } from '../shard/shard-log.js';
 import type { ShardReader } from '../shard/shard-reader.js';
 import { keyHash, tagHash } from './key-tag-hash.js';
 import type { OffsetRange } from './key-tag-index.js';
-import type { LabelIndexes } from './key-tag-index-cache.js';
+import type { KeyTagIndexCache } from './key-tag-index-cache.js';
 
 const ALL = { maxRecords: Number.MAX_SAFE_INTEGER, maxBytes: Number.MAX_SAFE_INTEGER };
 /** Maximum attempts for a search that races with retention or compaction. */
@@ -18,11 +18,11 @@ interface SegmentRange extends OffsetRange {
   readonly segment: Segment;
 }
 
-export class LabelReader {
-  readonly #indexes: LabelIndexes;
+export class KeyTagReader {
+  readonly #indexes: KeyTagIndexCache;
   readonly #reader: ShardReader;
 
-  constructor(indexes: LabelIndexes, reader: ShardReader) {
+  constructor(indexes: KeyTagIndexCache, reader: ShardReader) {
     this.#indexes = indexes;
     this.#reader = reader;
   }

@@ -7,7 +7,7 @@ import { type Segment, sidecarFileName } from './segment.js';
 import type { SegmentFiles } from './segment-file-handles.js';
 import { type SegmentBytes, scanSegment } from './segment-scan.js';
 import { SparseIndex } from './sparse-index.js';
-import { isReadFromTier, type TieredSegments } from './tiered-segment-reader.js';
+import { isReadFromTier, type TieredSegmentReader } from './tiered-segment-reader.js';
 
 /** The index of a full segment takes about 400 KB, so the cache takes at most 50 MB. */
 const LOADED_MAX = 128;
@@ -15,11 +15,11 @@ const LOADED_MAX = 128;
 export class SegmentIndexes {
   readonly #files: SegmentFiles;
   readonly #intervalBytes: number;
-  readonly #tier: TieredSegments;
+  readonly #tier: TieredSegmentReader;
   /** Least recently used first. */
   readonly #loaded = new Map<Segment, Promise<SparseIndex>>();
 
-  constructor(files: SegmentFiles, intervalBytes: number, tier: TieredSegments) {
+  constructor(files: SegmentFiles, intervalBytes: number, tier: TieredSegmentReader) {
     this.#files = files;
     this.#tier = tier;
     this.#intervalBytes = intervalBytes;

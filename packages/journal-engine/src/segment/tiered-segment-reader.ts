@@ -16,7 +16,7 @@ const BLOCK_BYTES = 512 * 1024;
 const REMOVALS_MAX = 100;
 const DELETE_BATCH_KEYS = 1_000;
 
-export class TieredSegments {
+export class TieredSegmentReader {
   readonly #store: ObjectStore | undefined;
   readonly #logger: Logger;
   readonly #blocks: ObjectBlockCache | undefined;

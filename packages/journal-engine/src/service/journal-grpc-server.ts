@@ -31,7 +31,7 @@ import { toRpcFailure } from '../transport/rpc-error-mapping.js';
 import { RPC_LIMITS } from '../transport/rpc-limits.js';
 import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
 import { type AppendCall, AppendStream } from './append-stream.js';
-import { PageCache } from './read-response-cache.js';
+import { ReadResponseCache } from './read-response-cache.js';
 import { boundedRead, pageOf } from './read-size-limits.js';
 import { closedToUnavailable } from './shutdown-error.js';
 import { TailStream } from './tail-stream.js';
@@ -105,7 +105,7 @@ class ServedJournal implements JournalService {
     this.#storage = storage;
     this.#claims = claims;
     const { windowBytes = RPC_LIMITS.windowBytes } = options;
-    const pages = new PageCache({ storage, clock });
+    const pages = new ReadResponseCache({ storage, clock });
     this.implementation = {
       ...this.#shardCalls(),
       ...this.#readCalls(),

@@ -8,7 +8,7 @@ import { boundedRead, type Page, pageOf } from './read-size-limits.js';
 const TTL_MS = 5;
 
 /** A short-lived page cache, so that a page requested by several followers of a shard is read and encoded only once. */
-export class PageCache {
+export class ReadResponseCache {
   readonly #storage: ShardStorage;
   readonly #clock: Clock;
   readonly #pages = new Map<string, Promise<Page>>();

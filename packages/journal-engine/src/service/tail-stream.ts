@@ -15,7 +15,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { parseShardId, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { TailRequest, TailResponse, TailSubscribe } from '../gen/robustmq/journal/v1/journal.js';
 import { RPC_LIMITS } from '../transport/rpc-limits.js';
-import type { PageCache } from './read-response-cache.js';
+import type { ReadResponseCache } from './read-response-cache.js';
 import { closedToUnavailable } from './shutdown-error.js';
 
 /** The batching delay. A message costs more than the records that accumulate in this time. */
@@ -40,14 +40,14 @@ interface Subscription {
 
 export interface TailStreamDeps {
   readonly storage: ShardStorage;
-  readonly pages: PageCache;
+  readonly pages: ReadResponseCache;
   readonly clock: Clock;
 }
 
 export class TailStream {
   readonly #call: TailCall;
   readonly #storage: ShardStorage;
-  readonly #pages: PageCache;
+  readonly #pages: ReadResponseCache;
   readonly #clock: Clock;
   readonly #subscriptions = new Map<number, Subscription>();
   #response: TailResponse = emptyResponse();

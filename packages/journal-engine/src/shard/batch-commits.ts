@@ -15,7 +15,7 @@ import { StorageError } from '@robustmq/storage-adapter';
 import { DuplicateAppends, resultOf } from './duplicate-appends.js';
 import type { BatchReplication, PendingAppend, StoredBatch, WaitingAppends } from './pending-batch-types.js';
 import { UnsyncedBatches, type UnsyncedLimits } from './unsynced-batches.js';
-import type { BatchSource, BatchWriter } from './wal-batch-writer.js';
+import type { BatchSource, WalBatchWriter } from './wal-batch-writer.js';
 
 /** The log whose batches are committed. */
 export interface CommittingLog extends BatchSource {
@@ -27,7 +27,7 @@ export interface CommittingLog extends BatchSource {
 export interface BatchCommitsDeps<Log extends CommittingLog> {
   readonly log: Log;
   readonly clock: Clock;
-  readonly writer: BatchWriter<Log>;
+  readonly writer: WalBatchWriter<Log>;
   /** Called with each new committed end. */
   readonly listeners: Set<EndListener>;
 }

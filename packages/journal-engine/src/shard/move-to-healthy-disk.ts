@@ -10,24 +10,24 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { StoredProducers } from '../batch/producer-table.js';
 import { JournalError } from '../model/errors.js';
 import type { SegmentRecord } from '../model/meta-records.js';
 import { isSameDisk } from '../model/replica-placement.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
-import type { JournalRegistry, RegisteredShard } from '../registry/journal-metadata-store.js';
+import type { JournalMetadataStore, RegisteredShard } from '../registry/journal-metadata-store.js';
 import { closedRecord } from '../segment/closed-segment-metadata.js';
 import { Segment } from '../segment/segment.js';
-import type { HomeDisk, ShardHandle, ShardMap } from './open-shard-handles.js';
+import type { HomeDisk, OpenShardHandles, ShardHandle } from './open-shard-handles.js';
 import type { ShardLogState } from './shard-log-initial-state.js';
 
 export interface ShardMoverDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly registry: JournalRegistry;
-  readonly shards: ShardMap;
+  readonly registry: JournalMetadataStore;
+  readonly shards: OpenShardHandles;
   readonly producersMax: number;
   readonly shouldLeave: (disk: HomeDisk) => boolean;
   /** Returns the disk for the next segment, or undefined if all disks have failed. */

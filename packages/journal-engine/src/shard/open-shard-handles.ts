@@ -3,15 +3,15 @@ import type { ShardId } from '@robustmq/storage-adapter';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { DiskState } from '../model/disk-state.js';
 import type { Replica } from '../model/meta-records.js';
-import type { ShardRegistration } from '../registry/shard-metadata-updater.js';
+import type { ShardMetadataUpdater } from '../registry/shard-metadata-updater.js';
 import type { ReplicaStore } from '../replica/replica-store.js';
 import type { ShardLog } from './shard-log.js';
-import type { BatchWriter } from './wal-batch-writer.js';
+import type { WalBatchWriter } from './wal-batch-writer.js';
 
 /** A shard that this node writes: its log, its metadata record and its disk. */
 export interface ShardHandle {
   readonly log: ShardLog;
-  readonly registration: ShardRegistration;
+  readonly registration: ShardMetadataUpdater;
   readonly disk: HomeDisk;
 }
 
@@ -20,12 +20,12 @@ export interface HomeDisk {
   readonly directory: string;
   readonly replica: Replica;
   readonly state: DiskState;
-  readonly writer: BatchWriter<ShardLog>;
+  readonly writer: WalBatchWriter<ShardLog>;
   readonly store: ReplicaStore;
 }
 
 /** The shards of this node, by name. */
-export class ShardMap {
+export class OpenShardHandles {
   readonly #byId = new Map<ShardId, ShardHandle>();
   readonly #byLog = new Map<ShardLog, ShardHandle>();
 

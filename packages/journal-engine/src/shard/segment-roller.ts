@@ -12,21 +12,21 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import { closedRecord } from '../segment/closed-segment-metadata.js';
 import type { Segment } from '../segment/segment.js';
-import type { ShardHandle, ShardMap } from './open-shard-handles.js';
+import type { OpenShardHandles, ShardHandle } from './open-shard-handles.js';
 import type { ShardLog } from './shard-log.js';
 
 export interface RollerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly shards: ShardMap;
+  readonly shards: OpenShardHandles;
   readonly newBackoff: () => Backoff;
   /** Called when a segment has been closed, to trigger compaction. */
   readonly onClosed: (handle: ShardHandle) => void;

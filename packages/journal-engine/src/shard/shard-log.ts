@@ -40,7 +40,7 @@ import { resultOf } from './duplicate-appends.js';
 import type { StoredBatch, WaitingAppends } from './pending-batch-types.js';
 import type { ShardLogOptions, ShardLogState } from './shard-log-initial-state.js';
 import { ShardTail } from './tail-cache.js';
-import type { BatchSource, BatchWriter } from './wal-batch-writer.js';
+import type { BatchSource, WalBatchWriter } from './wal-batch-writer.js';
 
 /**
  * A segment that cannot roll, because the metadata service is unavailable, rejects appends beyond this multiple of its
@@ -66,7 +66,7 @@ export class ShardLog implements BatchSource {
   readonly commits: BatchCommits<ShardLog>;
 
   #options: ShardLogOptions;
-  readonly #writer: BatchWriter<ShardLog>;
+  readonly #writer: WalBatchWriter<ShardLog>;
   readonly #open: OpenSegment;
   #ownership: Ownership = { kind: 'ours' };
   readonly #gathered = new AppendAccumulator();
@@ -78,7 +78,7 @@ export class ShardLog implements BatchSource {
   constructor(
     state: ShardLogState,
     options: ShardLogOptions,
-    deps: { readonly clock: Clock; readonly writer: BatchWriter<ShardLog> },
+    deps: { readonly clock: Clock; readonly writer: WalBatchWriter<ShardLog> },
   ) {
     this.id = state.id;
     this.uid = state.uid;

@@ -11,19 +11,19 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import { errorMessage } from '@robustmq/stdx/coded-error';
 import { firstWhere } from '@robustmq/stdx/binary-search';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Offset, ReadOptions, ReadResult } from '@robustmq/storage-adapter';
 import { StorageError } from '@robustmq/storage-adapter';
 import { BatchCursor } from '../batch/batch-decoder.js';
 import { readHeader } from '../batch/batch-format.js';
 import { JournalError } from '../model/errors.js';
-import type { RemoteSegments } from '../replica/remote-segment-reader.js';
+import type { RemoteSegmentReader } from '../replica/remote-segment-reader.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
 import type { CorruptRange, Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-file-handles.js';
 import { type SegmentBytes, scanDurable } from '../segment/segment-scan.js';
-import { isReadFromTier, type TieredSegments } from '../segment/tiered-segment-reader.js';
+import { isReadFromTier, type TieredSegmentReader } from '../segment/tiered-segment-reader.js';
 import { Page, type RecordFilter } from './read-result-builder.js';
 import type { ShardLog } from './shard-log.js';
 
@@ -41,12 +41,12 @@ export interface ReadWithin {
 export class ShardReader {
   readonly #files: SegmentFiles;
   readonly #indexes: SegmentIndexes;
-  readonly #tier: TieredSegments;
-  readonly #remote: RemoteSegments | undefined;
+  readonly #tier: TieredSegmentReader;
+  readonly #remote: RemoteSegmentReader | undefined;
 
   constructor(
-    { files, indexes, tier }: { files: SegmentFiles; indexes: SegmentIndexes; tier: TieredSegments },
-    remote?: RemoteSegments,
+    { files, indexes, tier }: { files: SegmentFiles; indexes: SegmentIndexes; tier: TieredSegmentReader },
+    remote?: RemoteSegmentReader,
   ) {
     this.#files = files;
     this.#tier = tier;

@@ -45,7 +45,7 @@ export interface WriterListener<Log extends BatchSource> {
 }
 
 /** Writes the batches of all shards on one disk to its write-ahead log. */
-export class BatchWriter<Log extends BatchSource> {
+export class WalBatchWriter<Log extends BatchSource> {
   appendedBatches = 0;
   appendedBytes = 0;
   readonly budget: WriteBudget;

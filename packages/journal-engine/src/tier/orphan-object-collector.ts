@@ -6,7 +6,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { JournalRegistry } from '../registry/journal-metadata-store.js';
+import type { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import type { ObjectStore } from '../segment/object-store.js';
 import { parseTierKey, TIER_PREFIX } from '../segment/tier-object-keys.js';
 
@@ -19,12 +19,12 @@ export interface OrphanCollectorDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly store: ObjectStore;
-  readonly registry: JournalRegistry;
+  readonly registry: JournalMetadataStore;
   /** Returns whether this node is the cluster's collector. A second collector would only duplicate the work. */
   readonly isCollector: () => boolean;
 }
 
-export class OrphanCollector {
+export class OrphanObjectCollector {
   readonly #deps: OrphanCollectorDeps;
   #collectedAtMs = Number.NEGATIVE_INFINITY;
   removed = 0;

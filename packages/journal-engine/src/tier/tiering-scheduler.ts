@@ -14,20 +14,20 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { Rounds } from '@robustmq/stdx/periodic-task';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { StorageError } from '@robustmq/storage-adapter';
-import type { JournalDisks } from '../disk/node-disk-set.js';
+import type { NodeDiskSet } from '../disk/node-disk-set.js';
 import type { TierLocation } from '../model/meta-records.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
-import type { JournalRegistry, RegisteredSegment } from '../registry/journal-metadata-store.js';
+import type { JournalMetadataStore, RegisteredSegment } from '../registry/journal-metadata-store.js';
 import type { ShardTrimmer } from '../retention/shard-trimmer.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
 import type { Segment } from '../segment/segment.js';
 import { tierObjects } from '../segment/tier-object-keys.js';
-import type { ShardHandle, ShardMap } from '../shard/open-shard-handles.js';
-import { ORPHAN_AGE_MS, type OrphanCollector } from './orphan-object-collector.js';
+import type { OpenShardHandles, ShardHandle } from '../shard/open-shard-handles.js';
+import { ORPHAN_AGE_MS, type OrphanObjectCollector } from './orphan-object-collector.js';
 import type { SegmentUploader } from './segment-uploader.js';
 
 export interface TieringOptions {
@@ -40,13 +40,13 @@ export interface TieringOptions {
 export interface TieringDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly registry: JournalRegistry;
-  readonly shards: ShardMap;
-  readonly store: Pick<JournalDisks, 'find' | 'forget' | 'isDoneWith'>;
+  readonly registry: JournalMetadataStore;
+  readonly shards: OpenShardHandles;
+  readonly store: Pick<NodeDiskSet, 'find' | 'forget' | 'isDoneWith'>;
   readonly indexes: SegmentIndexes;
   readonly trimmer: ShardTrimmer;
   readonly uploader: SegmentUploader;
-  readonly orphans: OrphanCollector;
+  readonly orphans: OrphanObjectCollector;
 }
 
 /** A verified upload that is not yet recorded in the metadata. */

@@ -35,7 +35,7 @@ import { type CallIdentity, callMetadata, checkCall, diskOf, senderOf, withDisk 
 import { CHANNEL_OPTIONS } from './channel-options.js';
 import { GrpcPushStream } from './grpc-push-stream.js';
 import { REPLICA_SERVICE } from './grpc-service-definitions.js';
-import { ExitDetector } from './peer-exit-detector.js';
+import { PeerExitDetector } from './peer-exit-detector.js';
 import { servePush } from './push-stream-server.js';
 import { answerFromWire, answerToWire, requestFromWire, requestToWire } from './replica-request-codec.js';
 
@@ -64,13 +64,13 @@ export class GrpcReplicaTransport implements ReplicaTransport {
   readonly #peers = new Map<number, Peer>();
   readonly #streams = new Set<GrpcPushStream>();
   readonly #served = new Set<ServerDuplexStream<Buffer, Buffer>>();
-  readonly #exits: ExitDetector;
+  readonly #exits: PeerExitDetector;
   #replicas: ReplicaService | undefined;
 
   constructor(options: GrpcReplicaTransportOptions, deps: GrpcReplicaTransportDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#exits = new ExitDetector(deps.clock, deps.addressOf);
+    this.#exits = new PeerExitDetector(deps.clock, deps.addressOf);
     this.service = {
       // raw frames; see grpc-service-definitions.ts
       push: (call) => this.#push(call as unknown as ServerDuplexStream<Buffer, Buffer>),

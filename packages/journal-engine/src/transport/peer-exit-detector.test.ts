@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { ExitDetector } from './peer-exit-detector.js';
+import { PeerExitDetector } from './peer-exit-detector.js';
 
 it('a node whose port is closed has ended when it was reached before, and is not taken for dead for ever', async () => {
   const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
@@ -10,7 +10,7 @@ it('a node whose port is closed has ended when it was reached before, and is not
   const { port } = server.address() as AddressInfo; // it listens
   const clock = new ManualClock();
   let address = `localhost:${port}`;
-  const [known, stranger] = [0, 1].map(() => new ExitDetector(clock, async () => address));
+  const [known, stranger] = [0, 1].map(() => new PeerExitDetector(clock, async () => address));
   await known?.markListening(2);
   expect(await known?.hasExited(2)).toBe(false);
   server.close();

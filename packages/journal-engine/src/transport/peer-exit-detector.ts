@@ -12,7 +12,7 @@ interface Reached {
 }
 
 /** Detects journal nodes whose process has exited, as opposed to nodes that this node has never reached. */
-export class ExitDetector {
+export class PeerExitDetector {
   readonly #clock: Clock;
   readonly #addressOf: (node: number) => Promise<string | undefined>;
   readonly #reached = new Map<number, Reached>();

@@ -20,7 +20,7 @@ import {
 } from './call-to-command-mapping.js';
 import { queryToWire, transactionToWire } from './etcd-request-codec.js';
 import { rangeAnswerFromWire, transactionResultFromWire } from './etcd-response-codec.js';
-import { GrpcCalls, type GrpcCallsInit } from './grpc-retry-failover.js';
+import { type GrpcCallsInit, GrpcRetryFailover } from './grpc-retry-failover.js';
 import { GrpcWatch } from './grpc-watch.js';
 import { KeepAliveStream } from './keep-alive-stream.js';
 import type {
@@ -37,7 +37,7 @@ import type {
   WatchOptions,
 } from './meta-client-interface.js';
 import type { SubmitOptions } from './proposal-stream.js';
-import { ProposalStreams } from './proposal-stream-pool.js';
+import { ProposalStreamPool } from './proposal-stream-pool.js';
 import { RequestSequence } from './request-sequence.js';
 import type { Attempt } from './retry.js';
 import { ambiguousRetry, isAppliedAtMostOnce } from './retry-safety-rules.js';
@@ -77,8 +77,8 @@ interface WriteAttempt {
 export class GrpcMetaClient implements MetaClient {
   readonly #init: GrpcMetaClientInit;
   readonly #requests: RequestSequence;
-  readonly #calls: GrpcCalls;
-  readonly #proposals: ProposalStreams;
+  readonly #calls: GrpcRetryFailover;
+  readonly #proposals: ProposalStreamPool;
   readonly #keepAlives: KeepAliveStream;
   readonly #watches = new Set<GrpcWatch>();
   #phase: 'open' | 'closed' = 'open';
@@ -86,8 +86,8 @@ export class GrpcMetaClient implements MetaClient {
   constructor(init: GrpcMetaClientInit) {
     this.#init = init;
     this.#requests = new RequestSequence(undefined, init.clock);
-    this.#calls = new GrpcCalls(init);
-    this.#proposals = new ProposalStreams(init);
+    this.#calls = new GrpcRetryFailover(init);
+    this.#proposals = new ProposalStreamPool(init);
     this.#keepAlives = new KeepAliveStream(init.endpoints);
   }
 

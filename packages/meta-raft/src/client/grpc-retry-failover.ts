@@ -38,7 +38,7 @@ type Unary<Request, Response> = (
   callback: (error: ServiceError | null, response: Response) => void,
 ) => ClientUnaryCall;
 
-export class GrpcCalls {
+export class GrpcRetryFailover {
   readonly #init: GrpcCallsInit;
   /** The cancel functions of all calls in flight. */
   readonly #inFlight = new Set<(error: MetaError) => void>();

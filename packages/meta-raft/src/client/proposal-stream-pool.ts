@@ -13,7 +13,7 @@ export interface ProposalStreamsInit {
 }
 
 /** A client's proposal streams: one per endpoint, opened on first use. */
-export class ProposalStreams {
+export class ProposalStreamPool {
   readonly #endpoints: Endpoints;
   readonly #clock: Clock;
   readonly #group: GroupName;

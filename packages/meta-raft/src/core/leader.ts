@@ -7,7 +7,7 @@ import { encodeMembershipChange } from './membership-codec.js';
 import { Progress } from './progress.js';
 import { quorumReached, quorumVote } from './quorum/joint.js';
 import type { Leader, RaftState } from './raft-state.js';
-import { type ReadPace, ReadQueue, type ReadRequest } from './read-index-queue.js';
+import { ReadIndexQueue, type ReadPace, type ReadRequest } from './read-index-queue.js';
 import { advanceCommit, appendOwn, isActive, sendHeartbeats } from './replicate.js';
 import type {
   AppendResponse,
@@ -38,7 +38,7 @@ export function becomeLeader(state: RaftState): void {
   const leader: Leader = {
     kind: 'leader',
     peers: new Map(),
-    reads: new ReadQueue(state.config.readsMax),
+    reads: new ReadIndexQueue(state.config.readsMax),
     firstIndex,
     // An earlier leader's membership change may still be unapplied. The empty entry follows all such entries. Applying
     // it also proves a commit in this term, without which a single-voter change is unsafe.

@@ -7,7 +7,7 @@ import type { RaftConfig } from './config.js';
 import { NO_MEMBERSHIP } from './membership.js';
 import type { Progress } from './progress.js';
 import type { RaftLog } from './raft-log.js';
-import type { ReadQueue } from './read-index-queue.js';
+import type { ReadIndexQueue } from './read-index-queue.js';
 import type { ReadState } from './ready.js';
 import type { LogIndex, Membership, Message, NodeId, Term } from './types.js';
 
@@ -31,7 +31,7 @@ export interface Leader {
   readonly kind: 'leader';
   /** The progress of each peer, in id order. */
   peers: Map<NodeId, Progress>;
-  readonly reads: ReadQueue;
+  readonly reads: ReadIndexQueue;
   /** The index of the empty entry that started this leader's term. */
   readonly firstIndex: LogIndex;
   /**

@@ -31,7 +31,7 @@ import type {
   NodeId,
   Term,
 } from './types.js';
-import { WriteQueue } from './unstable-write-tracker.js';
+import { UnstableWriteTracker } from './unstable-write-tracker.js';
 
 export interface RaftOptions {
   readonly id: NodeId;
@@ -61,7 +61,7 @@ export interface RaftStatus {
 export class Raft {
   readonly #state: RaftState;
   readonly #log: RaftLog;
-  readonly #writes: WriteQueue;
+  readonly #writes: UnstableWriteTracker;
   #applying: CommittedSlice | undefined;
 
   constructor(options: RaftOptions) {
@@ -78,7 +78,7 @@ export class Raft {
       votedFor,
       membership,
     });
-    this.#writes = new WriteQueue(this.#state, hardState);
+    this.#writes = new UnstableWriteTracker(this.#state, hardState);
   }
 
   get status(): RaftStatus {

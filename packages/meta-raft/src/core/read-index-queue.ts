@@ -23,7 +23,7 @@ interface PendingRead extends ConfirmedRead {
   readonly token: number;
 }
 
-export class ReadQueue {
+export class ReadIndexQueue {
   readonly #readsMax: number;
   #waiting: ReadRequest[] = [];
   #pending: PendingRead[] = [];

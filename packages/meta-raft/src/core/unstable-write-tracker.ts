@@ -10,7 +10,7 @@ interface WriteInFlight {
   readonly promises: Message[];
 }
 
-export class WriteQueue {
+export class UnstableWriteTracker {
   readonly #state: RaftState;
   /** The term and vote of the last submitted write. */
   #term: Term;

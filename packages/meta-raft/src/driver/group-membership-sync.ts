@@ -57,7 +57,7 @@ const POLL_INTERVAL_MS = 20;
  */
 const LEADERLESS_TIMEOUTS = 6;
 
-export class GroupAlignment {
+export class GroupMembershipSync {
   readonly #deps: GroupAlignmentDeps;
   readonly #unsubscribe: (() => void)[];
   #pass: 'none' | 'running' | 'again' = 'none';

@@ -36,7 +36,7 @@ const membersResponse = (context: ServiceContext) => ({
   members: membersOf(context),
 });
 
-export function createClusterService(context: ServiceContext): ClusterServer {
+export function createMemberApi(context: ServiceContext): ClusterServer {
   const answer = () => membersResponse(context);
   const change = async ({ cluster, remainingMs }: Served, steps: readonly MembershipStep[]) => {
     await cluster.change(steps, remainingMs);

@@ -8,7 +8,7 @@ import type { CommandResult } from '../state/command.js';
 import { encodeCommand } from '../state/command-codec.js';
 import { keyFromText } from '../state/key-range.js';
 import { MetaState } from '../state/kv-state-machine.js';
-import type { VersionStore } from '../state/mvcc-store.js';
+import type { MvccStore } from '../state/mvcc-store.js';
 import { HistoryCompactor, type HistoryOptions } from './history-compactor.js';
 
 /** A single-node group that applies proposals while it is the leader. */
@@ -129,7 +129,7 @@ describe('HistoryCompactor', () => {
   });
 });
 
-function versionsKept(versions: VersionStore): number {
+function versionsKept(versions: MvccStore): number {
   let kept = 0;
   for (let revision = versions.compactedRevision; revision <= versions.revision; revision++)
     kept += versions.change(revision)?.length ?? 0;

@@ -4,7 +4,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { Replication } from '../driver/raft-group-interface.js';
 import type { CommandResult } from '../state/command.js';
 import { encodeCommand } from '../state/command-codec.js';
-import type { VersionStore } from '../state/mvcc-store.js';
+import type { MvccStore } from '../state/mvcc-store.js';
 
 export interface HistoryOptions {
   /** The retention period for revisions, in milliseconds. */
@@ -12,7 +12,7 @@ export interface HistoryOptions {
   /** The maximum number of retained revisions, regardless of age. */
   readonly revisionsMax: number;
   /**
-   * The heap limit for the history, as estimated by VersionStore. It is needed because one revision may hold thousands
+   * The heap limit for the history, as estimated by MvccStore. It is needed because one revision may hold thousands
    * of versions.
    */
   readonly bytesMax: number;
@@ -22,7 +22,7 @@ export interface HistoryCompactorDeps {
   readonly replication: Replication<CommandResult>;
   /** Calls the listener after every applied batch. Returns an unsubscribe function. */
   readonly onApplied: (listener: () => void) => () => void;
-  readonly versions: () => VersionStore;
+  readonly versions: () => MvccStore;
   readonly clock: Clock;
   readonly logger: Logger;
 }

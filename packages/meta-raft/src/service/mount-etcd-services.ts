@@ -17,7 +17,7 @@ import { createAuthService } from './etcd-auth-api.js';
 import { createKvService } from './etcd-kv-api.js';
 import { createLeaseService } from './etcd-lease-api.js';
 import { createMaintenanceService } from './etcd-maintenance-api.js';
-import { createClusterService } from './etcd-member-api.js';
+import { createMemberApi } from './etcd-member-api.js';
 import { requiringLeader } from './require-leader.js';
 import type { ServiceContext } from './service-context.js';
 import { WatchStream } from './watch-stream.js';
@@ -56,7 +56,7 @@ export function mountEtcdGroups(contexts: ReadonlyMap<string, ServiceContext>, m
     return { watch };
   });
   put(LeaseService, (context) => ({ ...createLeaseService(context) }));
-  put(ClusterService, (context) => ({ ...createClusterService(context) }));
+  put(ClusterService, (context) => ({ ...createMemberApi(context) }));
   // Clients that name no group, such as etcdctl, get a snapshot of all groups.
   const all = [...contexts].map(([name, context]) => ({ group: idOf(name), context }));
   put(MaintenanceService, (context) => {

@@ -23,7 +23,7 @@ import type { ProposalServiceDeps, ProposalTarget } from './proposal-handler-int
 /** The approximate size limit for a batch of responses, far below gRPC's message limit. */
 const ANSWER_BYTES_MAX = 256 * KiB;
 
-export class ProposalReceiver {
+export class ProposalStreamServer {
   readonly #deps: ProposalServiceDeps;
   readonly #call: ServerDuplexStream<SubmitRequest, SubmitResponse>;
   #answers: ProposalAnswer[] = [];

@@ -1,6 +1,6 @@
 import { unreachable } from '@robustmq/stdx/assert';
-import { UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
+import { UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import {
   type Command,
   type CommandBody,
@@ -13,7 +13,7 @@ import {
 import { decodeCommand } from './command-codec.js';
 import type { KeyBytes } from './key-range.js';
 import { LeaseTable } from './lease-table.js';
-import { VersionStore } from './mvcc-store.js';
+import { MvccStore } from './mvcc-store.js';
 import { type Digest, noSink, type RecordSink, RecordWriter } from './record-change-sink.js';
 import { decodeLease, decodeRequest, decodeVersion, type LeaseId } from './record-codec.js';
 import { RESULT_BYTES_MAX, RequestTable } from './request-dedup-table.js';
@@ -40,7 +40,7 @@ export const LEASE_TTL_MS_MAX = 9_000_000_000_000;
  * them.
  */
 export class MetaState {
-  readonly versions: VersionStore;
+  readonly versions: MvccStore;
   readonly leases: LeaseTable;
   readonly requests: RequestTable;
   readonly #recordWriter: RecordWriter;
@@ -50,7 +50,7 @@ export class MetaState {
 
   constructor(sink: RecordSink = noSink) {
     this.#recordWriter = new RecordWriter(sink);
-    this.versions = new VersionStore(this.#recordWriter);
+    this.versions = new MvccStore(this.#recordWriter);
     this.leases = new LeaseTable(this.#recordWriter);
     this.requests = new RequestTable(this.#recordWriter);
   }

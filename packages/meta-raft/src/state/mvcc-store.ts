@@ -35,7 +35,7 @@ function heapBytesOf(version: MemoryVersion): number {
  *
  * Each change that writes increments the revision. Its versions share that revision and are numbered from sub 0.
  */
-export class VersionStore {
+export class MvccStore {
   readonly #recordWriter: RecordWriter;
   /** The latest version of each key, linked to its older versions. */
   readonly #keys = new OrderedIndex<MemoryVersion>();

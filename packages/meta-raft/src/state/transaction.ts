@@ -17,11 +17,11 @@ import {
 } from './command.js';
 import { type KeyBytes, type KeyRange, rangeContains } from './key-range.js';
 import type { LeaseTable } from './lease-table.js';
-import type { ChangeWriter, VersionStore } from './mvcc-store.js';
+import type { ChangeWriter, MvccStore } from './mvcc-store.js';
 import type { LeaseId, LiveVersion } from './record-codec.js';
 
 export interface TransactionContext {
-  readonly versions: VersionStore;
+  readonly versions: MvccStore;
   readonly leases: LeaseTable;
 }
 
@@ -52,7 +52,7 @@ interface Plan {
 
 type PlannedStep = PlainOperation | { readonly op: 'transact'; readonly plan: Plan };
 
-function choose(versions: VersionStore, transaction: StateTransaction): Plan {
+function choose(versions: MvccStore, transaction: StateTransaction): Plan {
   const branch = transaction.when.every((condition) => holds(versions, condition)) ? 'then' : 'otherwise';
   const steps = transaction[branch].map(
     (operation): PlannedStep =>
@@ -62,7 +62,7 @@ function choose(versions: VersionStore, transaction: StateTransaction): Plan {
 }
 
 /** Returns a rejection if the range cannot be read. */
-export function checkQuery(versions: VersionStore, query: RangeQuery): Rejection | undefined {
+export function checkQuery(versions: MvccStore, query: RangeQuery): Rejection | undefined {
   const empty = checkKey(query.range.key);
   if (empty) return empty;
   if (query.revision > versions.revision) {
@@ -251,7 +251,7 @@ function executeRange(context: TransactionContext, operation: RangeOperation): O
   return { op: 'range', ...context.versions.range(operation) };
 }
 
-function holds(versions: VersionStore, condition: Condition): boolean {
+function holds(versions: MvccStore, condition: Condition): boolean {
   let met = 0;
   let failed = 0;
   versions.walk(condition.range, 0, (version) => {

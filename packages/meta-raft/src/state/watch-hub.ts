@@ -1,6 +1,6 @@
 import { assert } from '@robustmq/stdx/assert';
 import { type KeyRange, rangeContains } from './key-range.js';
-import type { VersionStore } from './mvcc-store.js';
+import type { MvccStore } from './mvcc-store.js';
 import type { Version } from './record-codec.js';
 
 export type WatchTake =
@@ -16,11 +16,11 @@ export type WatchTake =
  * that is too slow gets a compaction error instead of silently missing changes.
  */
 export class WatchHub {
-  readonly #store: () => VersionStore;
+  readonly #store: () => MvccStore;
   readonly #watchers = new Set<Watcher>();
 
   /** `store` is a function, because installing a snapshot replaces the store. */
-  constructor(store: () => VersionStore) {
+  constructor(store: () => MvccStore) {
     this.#store = store;
   }
 
@@ -60,7 +60,7 @@ interface WatcherInit {
   readonly range: KeyRange;
   readonly from: number;
   readonly wake: () => void;
-  readonly store: () => VersionStore;
+  readonly store: () => MvccStore;
   readonly closed: () => void;
 }
 

@@ -13,7 +13,7 @@ const FRESH: HardState = { term: 0, votedFor: undefined, commitIndex: 0 };
  * may be missing. The base is then unknown until a later reset or base record makes those entries obsolete, which must
  * happen before the replay ends.
  */
-export class LogMirror {
+export class LogEntryWalIndex {
   readonly group: GroupId;
   #base: LogPosition | undefined;
   #phase: 'replayed' | 'open';

@@ -11,7 +11,7 @@ import type { LogPosition } from '../core/types.js';
 import type { GroupId } from '../driver/group-id.js';
 import type { LogStore, LogWrite, RecoveredLog } from '../driver/log-store-interface.js';
 import { MetaError, type MetaErrorCode, REPAIR_OR_REPLACE } from '../errors.js';
-import { LogMirror } from './log-entry-wal-index.js';
+import { LogEntryWalIndex } from './log-entry-wal-index.js';
 import { BASE_FRAME, decodeLogParts, encodeLogParts, type LogPart, TURN_FRAME } from './raft-log-frame-codec.js';
 
 export interface RaftLogStoreOptions {
@@ -64,7 +64,7 @@ const BEFORE_THE_LOG: LogPosition = { index: 0, term: 0 };
  */
 export class RaftLogStore implements LogStore {
   readonly #wal: Wal;
-  readonly #mirrors: Map<GroupId, LogMirror>;
+  readonly #mirrors: Map<GroupId, LogEntryWalIndex>;
   readonly #recovered = new Set<GroupId>();
   readonly #logger: Logger;
   readonly #clock: Clock;
@@ -84,7 +84,7 @@ export class RaftLogStore implements LogStore {
   static async open(options: RaftLogStoreOptions, deps: RaftLogStoreDeps): Promise<RaftLogStore> {
     const { directory, fileBytes } = options;
     const { disk, clock, logger = nullLogger, metrics, onProgress } = deps;
-    const mirrors = new Map<GroupId, LogMirror>();
+    const mirrors = new Map<GroupId, LogEntryWalIndex>();
     try {
       const wal = await Wal.open(
         { directory, name: 'meta', groupBytesMax: LOG_GROUP_BYTES, ...(fileBytes === undefined ? {} : { fileBytes }) },
@@ -100,7 +100,7 @@ export class RaftLogStore implements LogStore {
 
   private constructor(
     wal: Wal,
-    mirrors: Map<GroupId, LogMirror>,
+    mirrors: Map<GroupId, LogEntryWalIndex>,
     { logger, clock }: { readonly logger: Logger; readonly clock: Clock },
   ) {
     this.#clock = clock;
@@ -231,10 +231,10 @@ export class RaftLogStore implements LogStore {
     });
   }
 
-  #mirror(group: GroupId): LogMirror {
+  #mirror(group: GroupId): LogEntryWalIndex {
     const known = this.#mirrors.get(group);
     if (known) return known;
-    const mirror = new LogMirror(group, BEFORE_THE_LOG);
+    const mirror = new LogEntryWalIndex(group, BEFORE_THE_LOG);
     this.#mirrors.set(group, mirror);
     return mirror;
   }
@@ -254,8 +254,8 @@ export class RaftLogStore implements LogStore {
  * files.
  */
 function basePart(
-  mirror: LogMirror,
-  { compacted, through }: { readonly compacted: LogMirror; readonly through: LogPosition },
+  mirror: LogEntryWalIndex,
+  { compacted, through }: { readonly compacted: LogEntryWalIndex; readonly through: LogPosition },
 ): LogPart {
   const { group, hardState } = mirror;
   assert(mirror.base !== undefined, 'an open log has a base');
@@ -266,14 +266,14 @@ function basePart(
   return { group, reset: mirror.base, base: undefined, entries: [...mirror.entries], hardState };
 }
 
-function replay(mirrors: Map<GroupId, LogMirror>, { kind, payload, sequence }: WalFrame): void {
+function replay(mirrors: Map<GroupId, LogEntryWalIndex>, { kind, payload, sequence }: WalFrame): void {
   if (kind !== TURN_FRAME && kind !== BASE_FRAME) throw damaged(sequence, `its kind is ${kind}`);
   try {
     for (const part of decodeLogParts(payload)) {
       let mirror = mirrors.get(part.group);
       if (!mirror) {
         // The replay may start mid-log, so the base is unknown until a base frame or the end of the replay.
-        mirror = new LogMirror(part.group, undefined);
+        mirror = new LogEntryWalIndex(part.group, undefined);
         mirrors.set(part.group, mirror);
       }
       mirror.apply(part, sequence);
@@ -285,7 +285,7 @@ function replay(mirrors: Map<GroupId, LogMirror>, { kind, payload, sequence }: W
 }
 
 /** Checks that no entries are missing. A log without a base was never compacted, so it must start at index 1. */
-function checkComplete(mirror: LogMirror): void {
+function checkComplete(mirror: LogEntryWalIndex): void {
   mirror.opened();
   if (mirror.base) return;
   const first = mirror.entries[0]?.index ?? 1;

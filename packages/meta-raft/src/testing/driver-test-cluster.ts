@@ -8,7 +8,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
 import type { Entry, LogPosition, NodeId, SnapshotMetadata } from '../core/types.js';
 import { GROUP_IDS, type GroupName } from '../driver/group-id.js';
-import { GroupAlignment } from '../driver/group-membership-sync.js';
+import { GroupMembershipSync } from '../driver/group-membership-sync.js';
 import { MultiRaft } from '../driver/multi-raft.js';
 import type { GroupLimits, RaftGroup } from '../driver/raft-group.js';
 import { SnapshotSpool } from '../driver/snapshot-spool.js';
@@ -95,20 +95,20 @@ export class ListStateMachine implements StateMachine<string> {
 interface RunningNode {
   readonly raft: MultiRaft;
   readonly groups: ReadonlyMap<GroupName, RaftGroup<string>>;
-  readonly alignment: GroupAlignment;
+  readonly alignment: GroupMembershipSync;
   readonly log: MemoryLogStore;
 }
 
 export class ClusterNode {
   readonly id: NodeId;
   readonly logDisk = new MemoryLogDisk();
-  readonly #cluster: RaftCluster;
+  readonly #cluster: DriverTestCluster;
   #states: ReadonlyMap<GroupName, ListStateMachine>;
   #running: RunningNode | undefined;
   failure: MetaError | undefined;
   #lives = 0;
 
-  constructor(cluster: RaftCluster, id: NodeId) {
+  constructor(cluster: DriverTestCluster, id: NodeId) {
     this.#cluster = cluster;
     this.id = id;
     this.#states = new Map(cluster.groups.map((name) => [name, new ListStateMachine()]));
@@ -129,7 +129,7 @@ export class ClusterNode {
     return group;
   }
 
-  get alignment(): GroupAlignment {
+  get alignment(): GroupMembershipSync {
     assert(this.#running, `node ${this.id} runs`);
     return this.#running.alignment;
   }
@@ -148,7 +148,7 @@ export class ClusterNode {
     const log = new MemoryLogStore({ disk: this.logDisk, clock });
     const prng = createPrng(`${this.id}/${this.#lives++}`);
     const spool = await SnapshotSpool.open(new SimDisk(prng.fork('spool')), '/spool');
-    let alignment: GroupAlignment | undefined;
+    let alignment: GroupMembershipSync | undefined;
     const raft = new MultiRaft({
       node: this.id,
       clock,
@@ -180,7 +180,13 @@ export class ClusterNode {
     }
     const [first, ...others] = groups.values();
     assert(first, 'there is a first group');
-    alignment = new GroupAlignment({ first, others, clock, logger: nullLogger, retryMs: ELECTION_TICKS * TICK_MS });
+    alignment = new GroupMembershipSync({
+      first,
+      others,
+      clock,
+      logger: nullLogger,
+      retryMs: ELECTION_TICKS * TICK_MS,
+    });
     this.#running = { raft, groups, alignment, log };
     raft.start();
   }
@@ -201,7 +207,7 @@ export class ClusterNode {
   }
 }
 
-export class RaftCluster {
+export class DriverTestCluster {
   readonly clock = new ManualClock();
   readonly #nodes = new Map<NodeId, ClusterNode>();
   readonly #founders: readonly NodeId[];
@@ -213,8 +219,11 @@ export class RaftCluster {
     this.groups = groups;
   }
 
-  static async start(founders: readonly NodeId[], groups: readonly GroupName[] = ['metadata']): Promise<RaftCluster> {
-    const cluster = new RaftCluster(founders, groups);
+  static async start(
+    founders: readonly NodeId[],
+    groups: readonly GroupName[] = ['metadata'],
+  ): Promise<DriverTestCluster> {
+    const cluster = new DriverTestCluster(founders, groups);
     for (const id of founders) await cluster.add(id);
     return cluster;
   }

@@ -2,9 +2,9 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { MqttError } from '../protocol/errors.js';
 import { Acl } from './acl.js';
 import { type AclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.js';
@@ -13,16 +13,16 @@ import { TIMEOUT_MS_MAX } from './auth-http-client.js';
 import { AUTH_METHODS, type AuthMethod, type AuthOptions } from './auth-options.js';
 import type { Authenticator } from './authenticator.js';
 import { type Authorizer, both } from './authorizer.js';
-import { CertificateUsers } from './certificate-authenticator.js';
+import { CertificateAuthenticator } from './certificate-authenticator.js';
 import type { EnhancedAuthenticator } from './enhanced-authenticator.js';
 import { HttpAuthenticator, type HttpAuthOptions } from './http-authenticator.js';
 import { HttpAuthorizer } from './http-authorizer.js';
 import { JwtAuthenticator } from './jwt-authenticator.js';
-import { configuredUsers, PasswordUsers, type UserSource } from './password-authenticator.js';
+import { configuredUsers, PasswordAuthenticator, type UserSource } from './password-authenticator.js';
 import { PasswordFile } from './password-file.js';
-import { RemovedUsers } from './removed-user-tracker.js';
+import { RemovedUserTracker } from './removed-user-tracker.js';
 import { ScramAuthenticator } from './scram-authenticator.js';
-import { StoredUsers } from './stored-user-authenticator.js';
+import { StoredUserAuthenticator } from './stored-user-authenticator.js';
 import { type RuleSets, sortedByName, watchRules } from './user-and-acl-store.js';
 
 export interface AccessDeps {
@@ -42,7 +42,7 @@ export interface AccessDeps {
 export interface Access {
   readonly authenticators: readonly Authenticator[];
   readonly enhanced: readonly EnhancedAuthenticator[];
-  readonly removedUsers?: RemovedUsers;
+  readonly removedUsers?: RemovedUserTracker;
   readonly acl: Acl;
   /** Checks the access rules and then, if configured, the HTTP authorizer. */
   readonly authorizer: Authorizer;
@@ -132,7 +132,7 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
     );
     const authenticators: Authenticator[] = [];
     const enhanced: EnhancedAuthenticator[] = [];
-    const removedUsers = new RemovedUsers(deps.clock, deps.admissionTimeoutMs + REMOVAL_MARGIN_MS);
+    const removedUsers = new RemovedUserTracker(deps.clock, deps.admissionTimeoutMs + REMOVAL_MARGIN_MS);
     const opening: Opening = { options, deps, closers, files, enhanced, removedUsers };
     for (const method of orderOf(order, options)) authenticators.push(await open(method, opening));
     return {
@@ -189,13 +189,13 @@ interface Opening {
   readonly files: PasswordFile[];
   /** Collects the MQTT 5 enhanced authenticators, which are created together with the ordinary ones. */
   readonly enhanced: EnhancedAuthenticator[];
-  readonly removedUsers: RemovedUsers;
+  readonly removedUsers: RemovedUserTracker;
 }
 
 async function open(method: AuthMethod, opening: Opening): Promise<Authenticator> {
   const { options, deps, closers, files, enhanced, removedUsers } = opening;
   const { certificate, psk, jwt, http, users = {}, passwordFile } = options;
-  if (method === 'certificate') return new CertificateUsers(certificate, psk);
+  if (method === 'certificate') return new CertificateAuthenticator(certificate, psk);
   if (method === 'jwt' && jwt !== undefined) return await JwtAuthenticator.open(jwt, deps.clock);
   if (method === 'http' && http !== undefined) {
     const { admissionTimeoutMs: timeoutMsMax, logger, clock } = deps;
@@ -208,7 +208,7 @@ async function open(method: AuthMethod, opening: Opening): Promise<Authenticator
     files.push(file);
     sources.push(file);
   }
-  const kept = await StoredUsers.open(deps);
+  const kept = await StoredUserAuthenticator.open(deps);
   closers.push(kept);
   // Users in the configuration or the password file take precedence over users in the metadata.
   const isExternal = (username: string): boolean => sources.some((source) => source.hashOf(username) !== undefined);
@@ -224,5 +224,5 @@ async function open(method: AuthMethod, opening: Opening): Promise<Authenticator
       scramOf,
     }),
   );
-  return new PasswordUsers([...sources, kept]);
+  return new PasswordAuthenticator([...sources, kept]);
 }

@@ -5,12 +5,12 @@ import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { retry } from '@robustmq/stdx/retry';
 import { FlapDetector, type ResolvedFlappingOptions } from '../limits/flap-detector.js';
-import { type Changes, type ChangesFrom, WatchedPrefix } from '../metadata/prefix-watcher.js';
+import { type Changes, type ChangesFrom, PrefixWatcher } from '../metadata/prefix-watcher.js';
 import { MqttError } from '../protocol/errors.js';
 import { BanList, type BanSubject, OWN_MAX } from './ban-list.js';
 import { BAN_KINDS, type Ban, bansPrefix } from './ban-record-codec.js';
@@ -35,7 +35,7 @@ export class Bans {
   readonly #store: BanStore;
   readonly #flapping: ResolvedFlappingOptions;
   readonly #detector: FlapDetector;
-  #watched: WatchedPrefix | undefined;
+  #watched: PrefixWatcher | undefined;
   #listener: () => void = () => {};
   readonly #unwritten = new BoundedQueue<Ban>(OWN_MAX);
   readonly #closing = new AbortController();
@@ -59,7 +59,7 @@ export class Bans {
       bans.#list.change(changes, from);
       if ([...changes.values()].some((value) => value !== undefined)) bans.#listener();
     };
-    bans.#watched = await WatchedPrefix.open(bansPrefix(deps.tenant), { ...deps, onChange });
+    bans.#watched = await PrefixWatcher.open(bansPrefix(deps.tenant), { ...deps, onChange });
     bans.#registerMetrics();
     return bans;
   }

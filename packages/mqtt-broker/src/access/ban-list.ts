@@ -4,7 +4,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Changes, ChangesFrom } from '../metadata/prefix-watcher.js';
-import { TrustedAddresses } from '../transport/trusted-address-set.js';
+import { TrustedAddressSet } from '../transport/trusted-address-set.js';
 import { type Ban, type BanKind, type BanRecord, banKey, decodeBan } from './ban-record-codec.js';
 
 /** A client that is checked against the bans. */
@@ -26,7 +26,7 @@ export class BanList {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #exact = new Map<string, Ban>();
-  readonly #networks = new Map<string, { readonly ban: Ban; readonly addresses: TrustedAddresses }>();
+  readonly #networks = new Map<string, { readonly ban: Ban; readonly addresses: TrustedAddressSet }>();
   readonly #own = new Map<string, Ban>();
   readonly refused: Record<BanKind, number> = { client: 0, user: 0, address: 0 };
 
@@ -55,7 +55,7 @@ export class BanList {
         continue;
       }
       const ban: Ban = { ...record, untilMs: this.#endOf(record, from) };
-      if (ban.kind === 'address') this.#networks.set(key, { ban, addresses: new TrustedAddresses([ban.value]) });
+      if (ban.kind === 'address') this.#networks.set(key, { ban, addresses: new TrustedAddressSet([ban.value]) });
       else this.#exact.set(key, ban);
     }
   }

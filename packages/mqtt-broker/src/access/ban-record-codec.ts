@@ -8,7 +8,7 @@
 // the expired ban is ignored.
 
 import { MqttError } from '../protocol/errors.js';
-import { TrustedAddresses } from '../transport/trusted-address-set.js';
+import { TrustedAddressSet } from '../transport/trusted-address-set.js';
 
 export const BAN_KINDS = ['client', 'user', 'address'] as const;
 export type BanKind = (typeof BAN_KINDS)[number];
@@ -82,7 +82,7 @@ export function checkBan({ kind, value, reason }: Ban): void {
 
 function isAddress(value: string): boolean {
   try {
-    return new TrustedAddresses([value]) !== undefined;
+    return new TrustedAddressSet([value]) !== undefined;
   } catch {
     return false;
   }

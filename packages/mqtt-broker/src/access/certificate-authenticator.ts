@@ -9,7 +9,7 @@ export type CertificateName = 'common_name' | 'alternative_name';
  * in CONNECT must match, so that one device cannot impersonate another. A certificate with no name or with several
  * names is ignored.
  */
-export class CertificateUsers implements Authenticator {
+export class CertificateAuthenticator implements Authenticator {
   readonly #name: CertificateName | undefined;
   readonly #psk: 'identity' | undefined;
 

@@ -2,7 +2,7 @@ import { pbkdf2Sync, scryptSync } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Credentials } from './authenticator.js';
-import { configuredUsers, PasswordUsers, type UserSource } from './password-authenticator.js';
+import { configuredUsers, PasswordAuthenticator, type UserSource } from './password-authenticator.js';
 import { hashPassword, type PasswordHash } from './password-hash.js';
 
 const credentials = (username: string | undefined, password: string): Credentials => ({
@@ -15,7 +15,9 @@ const credentials = (username: string | undefined, password: string): Credential
 
 describe('PasswordUsers', () => {
   it('accepts what hashPassword() made, and nothing else', async () => {
-    const users = new PasswordUsers([configuredUsers({ ann: await hashPassword('secret', Buffer.alloc(16, 7)) })]);
+    const users = new PasswordAuthenticator([
+      configuredUsers({ ann: await hashPassword('secret', Buffer.alloc(16, 7)) }),
+    ]);
     expect(await users.authenticate(credentials('ann', 'secret'))).toEqual({ kind: 'accepted', username: 'ann' });
     expect(await users.authenticate(credentials('ann', 'wrong'))).toMatchObject({
       kind: 'refused',
@@ -26,7 +28,7 @@ describe('PasswordUsers', () => {
   });
 
   it('says "server busy" to a flood, and serves those that wait', async () => {
-    const users = new PasswordUsers([
+    const users = new PasswordAuthenticator([
       configuredUsers({ ann: 'scrypt$2$1$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA' }),
     ]);
     const results = await Promise.all(Array.from({ length: 300 }, () => users.authenticate(credentials('ann', 'x'))));
@@ -62,7 +64,7 @@ describe('PasswordUsers, of a password that was right before', () => {
       ['ann', hashOf('secret')],
       ['bob', hashOf('other')],
     ]);
-    const users = new PasswordUsers([{ size: 2, hashOf: (username) => hashes.get(username), ...more }]);
+    const users = new PasswordAuthenticator([{ size: 2, hashOf: (username) => hashes.get(username), ...more }]);
     const login = (username: string, password: string) => users.authenticate(credentials(username, password));
     const loginAll = (count: number, password: string) =>
       Promise.all(Array.from({ length: count }, () => login('ann', password)));
@@ -123,14 +125,16 @@ describe('PasswordUsers, of a file that mosquitto_passwd wrote', () => {
 
   it('lets a whole fleet in at once, each with a password of its own', async () => {
     const devices = Array.from({ length: 400 }, (_, i) => `device ${i}`);
-    const users = new PasswordUsers([configuredUsers(Object.fromEntries(devices.map((one) => [one, hashOf(one)])))]);
+    const users = new PasswordAuthenticator([
+      configuredUsers(Object.fromEntries(devices.map((one) => [one, hashOf(one)]))),
+    ]);
     const logins = await Promise.all(devices.map((device) => users.authenticate(credentials(device, device))));
     expect(logins.filter(({ kind }) => kind !== 'accepted')).toEqual([]);
   });
 
   it('lets nobody guess faster than any other', async () => {
     const quick = 'scrypt$2$1$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA';
-    const users = new PasswordUsers([configuredUsers({ ann: hashOf('secret'), bob: quick })]);
+    const users = new PasswordAuthenticator([configuredUsers({ ann: hashOf('secret'), bob: quick })]);
     const login = (username: string, password: string) => users.authenticate(credentials(username, password));
     const flood = Promise.all(Array.from({ length: 130 }, () => login('bob', 'wrong')));
     expect(await login('ann', 'secret')).toMatchObject({ kind: 'accepted' });

@@ -5,7 +5,7 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
 import { PasswordCache } from './password-cache.js';
 import { DUMMY_HASH, fitsQuickHash, type PasswordHash, parsePasswordHash, verifyPassword } from './password-hash.js';
-import { HASH_CONCURRENCY, HashQueue } from './password-hash-queue.js';
+import { HASH_CONCURRENCY, PasswordHashQueue } from './password-hash-queue.js';
 import { DUMMY_VERIFIER, matchesScramVerifier, type ScramVerifier } from './scram-verifier.js';
 
 /** Maximum password checks that one broker queues for hashing. */
@@ -42,14 +42,14 @@ export interface UserSource {
  *   - A stored SCRAM verifier is tried first, which admits a fleet ten times faster after a restart. This is no weaker,
  *     because an attacker who has both would attack the cheaper one anyway. A wrong password costs both checks.
  */
-export class PasswordUsers implements Authenticator {
+export class PasswordAuthenticator implements Authenticator {
   readonly #sources: readonly UserSource[];
   readonly #passwordCache = new PasswordCache();
   /**
    * Users whose cheap hash is no longer checked synchronously, because a wrong guess avoided the cost of a full hash.
    */
   readonly #guessed = new Set<string>();
-  readonly #queue = new HashQueue(WAITING_MAX);
+  readonly #queue = new PasswordHashQueue(WAITING_MAX);
 
   constructor(sources: readonly UserSource[]) {
     this.#sources = sources;

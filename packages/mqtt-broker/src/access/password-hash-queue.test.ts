@@ -1,12 +1,12 @@
 import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
-import { configuredUsers, PasswordUsers } from './password-authenticator.js';
+import { configuredUsers, PasswordAuthenticator } from './password-authenticator.js';
 import { hashPassword } from './password-hash.js';
-import { HashQueue } from './password-hash-queue.js';
+import { PasswordHashQueue } from './password-hash-queue.js';
 import { AccessStore } from './user-and-acl-store.js';
 
 it('runs two jobs at a time, lets queues take turns, and refuses only at the full queue', async () => {
-  const [flooded, other] = [new HashQueue(4), new HashQueue(4)];
+  const [flooded, other] = [new PasswordHashQueue(4), new PasswordHashQueue(4)];
   const started: string[] = [];
   let [running, most] = [0, 0];
   const job = (name: string) => async () => {
@@ -24,7 +24,7 @@ it('runs two jobs at a time, lets queues take turns, and refuses only at the ful
 });
 
 it('gives the turn of a job that fails to the next one', async () => {
-  const queue = new HashQueue(4);
+  const queue = new PasswordHashQueue(4);
   const fail = () => {
     throw new RangeError('no memory');
   };
@@ -33,7 +33,7 @@ it('gives the turn of a job that fails to the next one', async () => {
 });
 
 const store = new AccessStore(createMemoryMeta());
-const users = new PasswordUsers([configuredUsers({ ann: `scrypt$2$1$1$c2FsdHNhbHRzYWx0$${'A'.repeat(32)}` })]);
+const users = new PasswordAuthenticator([configuredUsers({ ann: `scrypt$2$1$1$c2FsdHNhbHRzYWx0$${'A'.repeat(32)}` })]);
 const peer = { address: '127.0.0.1', port: 1, scope: 'loopback' } as const;
 
 it.each<[string, () => unknown]>([
@@ -45,7 +45,7 @@ it.each<[string, () => unknown]>([
   ['setting a password', () => store.setUser('bob', 'secret')],
   ['hashPassword()', () => hashPassword('secret', Buffer.alloc(16))],
 ])('%s goes through the queue', async (_, enter) => {
-  const run = jest.spyOn(HashQueue.prototype, 'run').mockRejectedValue(new RangeError('queued'));
+  const run = jest.spyOn(PasswordHashQueue.prototype, 'run').mockRejectedValue(new RangeError('queued'));
   try {
     await expect(enter()).rejects.toThrow('queued');
   } finally {

@@ -16,7 +16,7 @@ type Jobs = BoundedQueue<() => Promise<void>>;
 const rotation = new Set<Jobs>();
 let running = 0;
 
-export class HashQueue {
+export class PasswordHashQueue {
   readonly #jobs: Jobs;
 
   constructor(queuedMax: number) {
@@ -42,7 +42,7 @@ export class HashQueue {
 }
 
 /** Queue for hashing new passwords. It is large because an application may import a whole fleet at once. */
-export const newPasswords = new HashQueue(1_000_000);
+export const newPasswords = new PasswordHashQueue(1_000_000);
 
 function startNext(): void {
   const [jobs] = rotation;

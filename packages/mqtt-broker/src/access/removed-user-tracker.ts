@@ -7,7 +7,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 
 export const USER_REMOVED = 'its user was removed';
 
-export class RemovedUsers {
+export class RemovedUserTracker {
   readonly #clock: Clock;
   readonly #rememberMs: number;
   readonly #removals = new Map<string, { readonly generation: number; readonly atMs: number }>();

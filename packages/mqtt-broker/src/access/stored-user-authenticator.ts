@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
-import { errorMessage } from '@robustmq/stdx/coded-error';
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
-import { type Changes, WatchedPrefix } from '../metadata/prefix-watcher.js';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { type Changes, PrefixWatcher } from '../metadata/prefix-watcher.js';
 import type { UserSource } from './password-authenticator.js';
 import { isOutdated, type PasswordHash } from './password-hash.js';
 import type { ScramSource } from './scram-authenticator.js';
@@ -20,14 +20,14 @@ interface Replacement {
 /**
  * The users stored in the metadata, cached for authentication. A user with an unparsable record matches no password.
  */
-export class StoredUsers implements UserSource, ScramSource {
+export class StoredUserAuthenticator implements UserSource, ScramSource {
   readonly #deps: WatchDeps;
   /**
    * Encoded records by user name. They are decoded on demand, which takes microseconds, because few users authenticate
    * at the same time.
    */
   readonly #records = new Map<string, Buffer>();
-  #watched: WatchedPrefix | undefined;
+  #watched: PrefixWatcher | undefined;
   #renewing: 'yes' | 'no' = 'no';
   scramSize = 0;
   hasHadUsers = false;
@@ -38,10 +38,10 @@ export class StoredUsers implements UserSource, ScramSource {
   }
 
   /** Errors: MetaError. */
-  static async open(deps: WatchDeps): Promise<StoredUsers> {
-    const users = new StoredUsers(deps);
+  static async open(deps: WatchDeps): Promise<StoredUserAuthenticator> {
+    const users = new StoredUserAuthenticator(deps);
     const onChange = (changes: Changes): void => users.#change(changes);
-    users.#watched = await WatchedPrefix.open(usersPrefix(deps.tenant), { ...deps, onChange });
+    users.#watched = await PrefixWatcher.open(usersPrefix(deps.tenant), { ...deps, onChange });
     return users;
   }
 

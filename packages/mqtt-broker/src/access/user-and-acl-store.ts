@@ -9,14 +9,14 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { inPortions } from '@robustmq/stdx/time-sliced-loop';
-import { type Changes, WatchedPrefix } from '../metadata/prefix-watcher.js';
+import { type Changes, PrefixWatcher } from '../metadata/prefix-watcher.js';
 import { readPrefix } from '../metadata/read-prefix.js';
 import { MqttError } from '../protocol/errors.js';
 import { type AclRule, DENY_ALL, parseAclRule, parseStoredRule } from './acl-rule.js';
 import { ruleWarnings } from './acl-rule-warnings.js';
 import { PasswordCache } from './password-cache.js';
 import { DUMMY_HASH, verifyPassword } from './password-hash.js';
-import { HashQueue } from './password-hash-queue.js';
+import { PasswordHashQueue } from './password-hash-queue.js';
 import { decodeUser, encodeUser, KEEP_CONNECTIONS, type UserRecord, withRole } from './user-record.js';
 import type { UserRole } from './user-role.js';
 
@@ -27,7 +27,7 @@ const NAME_BYTES_MAX = 1024;
 /** Cache size for the verified passwords of dashboard and HTTP API users. */
 const CACHED_PASSWORDS_MAX = 1000;
 /** Queue for HTTP logins. Each login occupies one of the 64 connections, and health probes need some of them. */
-const httpLogins = new HashQueue(32);
+const httpLogins = new PasswordHashQueue(32);
 assert(2 * NAME_BYTES_MAX < DEFAULT_REQUEST_LIMITS.keyBytesMax, 'a key must fit a name and its prefix');
 
 export interface SetUserOptions {
@@ -213,7 +213,7 @@ export async function watchRules(
   const onChange = (changes: Changes): void => {
     active = active.then(() => read(changes)); // serializes the changes
   };
-  const watched = await WatchedPrefix.open(aclPrefix(tenant), { ...deps, onChange });
+  const watched = await PrefixWatcher.open(aclPrefix(tenant), { ...deps, onChange });
   await active;
   return watched;
 }

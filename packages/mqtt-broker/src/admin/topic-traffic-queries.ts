@@ -4,7 +4,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
-import { TopicSample } from '../diagnostics/distinct-topic-sketch.js';
+import { DistinctTopicSketch } from '../diagnostics/distinct-topic-sketch.js';
 import type { BrokerEvent, EventQuery } from '../diagnostics/event-log.js';
 import type { Counting, LiveTopics } from '../diagnostics/live-topic-counters.js';
 import type { Traces } from '../diagnostics/packet-traces.js';
@@ -19,7 +19,7 @@ import {
   type RowsQuery,
   topicsBelow,
 } from '../diagnostics/topic-tree-queries.js';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { StoredMessage } from '../log/stored-message-codec.js';
 import type { Message } from '../protocol/message.js';
 import type { QoS } from '../protocol/packets.js';
@@ -41,7 +41,7 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly live: LiveTopics;
   readonly retained: RetainedStore;
   readonly dispatcher: Dispatcher;
-  readonly reached: LimitReport;
+  readonly reached: LimitViolationReporter;
   readonly endClient: (clientId: string, what: 'connection' | 'session') => Promise<'connected' | 'away' | 'unknown'>;
 }
 
@@ -224,7 +224,7 @@ export class EngineQueries {
   async #sample(node: TopicNode): Promise<void> {
     const { topics } = node;
     if (node.sample?.of === topics) return;
-    const sample = new TopicSample();
+    const sample = new DistinctTopicSketch();
     await this.portions.visit(topicsBelow(node), ({ path, own }) => {
       if (own !== undefined) sample.add(path);
     });

@@ -7,8 +7,8 @@ import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type AedesOptions, type AedesPublishPacket, Aedes as LibraryAedes } from 'aedes';
 import type { Authorizer, ClientIdentity } from '../access/authorizer.js';
 import { notify, settleWithTimeout } from '../access/safe-callbacks.js';
@@ -31,7 +31,7 @@ import { asError, callHandler, DEFAULT_HANDLERS, type Handlers, handlersOfHooks 
 import type { AedesEvents } from './events.js';
 import { asMessage, fromAedesPublish, type PublishInput } from './packet-conversion.js';
 import { peerOfRequest } from './placeholder-socket.js';
-import { PendingWills } from './will-client-tracker.js';
+import { WillClientTracker } from './will-client-tracker.js';
 
 type Deliver = (packet: AedesPublishPacket, done: () => void) => void;
 
@@ -89,7 +89,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   readonly #handled = new WeakMap<PeerAddress, Client>();
   readonly #byConnection = new WeakMap<ClientIdentity, Client>();
   readonly #subscriptions = new Map<Deliver, Map<string, () => void>>();
-  readonly #wills = new PendingWills();
+  readonly #wills = new WillClientTracker();
   /** Checks wills and resumed subscriptions. */
   readonly authorizer: Authorizer = authorizerFor(this, (identity) => this.#byConnection.get(identity), this.#wills);
   #broker: Host | undefined;

@@ -14,7 +14,7 @@ import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js'
 import type { Client, ClientOwner } from './client.js';
 import { asError, callHandler, DEFAULT_HANDLERS, resumed } from './default-handlers.js';
 import { asPublish, asSubscription, changeOf, fromAedesSubscription } from './packet-conversion.js';
-import type { PendingWills } from './will-client-tracker.js';
+import type { WillClientTracker } from './will-client-tracker.js';
 
 type FindClient = (identity: ClientIdentity) => Client | undefined;
 
@@ -125,7 +125,7 @@ function checkForward(
 }
 
 /** Calls the handlers where no packet arrives: for resumed subscriptions, and for wills of a standalone instance. */
-export function authorizerFor(owner: ClientOwner, find: FindClient, wills: PendingWills): Authorizer {
+export function authorizerFor(owner: ClientOwner, find: FindClient, wills: WillClientTracker): Authorizer {
   return {
     mayPublish: (identity, topicName, packet) => {
       const { clientId, due } = identity;

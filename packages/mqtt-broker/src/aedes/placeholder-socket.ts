@@ -2,10 +2,10 @@ import type { IncomingMessage } from 'node:http';
 import { Duplex } from 'node:stream';
 import { peerOfSocket } from '../transport/socket-acceptor.js';
 import { type PeerAddress, plainAddress } from '../transport/transport.js';
-import { TrustedAddresses } from '../transport/trusted-address-set.js';
+import { TrustedAddressSet } from '../transport/trusted-address-set.js';
 import { forwardedClient } from '../transport/x-forwarded-for.js';
 
-const NO_PROXY = new TrustedAddresses([]);
+const NO_PROXY = new TrustedAddressSet([]);
 
 /** `client.conn` for a client of the broker's own listeners. It carries no data; destroying it calls `onDestroyed`. */
 export function placeholderSocket({ address, port }: PeerAddress, onDestroyed: () => void): Duplex {

@@ -13,7 +13,7 @@ interface PendingWill {
   readonly untilMs: number;
 }
 
-export class PendingWills {
+export class WillClientTracker {
   readonly #byClientId = new Map<string, PendingWill>();
 
   add(client: Client, nowMs: number): void {

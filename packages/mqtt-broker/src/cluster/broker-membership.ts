@@ -25,7 +25,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { isOver, later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type ShardStorage, StorageError } from '@robustmq/storage-adapter';
-import { WatchedPrefix } from '../metadata/prefix-watcher.js';
+import { PrefixWatcher } from '../metadata/prefix-watcher.js';
 import {
   BROKER_KEYS,
   type BrokerInstance,
@@ -89,7 +89,7 @@ export class BrokerMembership {
   readonly #instances = new Map<number, BrokerInstance>();
   /** The highest known epoch, including the epochs of deleted instances. */
   #newest: number;
-  readonly #watches: WatchedPrefix[] = [];
+  readonly #watches: PrefixWatcher[] = [];
   /** Epochs of the brokers that this broker is evicting. */
   readonly #ending = new Set<number>();
   /** The time at which each unreachable broker was selected for eviction, by epoch. */
@@ -304,7 +304,7 @@ export class BrokerMembership {
       for (const [key, value] of changes) onEntry(Number(key), value);
       this.#changed();
     };
-    const watch = await WatchedPrefix.open(prefix, { meta, clock, logger, onChange });
+    const watch = await PrefixWatcher.open(prefix, { meta, clock, logger, onChange });
     if (this.#closed === 'yes') watch.close();
     else this.#watches.push(watch);
     assert(this.#watches.length <= 2, 'only the broker list and the instances are watched');

@@ -4,13 +4,13 @@
 import type { Compare, MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { Logger } from '@robustmq/stdx/logger';
 import { isOver, later } from '@robustmq/stdx/dual-clock-timestamp';
+import type { Logger } from '@robustmq/stdx/logger';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { isReading } from '../access/reserved-topics.js';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { type BacklogKinds, backlogKinds, type PausablePublisher } from '../limits/publisher-backpressure.js';
-import { OwnershipCheck } from '../metadata/replaced-broker-check.js';
+import { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { probeInstance } from './broker-handshake.js';
 import type { BrokerInstance, ListedBroker } from './broker-list.js';
@@ -19,8 +19,8 @@ import { decodeFilterChange, FilterAnnouncer } from './filter-announcer.js';
 import { type BrokerFrame, FrameType, isNumbered } from './inter-broker-wire-format.js';
 import { decodeMessageFrame, isMessageFrame, type PeerMessage } from './message-frames.js';
 import { type BrokerDialer, type PeerConnection, REACHABLE_MS } from './peer-connection.js';
-import { PeerConnections } from './peer-connection-pool.js';
-import { type FilterKind, FilterTable, type SubscribedPeers } from './peer-routing-table.js';
+import { PeerConnectionPool } from './peer-connection-pool.js';
+import { type FilterKind, PeerRoutingTable, type SubscribedPeers } from './peer-routing-table.js';
 import { PeerSysStats } from './peer-sys-stats.js';
 import { RetainedWriteBarrier } from './retained-write-barrier.js';
 import { type HandOverSession, SessionTakeover, type SessionTakeoverDeps } from './session-takeover.js';
@@ -54,7 +54,7 @@ export interface ClusterFacadeDeps {
   readonly storages: readonly ShardStorage[];
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly reached: LimitReport;
+  readonly reached: LimitViolationReporter;
   /** Replaces the list in the metadata (single-node-cluster.ts). */
   readonly fixedList?: Membership;
 }
@@ -118,7 +118,7 @@ assert(LISTENS_MS < ISOLATED_MS, 'the listening period must fit in the isolation
 export class ClusterFacade {
   readonly #identity: ClusterPlace;
   readonly #deps: ClusterFacadeDeps;
-  readonly #table = new FilterTable();
+  readonly #table = new PeerRoutingTable();
   /** Peers whose initial filter snapshot is complete. */
   readonly #known = new Set<PeerConnection>();
   /** Epochs of the broker instances whose filters were received. */
@@ -142,7 +142,7 @@ export class ClusterFacade {
   /** Number of messages received from peers. */
   messagesReceived = 0;
   #membership: Membership | undefined;
-  #peers: PeerConnections | undefined;
+  #peers: PeerConnectionPool | undefined;
   #takeover: SessionTakeover | undefined;
   #engine: PeerHandlers | undefined;
   /** The time since which every check has found the lease expired and no peer reachable. */
@@ -206,7 +206,7 @@ export class ClusterFacade {
       ticketOf: engine.ticketOf,
       ends: engine.ends,
     });
-    this.#peers = new PeerConnections({
+    this.#peers = new PeerConnectionPool({
       clock,
       logger,
       network,
@@ -335,8 +335,8 @@ export class ClusterFacade {
     return Math.min(this.#membership.leaseValidUntil.wallMs, this.#peers.certainUntil('wallMs'));
   }
 
-  ownershipCheck(): OwnershipCheck {
-    return new OwnershipCheck(
+  ownershipCheck(): ReplacedBrokerCheck {
+    return new ReplacedBrokerCheck(
       this.#deps.clock,
       () => this.certainUntilMs,
       () => this.certainUntilWallMs,

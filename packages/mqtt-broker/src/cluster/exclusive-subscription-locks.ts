@@ -52,7 +52,7 @@ const RELEASE_RETRY_MS = 1_000;
 const FILTER_BYTES_MAX = 2_048;
 assert(2 * FILTER_BYTES_MAX <= DEFAULT_REQUEST_LIMITS.keyBytesMax, 'a key must fit a filter and its prefix');
 
-export class ExclusiveFilters {
+export class ExclusiveSubscriptionLocks {
   readonly #deps: ExclusiveFiltersDeps;
   readonly #meta: MetaClient;
   /** Serializes the changes to each filter. */

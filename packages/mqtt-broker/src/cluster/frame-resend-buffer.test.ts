@@ -3,13 +3,13 @@ import { runInNewContext } from 'node:vm';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { Backlog, backlogKinds, NO_LIMITS } from '../limits/publisher-backpressure.js';
-import { UnconfirmedFrames } from './frame-resend-buffer.js';
+import { FrameResendBuffer } from './frame-resend-buffer.js';
 
 setFlagsFromString('--expose-gc');
 const collect: () => void = runInNewContext('gc');
 
 it('what is confirmed is given back while others wait', async () => {
-  const unconfirmed = new UnconfirmedFrames(new Backlog(backlogKinds(new ManualClock()).brokers, NO_LIMITS));
+  const unconfirmed = new FrameResendBuffer(new Backlog(backlogKinds(new ManualClock()).brokers, NO_LIMITS));
   const frames = Array.from({ length: 4 }, (_, n) => {
     const frame = Buffer.alloc(10_000, n);
     unconfirmed.add(frame, 'always', undefined);

@@ -26,7 +26,7 @@ interface SentFrame {
 /** Placeholder that replaces a confirmed frame until the array is compacted, so that a large frame is freed early. */
 const CONFIRMED: SentFrame = { bytes: Buffer.alloc(0), waitingBytes: 0, awaited: 'always', onSettled: undefined };
 
-export class UnconfirmedFrames {
+export class FrameResendBuffer {
   readonly #backlog: Backlog;
   #frames: SentFrame[] = [];
   /** Index of the first unconfirmed frame. */

@@ -3,19 +3,19 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { backlogKinds } from '../limits/publisher-backpressure.js';
 import type { BrokerState, ListedBroker, Unreachability } from './broker-list.js';
-import { PeerConnections } from './peer-connection-pool.js';
+import { PeerConnectionPool } from './peer-connection-pool.js';
 
 const nothing = () => {};
 const listed = (epoch: number, state: BrokerState): ListedBroker => {
   return { node: epoch, epoch, state, address: `node${epoch}:1229`, unheard: new Map() };
 };
 
-/** Creates a PeerConnections whose peers never respond. */
+/** Creates a PeerConnectionPool whose peers never respond. */
 function peersOf(
   clock: ManualClock,
   onCheck: (unheard: ReadonlyMap<number, Unreachability>) => void = nothing,
-): PeerConnections {
-  return new PeerConnections({
+): PeerConnectionPool {
+  return new PeerConnectionPool({
     ...{ clock, logger: nullLogger, secret: 'x', self: { cluster: 'c', node: 1, epoch: 1 }, tickets: { highest: 0 } },
     ...{ network: { dial: () => new Promise(nothing) }, unconfirmedBytesMax: 10_000 },
     ...{ localSessions: () => 0, isImpaired: () => false },

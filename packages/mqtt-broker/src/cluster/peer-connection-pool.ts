@@ -3,8 +3,8 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Moment } from '@robustmq/stdx/dual-clock-timestamp';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { acceptHandshake, HANDSHAKE_MS_MAX, type HandshakePeer } from './broker-handshake.js';
@@ -36,7 +36,7 @@ export interface PeerConnectionsDeps extends Omit<PeerConnectionDeps, 'failures'
   readonly onCheck: (unreachable: ReadonlyMap<number, Unreachability>) => void;
 }
 
-export class PeerConnections {
+export class PeerConnectionPool {
   readonly #deps: PeerConnectionsDeps;
   readonly #failures: LimitedLog;
   readonly #peers = new Map<number, PeerConnection>();

@@ -2,14 +2,14 @@
 
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { type Clock, ManualClock } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { backlogKinds, type PausablePublisher } from '../limits/publisher-backpressure.js';
 import { transportPair } from '../testing/transport-pair.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { acceptHandshake, type HandshakeDeps, initiateHandshake } from './broker-handshake.js';
-import { UnconfirmedFrames } from './frame-resend-buffer.js';
+import { FrameResendBuffer } from './frame-resend-buffer.js';
 import { encodeFrame, FrameType } from './inter-broker-wire-format.js';
 import { PeerConnection, type PeerConnectionDeps } from './peer-connection.js';
 
@@ -184,7 +184,7 @@ it('what waits for a silent broker is not gone through for each message', async 
   network('closed');
   cut();
   await clock.advanceAndSettle(2_500);
-  const passes = jest.spyOn(UnconfirmedFrames.prototype, 'stopWaiting');
+  const passes = jest.spyOn(FrameResendBuffer.prototype, 'stopWaiting');
   let settled = 0;
   for (let n = 0; n < 100; n++) younger.sendMessage(encodeFrame(FrameType.stored, Buffer.from('m')), () => settled++);
   expect([settled, passes.mock.calls.length]).toEqual([100, 0]);

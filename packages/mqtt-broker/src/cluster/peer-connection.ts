@@ -15,9 +15,9 @@ import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
-import type { Logger } from '@robustmq/stdx/logger';
 import { later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
+import type { Logger } from '@robustmq/stdx/logger';
+import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { Backlog, type BacklogKinds, NO_LIMITS, type PausablePublisher } from '../limits/publisher-backpressure.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
@@ -27,7 +27,7 @@ import {
   type HandshakeResult,
   initiateHandshake,
 } from './broker-handshake.js';
-import { type Awaited, type FrameOutcome, UnconfirmedFrames } from './frame-resend-buffer.js';
+import { type Awaited, type FrameOutcome, FrameResendBuffer } from './frame-resend-buffer.js';
 import type { FramedTransport, FrameReceiver } from './framed-transport.js';
 import { type BrokerFrame, encodeFrame, FrameType, isNumbered } from './inter-broker-wire-format.js';
 import { ArrivingPayloads, type PayloadTransfer, PayloadTransfers } from './payload-chunking.js';
@@ -105,7 +105,7 @@ export class PeerConnection {
   readonly #deps: PeerConnectionDeps;
   /** Applies backpressure to publishers that send faster than the peer receives. */
   readonly #backlog: Backlog;
-  readonly #unconfirmed: UnconfirmedFrames;
+  readonly #unconfirmed: FrameResendBuffer;
   /** Local publishers that are paused at the peer's request, because they fill a subscriber queue there. */
   readonly queues: Backlog;
   /** The peer's publishers that fill a local subscriber queue. */
@@ -161,7 +161,7 @@ export class PeerConnection {
     this.#deps = deps;
     const { backlogs, unconfirmedBytesMax } = deps;
     this.#backlog = new Backlog(backlogs.brokers, { ...NO_LIMITS, bytesMax: unconfirmedBytesMax });
-    this.#unconfirmed = new UnconfirmedFrames(this.#backlog);
+    this.#unconfirmed = new FrameResendBuffer(this.#backlog);
     this.queues = new Backlog(backlogs.elsewhere, NO_LIMITS);
     this.publishers = new RemotePublishers(deps.clock, (type, content) => {
       if (this.#pausesPublishers === 'yes') this.#frames?.send(type, content);

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { type Clock, ManualClock } from '@robustmq/stdx/clock';
 import { decodeFilterChange, encodeFilterChange, FilterAnnouncer } from './filter-announcer.js';
 import type { PeerConnection } from './peer-connection.js';
-import { FilterTable } from './peer-routing-table.js';
+import { PeerRoutingTable } from './peer-routing-table.js';
 
 const peer = (name: string) => ({ name }) as unknown as PeerConnection; // only compared by identity
 
@@ -18,7 +18,7 @@ function slowClock(): Clock {
 }
 
 it('knows who wants a topic, and forgets who has gone', async () => {
-  const table = new FilterTable();
+  const table = new PeerRoutingTable();
   const [one, other] = [peer('one'), peer('other')];
   for (const each of [one, other]) table.admit(each);
   table.add(one, 'live', 'a/+');
@@ -38,7 +38,7 @@ it('knows who wants a topic, and forgets who has gone', async () => {
 });
 
 it('knows what a broker wants whatever number of others has ended before their sessions were taken', async () => {
-  const table = new FilterTable();
+  const table = new PeerRoutingTable();
   const lives = Array.from({ length: 100 }, (_, n) => peer(String(n)));
   for (const life of lives) {
     table.admit(life);
@@ -53,7 +53,7 @@ it('knows what a broker wants whatever number of others has ended before their s
 });
 
 it('forgets a broker in portions, and keeps what others tell meanwhile', async () => {
-  const table = new FilterTable();
+  const table = new PeerRoutingTable();
   const [gone, other, next, last] = [peer('gone'), peer('other'), peer('next'), peer('last')];
   for (const each of [gone, other]) table.admit(each);
   const filters = Array.from({ length: 10 }, (_, n) => [`a/${n}`, `${n}/+`]).flat();

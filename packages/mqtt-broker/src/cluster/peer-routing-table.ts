@@ -35,7 +35,7 @@ export interface SubscribedPeers {
 
 const ALL = -1n;
 
-export class FilterTable {
+export class PeerRoutingTable {
   readonly #filters = new TopicTrie<Wanted>();
   readonly #found: Wanted[] = [];
   /** The peer assigned to each bit. */

@@ -2,8 +2,8 @@
 // first when a device does not work.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ClientIdentity } from '../access/authorizer.js';
 import type { EventKind, EventLog } from '../diagnostics/event-log.js';
 import type { MqttError } from '../protocol/errors.js';
@@ -19,7 +19,7 @@ const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
 
 type Named = Pick<ClientIdentity, 'clientId' | 'username' | 'peer'>;
 
-export class ClientLog {
+export class ConnectDisconnectLog {
   /** Separate rate limits, so that a flood of one kind does not hide the others. */
   readonly #connects: LimitedLog;
   readonly #disconnects: LimitedLog;

@@ -9,24 +9,24 @@ import type { DenialCause } from '../access/denial-cause.js';
 import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js';
 import type { Permission } from '../access/fail-closed-authorizer.js';
 import type { PolicyPermissions } from '../access/permission-recheck.js';
-import type { RemovedUsers } from '../access/removed-user-tracker.js';
+import type { RemovedUserTracker } from '../access/removed-user-tracker.js';
 import type { FlushScheduler } from '../delivery/flush-scheduler.js';
-import type { InboundMemory } from '../delivery/inbound-memory-budget.js';
+import type { InboundMemoryBudget } from '../delivery/inbound-memory-budget.js';
 import type { OutboxLimits } from '../delivery/write-buffer-types.js';
 import type { SessionEngine } from '../engine-api/engine-contract.js';
 import type { ClientRateLimits } from '../limits/client-rate-limits.js';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { ProtocolChecks } from '../limits/protocol-strictness.js';
 import type { TimeSlicedQueue } from '../limits/time-sliced-queue.js';
-import type { DeadlineWheel } from '../limits/timer-wheel.js';
-import type { OwnershipCheck } from '../metadata/replaced-broker-check.js';
+import type { TimerWheel } from '../limits/timer-wheel.js';
+import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import type { FrameDecoderOptions } from '../protocol/frame-decoder.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { TopicLimits } from '../protocol/topic-filter.js';
 import type { ExtensionSlot } from './aedes-extension-point.js';
 import type { ConnackLimits } from './connack-negotiation.js';
-import type { ClientLog } from './connect-disconnect-log.js';
-import type { TopicResolver } from './effective-topic-resolver.js';
+import type { ConnectDisconnectLog } from './connect-disconnect-log.js';
+import type { EffectiveTopicResolver } from './effective-topic-resolver.js';
 import type { HookRunner } from './hook-runner.js';
 import type { ReadScheduler } from './read-scheduler.js';
 
@@ -106,16 +106,16 @@ export interface ConnectionDeps {
   /** Enhanced authentication methods, by name. */
   readonly enhanced: ReadonlyMap<string, EnhancedAuthenticator>;
   readonly hooks: HookRunner;
-  readonly topics: TopicResolver;
-  readonly wheel: DeadlineWheel;
+  readonly topics: EffectiveTopicResolver;
+  readonly wheel: TimerWheel;
   readonly turn: FlushScheduler;
   readonly reads: ReadScheduler;
   /** Spreads the handling of closed sockets over event-loop iterations, because thousands may close at once. */
   readonly ends: TimeSlicedQueue;
-  readonly packets: InboundMemory;
+  readonly packets: InboundMemoryBudget;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly clients: ClientLog;
+  readonly clients: ConnectDisconnectLog;
   readonly refusals: LimitedLog;
   /**
    * The log for authorization denials. It has its own rate limit, so that a device that keeps retrying does not hide
@@ -123,12 +123,12 @@ export interface ConnectionDeps {
    */
   readonly denials: LimitedLog;
   readonly denialCause: DenialCause;
-  readonly reached: LimitReport;
+  readonly reached: LimitViolationReporter;
   readonly checks: ProtocolChecks;
   /** Undefined if bans do not apply. */
   readonly bans: Bans | undefined;
-  readonly removedUsers?: RemovedUsers | undefined;
-  readonly ownership: OwnershipCheck;
+  readonly removedUsers?: RemovedUserTracker | undefined;
+  readonly ownership: ReplacedBrokerCheck;
   readonly limits: ConnectionLimits;
   readonly counters: ConnectionCounters;
   /** Generates an unguessable client id for a client that sent none. [MQTT-3.1.3-6] */

@@ -19,7 +19,7 @@ import type { DetachReason, LinkToSession } from '../engine-api/engine-contract.
 import type { LimitRefusal } from '../limits/connect-limiter.js';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import type { ProtocolCheck } from '../limits/protocol-strictness.js';
-import { Deadline, DeadlineWheel } from '../limits/timer-wheel.js';
+import { Deadline, TimerWheel } from '../limits/timer-wheel.js';
 import { PLAIN_PROFILE, type WireProfile, wireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { LARGE_BYTES } from '../protocol/frame-reader.js';
@@ -108,7 +108,7 @@ export class Connection
     this.#deps.counters.connectionsOpened++;
     const { connectTimeoutMs } = this.#deps.limits;
     const longestMs = this.#limitRefusal === undefined ? connectTimeoutMs : Math.min(connectTimeoutMs, OVER_LIMIT_MS);
-    this.#deps.wheel.set(this, DeadlineWheel.ticksFor(longestMs));
+    this.#deps.wheel.set(this, TimerWheel.ticksFor(longestMs));
     this.#transport.open(this);
   }
 
@@ -378,7 +378,7 @@ export class Connection
     this.receiveMaximum = granted.receiveMaximum;
     if (granted.topicAliasMaximum > 0) this.aliases = new OutboundAliases(granted.topicAliasMaximum);
     this.#packets.hold(Hold.admission);
-    this.#deps.wheel.set(this, DeadlineWheel.ticksFor(this.#deps.limits.admissionTimeoutMs));
+    this.#deps.wheel.set(this, TimerWheel.ticksFor(this.#deps.limits.admissionTimeoutMs));
   }
 
   beginEnhancedAuth({ username, properties }: ConnectPacket, method: string): void {
@@ -453,7 +453,7 @@ export class Connection
   onAuthenticated(proved: AuthenticatedIdentity): void {
     const state = this.#state;
     if (state.phase !== 'authenticating') return; // the connection has closed
-    this.#deps.wheel.set(this, DeadlineWheel.ticksFor(this.#deps.limits.admissionTimeoutMs));
+    this.#deps.wheel.set(this, TimerWheel.ticksFor(this.#deps.limits.admissionTimeoutMs));
     state.onAuthenticated(proved);
   }
 
@@ -535,14 +535,14 @@ export class Connection
     this.keepAliveSeconds = seconds;
     this.#lastSeen = wheel.tick;
     if (this.#packets.isFinishing) {
-      wheel.set(this, DeadlineWheel.ticksFor(LAST_PACKETS_MS));
+      wheel.set(this, TimerWheel.ticksFor(LAST_PACKETS_MS));
       return;
     }
     if (seconds === 0) {
       wheel.cancel(this);
       return;
     }
-    this.#keepAliveTicks = DeadlineWheel.ticksFor(seconds * 1500); // [MQTT-3.1.2-22]
+    this.#keepAliveTicks = TimerWheel.ticksFor(seconds * 1500); // [MQTT-3.1.2-22]
     wheel.set(this, this.#keepAliveTicks);
   }
 
@@ -575,7 +575,7 @@ export class Connection
     this.outbox.flush();
     this.outbox.close();
     this.#transport.resume(); // to detect the client's close; input is discarded
-    this.#deps.wheel.set(this, DeadlineWheel.ticksFor(this.#deps.limits.lingerMs));
+    this.#deps.wheel.set(this, TimerWheel.ticksFor(this.#deps.limits.lingerMs));
     countUp(this.#deps.counters.disconnected, end.kind);
     if (state.phase === 'attached') {
       this.#deps.clients.ended(this, end);

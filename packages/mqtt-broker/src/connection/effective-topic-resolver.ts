@@ -31,7 +31,7 @@ const QUEUE = '$queue/';
 const NOT_DELAYED: NoAddress = { why: 'a delayed topic must be $delayed/<seconds>/<topic>, within the maximum delay' };
 const NOT_REWRITTEN: NoAddress = { why: 'the rewrite rule produces no valid topic name for this client' };
 
-export class TopicResolver {
+export class EffectiveTopicResolver {
   readonly autoSubscribe: AutoSubscribe | undefined;
   readonly #rewrite: TopicRewrite | undefined;
   readonly #delayMaxSeconds: number;

@@ -7,7 +7,7 @@ import type { DeliveredAs, DeliveredMessage } from '../delivery/in-process-messa
 import type { DeliveryContext } from '../delivery/session-connection-interface.js';
 import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
 import type { ConnectionDeps } from './connection-deps.js';
-import { TopicResolver } from './effective-topic-resolver.js';
+import { EffectiveTopicResolver } from './effective-topic-resolver.js';
 import { HookRunner, type HookRunnerDeps, type Recipient } from './hook-runner.js';
 
 /** User property with the publish time, in Unix milliseconds. */
@@ -44,7 +44,7 @@ export function bridgeLinkDeps(
     serves: 'a bridge',
     permission: new Permission({ authorizer: bridgeAuthorizer, clock, logger, timeoutMs: hooks.timeoutMs }),
     hooks: publishedAt ? new TimestampHooks(hooks) : new BridgeHooks(hooks),
-    topics: new TopicResolver({ rewrite: undefined, autoSubscribe: undefined, delayMaxSeconds: 0 }),
+    topics: new EffectiveTopicResolver({ rewrite: undefined, autoSubscribe: undefined, delayMaxSeconds: 0 }),
     bans: undefined,
     limits: {
       ...limits,

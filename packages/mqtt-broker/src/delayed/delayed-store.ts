@@ -18,9 +18,9 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { hash32 } from '@robustmq/stdx/hash32';
 import type { Offset, ShardDescription, ShardId } from '@robustmq/storage-adapter';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { Backlog } from '../limits/publisher-backpressure.js';
-import { type KeyedRecord, MirroredShard, type MirroredShardDeps } from '../log/compacted-shard-cache.js';
+import { CompactedShardCache, type KeyedRecord, type MirroredShardDeps } from '../log/compacted-shard-cache.js';
 import { encodePublishedMark, offsetOfPublished } from '../log/delayed-publish-marker.js';
 import type { StoredAt } from '../log/message-position.js';
 import { encodeStoredMessage, type PacketOrigin, StoredMessage } from '../log/stored-message-codec.js';
@@ -60,7 +60,7 @@ export interface DelayedStoreDeps extends MirroredShardDeps {
     readonly delayedMessagesMax: number;
     readonly delayedBytesMax: number;
   };
-  readonly reached: LimitReport;
+  readonly reached: LimitViolationReporter;
 }
 
 const NOTHING = Buffer.alloc(0);
@@ -68,7 +68,7 @@ const NOTHING = Buffer.alloc(0);
 export class DelayedStore {
   readonly id: ShardId;
   readonly #deps: DelayedStoreDeps;
-  readonly #shard: MirroredShard<Change>;
+  readonly #shard: CompactedShardCache<Change>;
   /** Pending messages by key. */
   readonly #waiting = new Map<string, DelayedEntry>();
   /** Pending messages that are not being published, by due time. May also contain stale entries. */
@@ -88,7 +88,7 @@ export class DelayedStore {
     this.#deps = deps;
     this.id = position.shard;
     this.#keyPrefix = `${position.end}-`;
-    this.#shard = new MirroredShard(deps, position, {
+    this.#shard = new CompactedShardCache(deps, position, {
       recordsAre: 'delayed messages',
       unusedKey: '$fence',
       successorOf,

@@ -7,7 +7,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { DUP, type PublishFrame } from '../protocol/publish-frame.js';
 import { type FlushScheduler, SHARED_FRAME_BYTES } from './flush-scheduler.js';
-import { BLOCK_BYTES, type Block, type Holder, type OutboundMemory } from './outbound-memory-pool.js';
+import { BLOCK_BYTES, type Block, type Holder, type OutboundMemoryPool } from './outbound-memory-pool.js';
 
 /** Heap overhead of one entry. */
 const ENTRY_BYTES = 96;
@@ -27,9 +27,9 @@ export interface DeferredPublish {
 
 const NO_PARTS: readonly Buffer[] = [];
 
-export class DeferredPublishes implements Holder {
+export class BlockedPublishQueue implements Holder {
   readonly #turn: FlushScheduler;
-  readonly #memory: OutboundMemory;
+  readonly #memory: OutboundMemoryPool;
   readonly giveUp: Holder['giveUp'];
   /** Unbounded here, because the outbox enforces a byte limit. */
   readonly #entries = new BoundedQueue<DeferredPublish>(Number.MAX_SAFE_INTEGER);

@@ -27,7 +27,7 @@ interface Waiting extends Sending {
   readonly assignment: Assignment | undefined;
 }
 
-export class TransientDelivery<Session extends { readonly clientId: string }>
+export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   implements SessionDelivery, Handshakes<Waiting>
 {
   readonly #session: Session;

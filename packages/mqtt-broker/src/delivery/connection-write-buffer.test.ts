@@ -6,9 +6,9 @@ import { encodePublishFrame } from '../protocol/publish-frame.js';
 import { StreamTransport } from '../transport/stream-transport.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { BY_REFERENCE_BYTES, Outbox } from './connection-write-buffer.js';
-import { SharedBatch } from './fan-out-frame-buffer.js';
+import { FanOutFrameBuffer } from './fan-out-frame-buffer.js';
 import { FlushScheduler } from './flush-scheduler.js';
-import { BLOCK_BYTES, OutboundMemory } from './outbound-memory-pool.js';
+import { BLOCK_BYTES, OutboundMemoryPool } from './outbound-memory-pool.js';
 import type { OutboxOwner } from './write-buffer-types.js';
 
 class RecordingTransport implements ClientTransport {
@@ -77,7 +77,7 @@ describe('Outbox', () => {
     });
     const transport = new StreamTransport(socket, 'tls', { address: '192.0.2.1', port: 1, scope: 'remote' });
     const clock = new ManualClock();
-    const turn = new FlushScheduler(clock, new OutboundMemory(clock, 0));
+    const turn = new FlushScheduler(clock, new OutboundMemoryPool(clock, 0));
     const owner = new RecordingOwner();
     const outbox = new Outbox(transport, {
       turn,
@@ -283,7 +283,7 @@ describe('Outbox', () => {
     outbox.close();
     outbox.write(Buffer.from('x'));
     outbox.writeAck(0x40, 1);
-    new SharedBatch(turn, { members: [outbox] }).append(frameOf('y'));
+    new FanOutFrameBuffer(turn, { members: [outbox] }).append(frameOf('y'));
     await nextTurn();
     expect(transport.writes).toHaveLength(0);
   });
@@ -295,7 +295,7 @@ describe('SharedBatch', () => {
     const limits = { highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST };
     const transports = Array.from({ length: 20 }, () => new RecordingTransport());
     const members = transports.map((transport) => new Outbox(transport, { turn, limits, owner: new RecordingOwner() }));
-    const batch = new SharedBatch(turn, { members });
+    const batch = new FanOutFrameBuffer(turn, { members });
     for (let i = 0; i < 3; i++) {
       batch.append(frameOf(`frame ${i};`));
       batch.append(frameOf('and more;'));
@@ -317,7 +317,7 @@ describe('SharedBatch', () => {
       (transport) => new Outbox(transport, { turn, limits, owner: new RecordingOwner() }),
     );
     let dropped = 0;
-    const batch = new SharedBatch(turn, { members, onSkipped: (passed) => (dropped += passed.length) });
+    const batch = new FanOutFrameBuffer(turn, { members, onSkipped: (passed) => (dropped += passed.length) });
     for (const text of ['0123456789+', 'second', 'third']) {
       batch.append(frameOf(text));
       await nextTurn();
@@ -339,7 +339,7 @@ describe('SharedBatch', () => {
       members: Array(200_000).fill(slow),
       onSkipped: (passed: readonly object[]) => (dropped += passed.length),
     };
-    const batch = new SharedBatch(new FlushScheduler(new ManualClock()), options);
+    const batch = new FanOutFrameBuffer(new FlushScheduler(new ManualClock()), options);
     for (const text of ['first', 'second']) batch.append(frameOf(text));
     expect(dropped).toBe(400_000);
   });
@@ -363,7 +363,7 @@ describe('SharedBatch', () => {
           [0, 2],
         ];
         const batches = memberships.map(
-          (of) => new SharedBatch(turn, { members: outboxes.filter((_, i) => of.includes(i)) }),
+          (of) => new FanOutFrameBuffer(turn, { members: outboxes.filter((_, i) => of.includes(i)) }),
         );
         const expected: Buffer[][] = [[], [], []];
         for (const [n, { kind, to, size }] of steps.entries()) {

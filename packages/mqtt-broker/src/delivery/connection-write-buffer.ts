@@ -18,13 +18,13 @@ import { assert } from '@robustmq/stdx/assert';
 import { packetName } from '../protocol/packets.js';
 import { DUP, PublishFrame } from '../protocol/publish-frame.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { DeferredPublishes } from './blocked-publish-queue.js';
+import { BlockedPublishQueue } from './blocked-publish-queue.js';
 import { copyFrame } from './copy-frame.js';
 import type { BatchMember, JoinedBatch } from './fan-out-frame-buffer.js';
 import { type Flushable, type FlushScheduler, SHARED_FRAME_BYTES } from './flush-scheduler.js';
-import { SendPace } from './inflight-byte-limiter.js';
-import { BurstAllowance, type BurstRefusal } from './qos0-burst-limit.js';
-import { COUNTED_BYTES_MIN, UnsentBytes } from './unsent-byte-queue.js';
+import { InflightByteLimiter } from './inflight-byte-limiter.js';
+import { type BurstRefusal, Qos0BurstLimit } from './qos0-burst-limit.js';
+import { COUNTED_BYTES_MIN, UnsentByteQueue } from './unsent-byte-queue.js';
 import type { OutboxLimits, OutboxOwner } from './write-buffer-types.js';
 
 /** From this size, copying costs more than adding another buffer to the write. */
@@ -62,23 +62,23 @@ export class Outbox implements Flushable, BatchMember {
   /** Size of the largest buffered or unsent segment, typically a large message. */
   #largest = 0;
   /** Bytes queued for the transport. Undefined while the transport keeps up. */
-  #unsent: UnsentBytes | undefined;
+  #unsent: UnsentByteQueue | undefined;
   /** Size of the next range, estimated from the previous flush. */
   #expected = FIRST_RANGE_BYTES;
   #state: 'idle' | 'scheduled' | 'closed' = 'idle';
 
   #isCongested = false;
   /** Undefined while no PUBLISH is deferred. */
-  #deferred: DeferredPublishes | undefined;
+  #deferred: BlockedPublishQueue | undefined;
   /** Set from the first QoS 0 message during congestion until the outbox is writable again. */
-  #burst: BurstAllowance | undefined;
+  #burst: Qos0BurstLimit | undefined;
   /** 0 if pacing is disabled. */
   #keepAliveMs = 0;
   #pacedSinceMs = 0;
   /** Set before the first message if an earlier connection of the session was flooded. */
   isKnownSlow = false;
   /** Created for the first QoS 1 or 2 message. */
-  #pace: SendPace | undefined;
+  #pace: InflightByteLimiter | undefined;
   /** Bytes of non-PUBLISH packets written since the socket became full. */
   #responseBytes = 0;
   #flushedBytes = 0;
@@ -165,7 +165,7 @@ export class Outbox implements Flushable, BatchMember {
   /** Returns whether a QoS 0 message of this size may be written despite congestion. */
   admitsBurst(bytes: number): boolean {
     if (!this.#isCongested || this.#state === 'closed') return false;
-    this.#burst ??= new BurstAllowance(this.#limits, this.turn);
+    this.#burst ??= new Qos0BurstLimit(this.#limits, this.turn);
     return this.#burst.admits((this.#deferred?.qos0Bytes ?? 0) + bytes);
   }
 
@@ -278,11 +278,11 @@ export class Outbox implements Flushable, BatchMember {
     return true;
   }
 
-  #newPace(): SendPace {
+  #newPace(): InflightByteLimiter {
     const { clock } = this.turn;
     const earlier = { bytes: this.#flushedBytes + this.#buffered, ms: clock.now() - this.#pacedSinceMs };
     const { isKnownSlow } = this;
-    return new SendPace({
+    return new InflightByteLimiter({
       clock,
       keepAliveMs: this.#keepAliveMs,
       earlier,
@@ -294,7 +294,7 @@ export class Outbox implements Flushable, BatchMember {
   #defer(frame: PublishFrame, packetId: number): void {
     if (this.#state === 'closed') return;
     this.#closeShared(); // later frames of the batch must not overtake this one
-    this.#deferred ??= new DeferredPublishes(this.turn, this.#onEvictedOnce());
+    this.#deferred ??= new BlockedPublishQueue(this.turn, this.#onEvictedOnce());
     this.#deferred.push(frame, packetId);
     const { highWaterBytes } = this.#limits;
     const bytesMax = Math.min(highWaterBytes * DEFERRED_HIGH_WATERS, this.turn.waiting.deferredShare(highWaterBytes));
@@ -435,7 +435,7 @@ export class Outbox implements Flushable, BatchMember {
   #isBackpressured(): boolean {
     if (this.#unsent !== undefined) return true;
     if (this.#transport.pendingBytes === 0) return false;
-    this.#unsent = new UnsentBytes(this.turn.waiting, this.#onEvictedOnce());
+    this.#unsent = new UnsentByteQueue(this.turn.waiting, this.#onEvictedOnce());
     this.#transport.reportDrain?.();
     return true;
   }
@@ -461,7 +461,7 @@ export class Outbox implements Flushable, BatchMember {
     if (this.#isBackpressured()) this.#unsent?.holdWritten(segments);
   }
 
-  #writeUnsent(unsent: UnsentBytes): 'behind' | 'written' {
+  #writeUnsent(unsent: UnsentByteQueue): 'behind' | 'written' {
     while (unsent.bytes > 0) {
       this.#transport.writeAll(unsent.next());
       if (this.#transport.pendingBytes === 0) continue;

@@ -1,5 +1,5 @@
 import type { Traces } from '../diagnostics/packet-traces.js';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { BurstRefusal } from './qos0-burst-limit.js';
 
 /**
@@ -33,9 +33,9 @@ export class DeliveryStats {
   /** Acks that matched nothing in flight. */
   strayAcks = 0;
   readonly traces: Traces;
-  readonly #reached: LimitReport;
+  readonly #reached: LimitViolationReporter;
 
-  constructor(reached: LimitReport) {
+  constructor(reached: LimitViolationReporter) {
     this.#reached = reached;
     this.traces = reached.events.traces;
   }

@@ -35,7 +35,7 @@ export interface JoinedBatch {
   left(member: BatchMember): void;
 }
 
-export class SharedBatch<Member extends BatchMember> {
+export class FanOutFrameBuffer<Member extends BatchMember> {
   readonly #turn: FlushScheduler;
   readonly #onSkipped: ((members: readonly Member[]) => void) | undefined;
   /** Number of frames appended. */

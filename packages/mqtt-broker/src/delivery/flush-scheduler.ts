@@ -12,7 +12,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { Traces } from '../diagnostics/packet-traces.js';
 import { type FrameLocation, tightCopy } from '../protocol/publish-frame.js';
-import { OutboundMemory } from './outbound-memory-pool.js';
+import { OutboundMemoryPool } from './outbound-memory-pool.js';
 
 export interface Flushable {
   /** Passes the buffered bytes to the transport. Must not throw. */
@@ -31,7 +31,7 @@ export const SHARED_FRAME_BYTES = 1024;
 /** The flush scheduler of one broker. */
 export class FlushScheduler {
   readonly clock: Clock;
-  readonly waiting: OutboundMemory;
+  readonly waiting: OutboundMemoryPool;
   #dirty: Flushable[] = [];
   /** An empty list for reuse, so that a flush allocates nothing. */
   #spare: Flushable[] | undefined;
@@ -50,7 +50,7 @@ export class FlushScheduler {
   /** Non-PUBLISH packets written by all outboxes. */
   packetsWritten = 0;
 
-  constructor(clock: Clock, waiting = new OutboundMemory(clock, Number.POSITIVE_INFINITY)) {
+  constructor(clock: Clock, waiting = new OutboundMemoryPool(clock, Number.POSITIVE_INFINITY)) {
     this.clock = clock;
     this.waiting = waiting;
     this.traces = new Traces(clock);

@@ -34,7 +34,7 @@ interface Reservation {
   readonly sinceMs: number;
 }
 
-export class InboundMemory {
+export class InboundMemoryBudget {
   readonly #clock: Clock;
   readonly #bytesMax: number;
   readonly #reservations = new Map<LargeReader, Reservation>();

@@ -69,7 +69,7 @@ interface Sample {
 
 const NO_POSITIONS = new Float64Array(0);
 
-export class SendPace {
+export class InflightByteLimiter {
   readonly #options: SendPaceOptions;
   readonly #initialBytes: number;
   readonly #targetMsMax: number;

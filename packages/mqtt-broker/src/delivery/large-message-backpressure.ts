@@ -6,7 +6,7 @@
 import { MiB } from '@robustmq/stdx/byte-size';
 import { Backlog } from '../limits/publisher-backpressure.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { QueueBudget } from './queue-memory-budget.js';
+import type { QueueMemoryBudget } from './queue-memory-budget.js';
 import type { SessionPort } from './session-connection-interface.js';
 
 /** Smaller messages never trigger this backpressure. */
@@ -21,11 +21,11 @@ const NO_CAPACITY = { bytesMax: 0, messagesMax: 0 } as const;
 
 /** One instance serves all clients of a broker. */
 export class LargeMessages {
-  readonly #queueBudget: QueueBudget;
+  readonly #queueBudget: QueueMemoryBudget;
   /** Sockets that have not yet drained a large message. */
   readonly #full = new Map<SessionPort, Backlog>();
 
-  constructor(queueBudget: QueueBudget) {
+  constructor(queueBudget: QueueMemoryBudget) {
     this.#queueBudget = queueBudget;
   }
 

@@ -1,4 +1,4 @@
-import type { MessageReader } from '../log/cached-page-reader.js';
+import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SubscriptionGrant } from './delivery-interfaces.js';
@@ -7,7 +7,7 @@ import type { SubscriptionGrant } from './delivery-interfaces.js';
 const SCAN_RECORDS_MAX = 256;
 
 interface Reading {
-  readonly reader: MessageReader;
+  readonly reader: CachedPageReader;
   readonly grantFor: (message: OutgoingMessage, at: StoredAt) => SubscriptionGrant | undefined;
 }
 

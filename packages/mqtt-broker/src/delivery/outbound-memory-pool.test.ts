@@ -1,19 +1,19 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { OutboundMemory } from './outbound-memory-pool.js';
-import { UnsentBytes } from './unsent-byte-queue.js';
+import { OutboundMemoryPool } from './outbound-memory-pool.js';
+import { UnsentByteQueue } from './unsent-byte-queue.js';
 
 const MIB = 1024 * 1024;
 const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
 
 function start(bytesMax: number) {
   const clock = new ManualClock();
-  const memory = new OutboundMemory(clock, bytesMax);
+  const memory = new OutboundMemoryPool(clock, bytesMax);
   const givenUp: number[] = [];
-  const clients: UnsentBytes[] = [];
+  const clients: UnsentByteQueue[] = [];
   const client = () => {
     const index = clients.length;
-    const made = new UnsentBytes(memory, () => givenUp.push(index));
+    const made = new UnsentByteQueue(memory, () => givenUp.push(index));
     clients.push(made);
     return made;
   };

@@ -62,7 +62,7 @@ export interface Holder {
   readonly giveUp: (bytes: number) => void;
 }
 
-export class OutboundMemory {
+export class OutboundMemoryPool {
   readonly #clock: Clock;
   readonly #bytesMax: number;
   readonly #slabs = new Set<Slab>();

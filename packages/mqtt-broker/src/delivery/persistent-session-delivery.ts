@@ -14,12 +14,12 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientIdentity } from '../access/authorizer.js';
-import type { MessageReader } from '../log/cached-page-reader.js';
+import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { CursorOwner } from '../log/cursor-owner-interface.js';
 import type { StoredAt } from '../log/message-position.js';
 import { groupByShard, type RangesByShard } from '../log/offset-ranges.js';
 import { type LogConsumer, ShardReader } from '../log/shard-reader.js';
-import { LogPositions, type LogPositionsDeps, type UnreadRange } from '../log/unread-offset-tracker.js';
+import { type LogPositionsDeps, UnreadOffsetTracker, type UnreadRange } from '../log/unread-offset-tracker.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -47,7 +47,7 @@ export interface DurableDeliveryDeps {
   readonly options: { readonly inflightMax: number; readonly queuedBytesMax: number };
   readonly stats: DeliveryStats;
   readonly clock: Clock;
-  readonly reader: MessageReader;
+  readonly reader: CachedPageReader;
   readonly logStep: DurableInflightDeps['logStep'];
   readonly log: LogPositionsDeps;
   /** Returns the delivery options for a stored message, or undefined if no subscription matches. */
@@ -100,13 +100,15 @@ const WINDOWS_DONE_MAX = 64;
 const IMMEDIATE_READ_QUOTA = 64;
 
 /** Delivery state of one persistent session, online or offline. */
-export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsumer, Handshakes<DurableSending> {
+export class PersistentSessionDelivery
+  implements SessionDelivery, CursorOwner, LogConsumer, Handshakes<DurableSending>
+{
   cursorState: CursorOwner['cursorState'] = 'kept';
   committedAt: CursorOwner['committedAt'];
   readonly #deps: DurableDeliveryDeps;
   /** Undefined while the client is offline and no message is in flight. */
   #flight: Flight | undefined;
-  readonly #positions: LogPositions;
+  readonly #positions: UnreadOffsetTracker;
   /** Undefined while the client is offline. */
   #link: DeliveryLink | undefined;
   #resend: Inflight[] = NOTHING_TO_RESEND;
@@ -118,7 +120,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
 
   constructor(deps: DurableDeliveryDeps, from: DeliveryOrigin) {
     this.#deps = deps;
-    this.#positions = new LogPositions(from.positions, deps.log);
+    this.#positions = new UnreadOffsetTracker(from.positions, deps.log);
     for (const range of from.unread ?? []) this.#positions.takeOver(range);
     if (from.deliveries.length + from.done.length > 0) this.#flight = this.#begin(from);
   }

@@ -21,7 +21,7 @@ export interface BurstLimits {
 /** The limit that caused QoS 0 messages to be dropped. */
 export type BurstRefusal = 'burst' | 'node_queue';
 
-export class BurstAllowance {
+export class Qos0BurstLimit {
   readonly #limits: BurstLimits;
   readonly #turn: FlushScheduler;
   #endsAtMs: number | undefined;

@@ -6,15 +6,15 @@
 
 import { Backlog, type BacklogKinds, type PausablePublisher } from '../limits/publisher-backpressure.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import { OutboundMemory } from './outbound-memory-pool.js';
+import { OutboundMemoryPool } from './outbound-memory-pool.js';
 
 /** Overhead of one queue entry, in bytes. A message is counted once for each queue that holds it. */
 const ENTRY_BYTES = 128;
 
-export class QueueBudget {
+export class QueueMemoryBudget {
   readonly kinds: BacklogKinds;
   readonly #bytesMax: number;
-  readonly #sockets: OutboundMemory;
+  readonly #sockets: OutboundMemoryPool;
   /** Bytes in subscriber queues and socket buffers. */
   readonly #backlog: Backlog;
   /** The last message that was added to a full backlog, and that backlog. */
@@ -28,7 +28,7 @@ export class QueueBudget {
   arriving: 'from here' | 'from afar' = 'from here';
 
   /** `sockets` tracks unsent socket bytes, which count against the same budget. */
-  constructor(bytesMax: number, kinds: BacklogKinds, sockets = new OutboundMemory(kinds.queues.clock, bytesMax)) {
+  constructor(bytesMax: number, kinds: BacklogKinds, sockets = new OutboundMemoryPool(kinds.queues.clock, bytesMax)) {
     this.kinds = kinds;
     this.#sockets = sockets;
     this.#bytesMax = bytesMax;

@@ -13,7 +13,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { Backlog } from '../limits/publisher-backpressure.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { DeliveryStats, DroppedMessage } from './delivery-stats.js';
-import type { QueueBudget } from './queue-memory-budget.js';
+import type { QueueMemoryBudget } from './queue-memory-budget.js';
 
 /**
  * Headroom for messages that publishers on a peer broker send before the pause request reaches them. It covers
@@ -25,7 +25,7 @@ const NO_HEADROOM = { messages: 0, bytes: 0 } as const;
 export interface SubscriberQueueDeps {
   readonly options: { readonly queuedMessagesMax: number; readonly queuedBytesMax: number };
   readonly stats: DeliveryStats;
-  readonly queueBudget: QueueBudget;
+  readonly queueBudget: QueueMemoryBudget;
 }
 
 /** A client, or a shared subscription. */

@@ -1,5 +1,5 @@
 import { assert } from '@robustmq/stdx/assert';
-import { BLOCK_BYTES, type Block, type OutboundMemory } from './outbound-memory-pool.js';
+import { BLOCK_BYTES, type Block, type OutboundMemoryPool } from './outbound-memory-pool.js';
 
 /** Buffers of at least this size are queued by reference, so that many clients can share them. */
 const SHARED_BYTES_MIN = 128 * 1024;
@@ -13,8 +13,8 @@ type Piece =
   | { readonly kind: 'shared'; readonly bytes: Buffer };
 
 /** FIFO queue of bytes that wait for one client's socket to drain, held in accounted memory. */
-export class UnsentBytes {
-  readonly #memory: OutboundMemory;
+export class UnsentByteQueue {
+  readonly #memory: OutboundMemoryPool;
   readonly giveUp: (bytes: number) => void;
   #waiting: Piece[] = [];
   /** Pieces passed to the socket and not yet fully written. */
@@ -26,7 +26,7 @@ export class UnsentBytes {
   bytes = 0;
 
   /** `giveUp` is called when the node has no memory left for this client. */
-  constructor(memory: OutboundMemory, giveUp: (bytes: number) => void) {
+  constructor(memory: OutboundMemoryPool, giveUp: (bytes: number) => void) {
     this.#memory = memory;
     this.giveUp = giveUp;
     memory.behind.add(this);

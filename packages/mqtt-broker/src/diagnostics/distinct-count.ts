@@ -1,5 +1,5 @@
 import { hash32 } from '@robustmq/stdx/hash32';
-import { TopicSample } from './distinct-topic-sketch.js';
+import { DistinctTopicSketch } from './distinct-topic-sketch.js';
 
 /** 512 KiB, which is accurate to 1% for up to ten million topics. */
 const BITS = 2 ** 22;
@@ -9,7 +9,7 @@ export class DistinctCount {
   /** Allocated on the first add(). */
   #bits: Uint32Array | undefined;
   #set = 0;
-  readonly sample = new TopicSample();
+  readonly sample = new DistinctTopicSketch();
 
   add(topicName: string): void {
     this.#bits ??= new Uint32Array(BITS / 32);

@@ -6,7 +6,7 @@ import { hash32 } from '@robustmq/stdx/hash32';
 /** The cluster-wide topic count is exact up to this size, and accurate to about 10% above it. */
 const SAMPLE_MAX = 64;
 
-export class TopicSample {
+export class DistinctTopicSketch {
   /** In ascending order. */
   readonly hashes: number[] = [];
 

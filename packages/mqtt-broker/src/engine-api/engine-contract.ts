@@ -3,8 +3,8 @@
 // The connection handles sockets, framing and flow control. The engine handles sessions, subscriptions, messages and
 // storage. They interact only through the types in this file.
 //
-// One object, the SessionLink, joins the two. Each side sees it through a narrow interface:
-//   Connection → LinkToSession → SessionLink → SessionPort → Connection
+// One object, the SessionPacketHandler, joins the two. Each side sees it through a narrow interface:
+//   Connection → LinkToSession → SessionPacketHandler → SessionPort → Connection
 // publish/ and session/ see it as a LinkToClient; delivery/ sees it as a DeliveryLink and a PausablePublisher.
 //
 // Responsibilities:

@@ -15,23 +15,23 @@ import { LowWatermarks } from '../cluster/log-trim-watermarks.js';
 import { ShardLayout } from '../cluster/shard-numbering.js';
 import { singleNodeCluster } from '../cluster/single-node-cluster.js';
 import { DelayedStore } from '../delayed/delayed-store.js';
-import type { OutboundMemory } from '../delivery/outbound-memory-pool.js';
+import type { OutboundMemoryPool } from '../delivery/outbound-memory-pool.js';
 import type { EngineStats, SessionEngine } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import { LimitReport } from '../limits/limit-violation-reporter.js';
+import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { Backlog, pauseCounts } from '../limits/publisher-backpressure.js';
 import { type MessageShards, openMessageShards } from '../log/open-message-shards.js';
 import { allStorages } from '../log/stream-shard-assignment.js';
-import { LossReport } from '../losses/data-loss-reporter.js';
-import type { OwnershipCheck } from '../metadata/replaced-broker-check.js';
+import { DataLossReporter } from '../losses/data-loss-reporter.js';
+import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import { createMessagePipeline, type MessagePipeline } from '../pipeline/message-pipeline-wiring.js';
 import { parseDelayedTopic } from '../protocol/delayed-topic.js';
 import { MqttError } from '../protocol/errors.js';
 import { RetainedStore } from '../retained/retained-store.js';
 import { resetOffsetsFrom } from '../session/load-sessions.js';
-import { SessionLog } from '../session/qos2-session-log.js';
+import { Qos2SessionLog } from '../session/qos2-session-log.js';
 import { SessionStore } from '../session/session-store.js';
-import { SessionLogs } from '../session-lifecycle/session-log-manager.js';
+import { SessionLogManager } from '../session-lifecycle/session-log-manager.js';
 import { ClusterWiring } from './cluster-wiring.js';
 import { EngineSessions } from './engine-sessions.js';
 
@@ -56,11 +56,11 @@ export interface EngineDeps {
    */
   readonly rights?: CurrentPermissions;
   /** Records which limits were reached. Default: a new report. */
-  readonly reached?: LimitReport;
+  readonly reached?: LimitViolationReporter;
   /** Detects whether another process may have taken over. Default: the check provided by `others`. */
-  readonly ownership?: OwnershipCheck;
+  readonly ownership?: ReplacedBrokerCheck;
   /** The memory budget for messages that clients have not read, shared with the queues. Default: not tracked. */
-  readonly waiting?: OutboundMemory;
+  readonly waiting?: OutboundMemoryPool;
   /** Seeds the random share strategies. */
   readonly seed?: string;
   /** See StartBrokerDeps. */
@@ -87,13 +87,13 @@ export async function createEngine(
 ): Promise<ObservedEngine> {
   const deps = { ...rest, storage: allStorages(rest.storage, { tenant: options.tenant, otherStorages: storages }) };
   const logger = deps.logger ?? nullLogger;
-  const reached = deps.reached ?? new LimitReport(deps.clock, logger);
+  const reached = deps.reached ?? new LimitViolationReporter(deps.clock, logger);
   const { appendingBytesMax: bytesMax, appendingMessagesMax: messagesMax } = options;
   const { clock, rights = STAYS_ALLOWED, others = singleNodeCluster({ clock, logger, reached }) } = deps;
   const { backlogs } = others;
   const newBacklog = () => new Backlog(backlogs.storage, { bytesMax, messagesMax });
   const openMirrors = async () => {
-    const losses = await LossReport.open({ ...deps, logger, tenant: options.tenant });
+    const losses = await DataLossReporter.open({ ...deps, logger, tenant: options.tenant });
     const common = { ...deps, logger, options, reached, losses, newBacklog };
     return [losses, ...(await Promise.all([RetainedStore.open(common), DelayedStore.open(common)]))] as const;
   };
@@ -105,7 +105,14 @@ export async function createEngine(
     mirrors,
   ]);
   const store = new SessionStore(others.fencedMeta(deps.sessions ?? deps.meta), options.tenant, { clock, logger });
-  const logs = new SessionLogs({ ...deps, logger, tenant: options.tenant, shards, delayedShard: delayed.id, losses });
+  const logs = new SessionLogManager({
+    ...deps,
+    logger,
+    tenant: options.tenant,
+    shards,
+    delayedShard: delayed.id,
+    losses,
+  });
   const opened = await logs.open(others.epoch, store);
   const ownership = deps.ownership ?? others.ownershipCheck();
   const common = { ...deps, options, logger, reached, losses, rights, shards, cluster, ownership };
@@ -119,7 +126,7 @@ export async function createEngine(
     seed: deps.seed ?? 'share',
   });
   const messageBytes = () => messages.logSize().bytes;
-  const sessionLog = new SessionLog({ ...common, entriesMax: options.sessionLogEntriesMax, messageBytes }, opened);
+  const sessionLog = new Qos2SessionLog({ ...common, entriesMax: options.sessionLogEntriesMax, messageBytes }, opened);
   const sessions = new EngineSessions({ ...common, store, messages, sessionLog, logs });
   await sessions.start(opened);
   const clusterWiring = new ClusterWiring({ ...deps, cluster, ids: shards.ids, messages, sessions });
@@ -175,14 +182,14 @@ async function openShardsAndJoin(
 interface EngineComponents {
   readonly messages: MessagePipeline;
   readonly sessions: EngineSessions;
-  readonly losses: LossReport;
+  readonly losses: DataLossReporter;
   readonly clusterWiring: ClusterWiring;
   readonly insight: EngineQueries;
 }
 
 class Engine implements ObservedEngine {
   readonly insight: EngineQueries;
-  readonly #losses: LossReport;
+  readonly #losses: DataLossReporter;
   readonly #messages: MessagePipeline;
   readonly #sessions: EngineSessions;
   readonly #clusterWiring: ClusterWiring;

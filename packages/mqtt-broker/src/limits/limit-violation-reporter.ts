@@ -3,7 +3,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { EventLog } from '../diagnostics/event-log.js';
-import { CountingLog } from './rate-limited-event-log.js';
+import { RateLimitedEventLog } from './rate-limited-event-log.js';
 
 /** Maps each limit that a client can reach to the setting that raises it. docs/reference/limits.md lists them all. */
 export const LIMIT_SETTINGS = {
@@ -34,14 +34,14 @@ export type LimitName = keyof typeof LIMIT_SETTINGS;
 export const LIMIT_NAMES = Object.keys(LIMIT_SETTINGS) as readonly LimitName[]; // the object's own keys
 
 /** Counts each time a limit is reached, and logs at most one line per limit every ten seconds. */
-export class LimitReport {
+export class LimitViolationReporter {
   /** The broker's event log, which records reached limits as well as all other client events. */
   readonly events: EventLog;
-  readonly #lines: CountingLog<LimitName>;
+  readonly #lines: RateLimitedEventLog<LimitName>;
 
   constructor(clock: Clock, logger: Logger) {
     this.events = new EventLog(clock);
-    this.#lines = new CountingLog(clock, (limit, fields) =>
+    this.#lines = new RateLimitedEventLog(clock, (limit, fields) =>
       logger.warn({ limit, ...fields, setting: LIMIT_SETTINGS[limit] }, `a limit is reached: ${limit}`),
     );
   }

@@ -10,7 +10,7 @@ interface Closable {
   destroy(): unknown;
 }
 
-export class OpenSockets {
+export class OpenSocketLimiter {
   readonly socketsMax: number;
   readonly #onRefused: (address: string) => void;
   readonly #open = new ChurnSet<Closable>();

@@ -7,7 +7,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { CHECK_OPTIONS, OptionsOf } from './option-tables.js';
-import { CountingLog } from './rate-limited-event-log.js';
+import { RateLimitedEventLog } from './rate-limited-event-log.js';
 
 /** A description of each violation. docs/reference/limits.md describes the effects of both modes. */
 const FAULTS = {
@@ -28,11 +28,11 @@ type Outcome = 'served' | 'refused';
 
 export class ProtocolChecks {
   readonly #modes: CheckOptions;
-  readonly #lines: CountingLog<`${ProtocolCheck} ${Outcome}`>;
+  readonly #lines: RateLimitedEventLog<`${ProtocolCheck} ${Outcome}`>;
 
   constructor(modes: CheckOptions, { clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
     this.#modes = modes;
-    this.#lines = new CountingLog(clock, (name, fields) => {
+    this.#lines = new RateLimitedEventLog(clock, (name, fields) => {
       const [check, outcome] = name.split(' ') as [ProtocolCheck, Outcome]; // the format passed to count()
       const setting = `mqtt.checks.${check}`;
       logger.warn({ check, outcome, ...fields, setting }, `a client is ${outcome}: it ${FAULTS[check]}`);

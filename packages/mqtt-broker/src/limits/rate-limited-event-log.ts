@@ -15,7 +15,7 @@ interface Counted {
  * Suits a small set of known causes, where a frequent cause must not hide a rare one. To log individual events, use
  * LimitedLog.
  */
-export class CountingLog<Name extends string> {
+export class RateLimitedEventLog<Name extends string> {
   readonly #clock: Clock;
   readonly #write: (name: Name, fields: object) => void;
   readonly #counted = new Map<Name, Counted>();

@@ -1,7 +1,7 @@
 // Writes a log line and records an event for each client that a listener refuses before CONNECT.
 
 import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
-import type { LimitReport } from './limit-violation-reporter.js';
+import type { LimitViolationReporter } from './limit-violation-reporter.js';
 
 export interface RefusalLog {
   say(fields: { readonly address: string; readonly [field: string]: unknown }, message: string): void;
@@ -13,7 +13,7 @@ export const connectTimedOut = (step: string): string =>
 
 const PREFIX = 'a client was refused: ';
 
-export function refusalLog(log: LimitedLog, { events }: LimitReport): RefusalLog {
+export function refusalLog(log: LimitedLog, { events }: LimitViolationReporter): RefusalLog {
   return {
     say: (fields, message) => {
       log.say(fields, message);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { Deadline, DeadlineWheel, TICK_MS } from './timer-wheel.js';
+import { Deadline, TICK_MS, TimerWheel } from './timer-wheel.js';
 
 class Recorder extends Deadline {
   readonly due: number[] = [];
@@ -22,10 +22,10 @@ class Recorder extends Deadline {
 describe('DeadlineWheel', () => {
   it.each([1, 499, 500, 1500, 90_000, 98_302_500])('is due after %i ms, never early and at most a tick late', (ms) => {
     const clock = new ManualClock();
-    const wheel = new DeadlineWheel(clock);
+    const wheel = new TimerWheel(clock);
     const deadline = new Recorder(clock);
     clock.advance(123); // not at the beginning of a tick
-    wheel.set(deadline, DeadlineWheel.ticksFor(ms));
+    wheel.set(deadline, TimerWheel.ticksFor(ms));
     clock.advance(ms - 1);
     expect(deadline.due).toEqual([]);
     clock.advance(2 * TICK_MS);
@@ -38,7 +38,7 @@ describe('DeadlineWheel', () => {
 
   it('looks again after the ticks the deadline asks for', () => {
     const clock = new ManualClock();
-    const wheel = new DeadlineWheel(clock);
+    const wheel = new TimerWheel(clock);
     const deadline = new Recorder(clock, (times) => (times < 3 ? 4 : 0));
     wheel.set(deadline, 2);
     clock.advance(60_000);
@@ -53,7 +53,7 @@ describe('DeadlineWheel', () => {
       }
     }
     const clock = new RealClock();
-    const wheel = new DeadlineWheel(clock);
+    const wheel = new TimerWheel(clock);
     const deadline = new Recorder(clock);
     wheel.set(deadline, 20);
     clock.advance(9_600);
@@ -72,7 +72,7 @@ describe('DeadlineWheel', () => {
 
   it('forgets what was cancelled, and moves what is set again', () => {
     const clock = new ManualClock();
-    const wheel = new DeadlineWheel(clock);
+    const wheel = new TimerWheel(clock);
     const cancelled = new Recorder(clock);
     const moved = new Recorder(clock);
     wheel.set(cancelled, 2);
@@ -88,7 +88,7 @@ describe('DeadlineWheel', () => {
 
   it('lets a deadline cancel its neighbours of the same slot', () => {
     const clock = new ManualClock();
-    const wheel = new DeadlineWheel(clock);
+    const wheel = new TimerWheel(clock);
     const last = new Recorder(clock);
     const first = new Recorder(clock, () => {
       wheel.cancel(last);

@@ -35,7 +35,7 @@ class SlotHead extends Deadline {
   }
 }
 
-export class DeadlineWheel {
+export class TimerWheel {
   readonly #clock: Clock;
   readonly #slots: SlotHead[] = [];
   /** The time of tick 0, moved forward by the duration of each stall. */

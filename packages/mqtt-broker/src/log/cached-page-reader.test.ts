@@ -2,8 +2,8 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
-import { LimitReport } from '../limits/limit-violation-reporter.js';
-import { MessageReader } from './cached-page-reader.js';
+import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import { CachedPageReader } from './cached-page-reader.js';
 import { encodeStoredMessage } from './stored-message-codec.js';
 
 it.each([10, 5000])('a message of %i bytes that is kept holds nothing of the page it was read with', async (length) => {
@@ -14,9 +14,9 @@ it.each([10, 5000])('a message of %i bytes that is kept holds nothing of the pag
   const page = Buffer.concat([stored], 65_536);
   const records = [{ offset: 0, payload: page.subarray(0, stored.length) }];
   const storage = { read: async () => ({ records, next: 1, end: 1 }) } as unknown as ShardStorage; // all that is asked
-  const reached = new LimitReport(clock, nullLogger);
+  const reached = new LimitViolationReporter(clock, nullLogger);
   const deps = { storage, clock, logger: nullLogger, reached, onLost: () => {} };
-  const reader = new MessageReader(deps, ['messages' as ShardId]);
+  const reader = new CachedPageReader(deps, ['messages' as ShardId]);
   const message = await reader.readAt({ shard: 0, offset: 0 }, 'a consumer');
   const shape = { version: 5, qos: 1, retain: false, identifiers: undefined } as const;
   message?.frame(shape); // somebody else gets it in the same turn

@@ -6,8 +6,8 @@
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import {
   type Offset,
   type ShardId,
@@ -15,10 +15,10 @@ import {
   StorageError,
   type StoredRecord,
 } from '@robustmq/storage-adapter';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { type MessagePage, type MessageRange, pageFrom, type ReadMessage } from './message-page.js';
-import { SharedReads } from './read-coalescer.js';
+import { ReadCoalescer } from './read-coalescer.js';
 import { StoredMessage } from './stored-message-codec.js';
 
 /** Default page size limit, regardless of the record count. It bounds the memory of a reading session. */
@@ -30,15 +30,15 @@ interface CachedPage {
   readonly page: MessagePage;
 }
 
-export class MessageReader {
+export class CachedPageReader {
   readonly #storage: ShardStorage;
   readonly clock: Clock;
   readonly #logger: Logger;
-  readonly #reached: LimitReport;
+  readonly #reached: LimitViolationReporter;
   readonly #onLost: (range: { readonly shard: ShardId; readonly from: number; readonly to: number }) => void;
   readonly #shards: readonly ShardId[];
   readonly #cache: (CachedPage | undefined)[];
-  readonly #reads: readonly SharedReads[];
+  readonly #reads: readonly ReadCoalescer[];
   readonly #failures: LimitedLog;
   bytesRead = 0;
 
@@ -47,7 +47,7 @@ export class MessageReader {
       readonly storage: ShardStorage;
       readonly clock: Clock;
       readonly logger: Logger;
-      readonly reached: LimitReport;
+      readonly reached: LimitViolationReporter;
       /** Called when no replica has these messages any more, once for each reader that reaches them. */
       readonly onLost: (range: { readonly shard: ShardId; readonly from: number; readonly to: number }) => void;
     },
@@ -61,7 +61,7 @@ export class MessageReader {
     this.#onLost = deps.onLost;
     this.#shards = shards;
     this.#cache = shards.map(() => undefined);
-    this.#reads = shards.map((_, shard) => new SharedReads((range) => this.#readPage(shard, range)));
+    this.#reads = shards.map((_, shard) => new ReadCoalescer((range) => this.#readPage(shard, range)));
   }
 
   /**

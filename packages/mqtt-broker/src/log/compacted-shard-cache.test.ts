@@ -3,7 +3,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import { KillableStorage } from '../testing/crash-simulating-stores.js';
-import { MirroredShard, type MirroredShardOptions } from './compacted-shard-cache.js';
+import { CompactedShardCache, type MirroredShardOptions } from './compacted-shard-cache.js';
 
 type OwnRecords = MirroredShardOptions['ownRecords'];
 
@@ -23,14 +23,14 @@ async function twoBrokers(ownRecords: OwnRecords) {
     };
     const deps = { storage, clock, logger: nullLogger, losses: { messagesLost: () => {} } };
     const options = { recordsAre: 'numbers', unusedKey: '#', ownRecords, mirror };
-    const shard = new MirroredShard<string>(deps, await storage.describeShard(id), options);
+    const shard = new CompactedShardCache<string>(deps, await storage.describeShard(id), options);
     await shard.load();
     return { shard, told, storage };
   };
   return { clock, one: await start(), other: await start() };
 }
 
-function put(shard: MirroredShard<string>, key: string, value: string): void {
+function put(shard: CompactedShardCache<string>, key: string, value: string): void {
   shard.append({ key, payload: Buffer.from(value) }, `${key}=${value}`);
 }
 

@@ -18,7 +18,7 @@ import {
 import type { Backlog } from '../limits/publisher-backpressure.js';
 import { readRecords } from '../losses/read-skipping-lost-records.js';
 import { ShardAppender, type ShardAppenderDeps } from './shard-appender.js';
-import { FollowedShard, type FollowedShardDeps } from './shard-tailer.js';
+import { type FollowedShardDeps, ShardTailer } from './shard-tailer.js';
 
 const LOAD_PAGE = { maxRecords: 4096, maxBytes: 4 * 1024 * 1024 } as const;
 
@@ -63,7 +63,7 @@ interface Own<C> {
   readonly change: C;
 }
 
-export class MirroredShard<C> {
+export class CompactedShardCache<C> {
   readonly id: ShardId;
   readonly #deps: MirroredShardDeps;
   readonly #location: ShardDescription;
@@ -71,7 +71,7 @@ export class MirroredShard<C> {
   readonly #mirror: ShardMirror<C>;
   readonly #log: ShardAppender<Own<C>>;
   /** Tails the shard if peers also write it. */
-  #reader: FollowedShard | undefined;
+  #reader: ShardTailer | undefined;
   /** By key, the offset of a local record that the mirror has applied but the reader has not reached yet. */
   readonly #ahead = new Map<string, number>();
   /** Callers waiting for the reader to reach an offset. */
@@ -116,7 +116,7 @@ export class MirroredShard<C> {
   /** Starts tailing the writes of peers, including those made since this broker opened the shard. */
   share(): void {
     const location = { id: this.id, holds: this.#options.recordsAre, end: this.#location.end };
-    this.#reader ??= new FollowedShard(this.#deps, location, (records) => this.#onRead(records));
+    this.#reader ??= new ShardTailer(this.#deps, location, (records) => this.#onRead(records));
   }
 
   /** Stops tailing the writes of peers. */

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
-import type { MessageReader } from './cached-page-reader.js';
+import type { CachedPageReader } from './cached-page-reader.js';
 import { DispatchedOffsets } from './dispatched-offsets.js';
 import type { MessagePage } from './message-page.js';
-import { LogFollower } from './ordered-log-dispatcher.js';
+import { OrderedLogDispatcher } from './ordered-log-dispatcher.js';
 
 describe('A log to which others append as well', () => {
   it('hands out a message of this broker once when its answer comes while it is read', async () => {
@@ -11,8 +11,8 @@ describe('A log to which others append as well', () => {
     const messages = { clock: systemClock, read: () => new Promise((resolve) => reads.push(resolve)) };
     const dispatched = new DispatchedOffsets([5]);
     const got: number[] = [];
-    const follower = new LogFollower({
-      messages: messages as unknown as MessageReader, // what a reader of one shard asks of it
+    const follower = new OrderedLogDispatcher({
+      messages: messages as unknown as CachedPageReader, // what a reader of one shard asks of it
       dispatched,
       onRead: (_, { offset }) => void got.push(offset),
     });

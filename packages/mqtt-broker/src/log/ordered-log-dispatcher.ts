@@ -5,21 +5,21 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { MessageReader } from './cached-page-reader.js';
+import type { CachedPageReader } from './cached-page-reader.js';
 import type { DispatchedOffsets } from './dispatched-offsets.js';
 import type { StoredAt } from './message-position.js';
 import { type LogConsumer, ShardReader } from './shard-reader.js';
 import type { UnreadRange } from './unread-offset-tracker.js';
 
 export interface LogFollowerDeps {
-  readonly messages: MessageReader;
+  readonly messages: CachedPageReader;
   readonly dispatched: DispatchedOffsets;
   /** Receives the next message of a shard. */
   readonly onRead: (message: OutgoingMessage, at: StoredAt, nowMs: number) => void;
 }
 
 /** Decides for each stored record whether it is dispatched immediately or after earlier records. */
-export class LogFollower {
+export class OrderedLogDispatcher {
   readonly #deps: LogFollowerDeps;
   /** One reader for each shard to which peers have appended since startup. */
   readonly #reading = new Map<number, ShardConsumer>();

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { MessagePage, MessageRange } from './message-page.js';
-import { SharedReads } from './read-coalescer.js';
+import { ReadCoalescer } from './read-coalescer.js';
 
 /** A log of 1,000 records of which a read gives at most 100; reading from 500 on fails. */
 function log() {
@@ -13,7 +13,7 @@ function log() {
     const messages = Array.from({ length: next - from }, (_, n) => ({ offset: from + n }));
     return { messages: messages as unknown as MessagePage['messages'], next }; // nobody looks into a message here
   };
-  return { reads, shared: new SharedReads(readPage) };
+  return { reads, shared: new ReadCoalescer(readPage) };
 }
 
 const one = (from: number) => ({ from, maxRecords: 1, consumer: 'test' });

@@ -18,7 +18,7 @@ interface Request {
   readonly reject: (error: unknown) => void;
 }
 
-export class SharedReads {
+export class ReadCoalescer {
   readonly #readPage: (range: MessageRange) => Promise<MessagePage>;
   /** Pending requests by page, in order of each page's first request. A reader has at most one request. */
   readonly #waiting = new Map<number, Request[]>();

@@ -52,7 +52,7 @@ import {
   recordFence,
   searchedRange,
 } from './appender-state.js';
-import type { LogFollower } from './ordered-log-dispatcher.js';
+import type { OrderedLogDispatcher } from './ordered-log-dispatcher.js';
 
 /** Batch limits: within the maximum append size, and small enough for a single write. */
 const BATCH_RECORDS_MAX = 8192;
@@ -94,7 +94,7 @@ export interface ShardAppenderDeps<P> {
   readonly fence?: AppendRecord;
   readonly successorOf?: SearchedStorage['successorOf'];
   /** Decides which records are dispatched immediately when peers also append. Default: all records. */
-  readonly follower?: Pick<LogFollower, 'onStored' | 'pass'>;
+  readonly follower?: Pick<OrderedLogDispatcher, 'onStored' | 'pass'>;
   /**
    * If set, a rejected record also fails the records after it. Default: each record succeeds or fails independently.
    */

@@ -3,7 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { MessageReader } from './cached-page-reader.js';
+import type { CachedPageReader } from './cached-page-reader.js';
 import type { StoredAt } from './message-position.js';
 import type { UnreadRange } from './unread-offset-tracker.js';
 
@@ -34,12 +34,12 @@ const RETRY_MS = 1000;
 
 /** The log reader of one consumer, created when the consumer first lags. */
 export class ShardReader {
-  readonly #messages: MessageReader;
+  readonly #messages: CachedPageReader;
   readonly #consumer: LogConsumer;
   #state: 'idle' | 'reading' = 'idle';
   #retry: Timer | undefined;
 
-  constructor(messages: MessageReader, consumer: LogConsumer) {
+  constructor(messages: CachedPageReader, consumer: LogConsumer) {
     this.#messages = messages;
     this.#consumer = consumer;
   }

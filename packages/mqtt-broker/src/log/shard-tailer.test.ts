@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, type ReadOptions, type ShardId, StorageError } from '@robustmq/storage-adapter';
-import { FollowedShard } from './shard-tailer.js';
+import { ShardTailer } from './shard-tailer.js';
 
 it('a shard that is to be followed again after its storage was closed is left alone', async () => {
   const clock = new ManualClock();
@@ -11,7 +11,7 @@ it('a shard that is to be followed again after its storage was closed is left al
   const warnings: unknown[] = [];
   const logger = { ...nullLogger, warn: (...words: readonly unknown[]) => void warnings.push(words) };
   const losses = { messagesLost: () => {} };
-  const shard = new FollowedShard(
+  const shard = new ShardTailer(
     { storage, clock, logger, losses },
     { id, holds: 'retained messages', end: 0 },
     () => {},
@@ -43,7 +43,7 @@ it('what no disk has any more is reported, and what lies behind it is handed out
   const losses = { messagesLost: (range: unknown) => void lost.push(range) };
   const come: string[] = [];
   const deps = { storage, clock, logger: nullLogger, losses };
-  const shard = new FollowedShard(deps, { id, holds: 'retained messages', end: 0 }, (records) => {
+  const shard = new ShardTailer(deps, { id, holds: 'retained messages', end: 0 }, (records) => {
     for (const { payload } of records) come.push(payload.toString());
   });
   await clock.advanceAndSettle('3s');

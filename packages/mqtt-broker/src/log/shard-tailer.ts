@@ -9,7 +9,7 @@ import {
   StorageError,
   type StoredRecord,
 } from '@robustmq/storage-adapter';
-import type { LossReport } from '../losses/data-loss-reporter.js';
+import type { DataLossReporter } from '../losses/data-loss-reporter.js';
 
 const RETRY_MS = 1000;
 
@@ -17,7 +17,7 @@ export interface FollowedShardDeps {
   readonly storage: ShardStorage;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly losses: Pick<LossReport, 'messagesLost'>;
+  readonly losses: Pick<DataLossReporter, 'messagesLost'>;
 }
 
 /**
@@ -25,7 +25,7 @@ export interface FollowedShardDeps {
  * offset order until stop(). After a failure it resumes at the same offset, or after records that have no intact
  * replica.
  */
-export class FollowedShard {
+export class ShardTailer {
   /** All records below this offset have been emitted. */
   next: number;
   readonly #deps: FollowedShardDeps;

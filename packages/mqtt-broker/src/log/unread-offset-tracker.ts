@@ -43,7 +43,7 @@ export interface LogPositionsDeps {
 }
 
 /** The read positions of one persistent session, or of a shared subscription with a persistent member. */
-export class LogPositions {
+export class UnreadOffsetTracker {
   readonly #deps: LogPositionsDeps;
   readonly #shards: number;
   readonly #scan: number;

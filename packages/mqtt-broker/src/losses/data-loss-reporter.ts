@@ -8,7 +8,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { WatchedPrefix } from '../metadata/prefix-watcher.js';
+import { PrefixWatcher } from '../metadata/prefix-watcher.js';
 import { decodeLoss, encodeMessagesLoss, isConfirmed, type Loss, lossesPrefix, lossKey } from './data-loss-record.js';
 
 export interface LossReportDeps {
@@ -28,22 +28,22 @@ const GATHER_MS = 1000;
 /** The retry delay for writing a loss to the metadata. */
 const RETRY_MS = 10_000;
 
-export class LossReport {
+export class DataLossReporter {
   readonly #deps: LossReportDeps;
   #known: readonly Loss[] = [];
   #unreported: Range[] = [];
   readonly #logged = new WeakSet<Range>();
   #timer: Timer | undefined;
   #isClosed = false;
-  #watched: WatchedPrefix | undefined;
+  #watched: PrefixWatcher | undefined;
 
   private constructor(deps: LossReportDeps) {
     this.#deps = deps;
   }
 
   /** Errors: MetaError. */
-  static async open(deps: LossReportDeps): Promise<LossReport> {
-    const report = new LossReport(deps);
+  static async open(deps: LossReportDeps): Promise<DataLossReporter> {
+    const report = new DataLossReporter(deps);
     const entries = new Map<string, Buffer>();
     const onChange = (changes: ReadonlyMap<string, Buffer | undefined>) => {
       for (const [key, value] of changes)
@@ -51,7 +51,7 @@ export class LossReport {
         else entries.set(key, value);
       report.#known = [...entries].flatMap(([key, value]) => decodeLoss(key, value) ?? []);
     };
-    report.#watched = await WatchedPrefix.open(lossesPrefix(deps.tenant), { ...deps, onChange });
+    report.#watched = await PrefixWatcher.open(lossesPrefix(deps.tenant), { ...deps, onChange });
     return report;
   }
 

@@ -6,14 +6,14 @@ import {
   StorageError,
   type StoredRecord,
 } from '@robustmq/storage-adapter';
-import type { LossReport } from './data-loss-reporter.js';
+import type { DataLossReporter } from './data-loss-reporter.js';
 
 /**
  * Reads a page of a shard and skips permanently lost records, so that they block neither startup nor later messages. If
  * `isLost` is set, the records before `next` are lost. Errors: StorageError.
  */
 export async function readRecords(
-  { storage, losses }: { readonly storage: ShardStorage; readonly losses: Pick<LossReport, 'messagesLost'> },
+  { storage, losses }: { readonly storage: ShardStorage; readonly losses: Pick<DataLossReporter, 'messagesLost'> },
   shard: ShardId,
   options: ReadOptions,
 ): Promise<{ readonly records: readonly StoredRecord[]; readonly next: Offset; readonly isLost?: true }> {

@@ -2,7 +2,7 @@ import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { type Changes, WatchedPrefix } from './prefix-watcher.js';
+import { type Changes, PrefixWatcher } from './prefix-watcher.js';
 
 it('tells all there is, and then only what has changed', async () => {
   const meta = createMemoryMeta();
@@ -20,7 +20,7 @@ it('tells all there is, and then only what has changed', async () => {
     await Promise.all([change, wasTold]);
     return told.at(-1);
   };
-  const watched = await WatchedPrefix.open('p/', { meta, clock: new ManualClock(), logger: nullLogger, onChange });
+  const watched = await PrefixWatcher.open('p/', { meta, clock: new ManualClock(), logger: nullLogger, onChange });
   expect(told).toEqual([
     [
       ['a', 'a'],
@@ -58,7 +58,7 @@ it('many entries that others write meanwhile are read although their history is 
     for (const [key, value] of changes) known.set(key, value?.toString());
     if (known.get('0001') === undefined) onGone();
   };
-  const watched = await WatchedPrefix.open('p/', { meta, clock: new ManualClock(), logger: nullLogger, onChange });
+  const watched = await PrefixWatcher.open('p/', { meta, clock: new ManualClock(), logger: nullLogger, onChange });
   expect([known.size, known.get('1000')]).toEqual([1001, 'new']);
   await isGone;
   expect(['0000', '0001', '1000'].map((key) => known.get(key))).toEqual(['new', undefined, 'new']);

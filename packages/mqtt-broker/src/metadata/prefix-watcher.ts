@@ -29,7 +29,7 @@ export type ChangesFrom = 'read' | 'watch';
 /** Changed values by key, without the prefix; undefined for a key that was deleted. */
 export type Changes = ReadonlyMap<string, Buffer | undefined>;
 
-export class WatchedPrefix {
+export class PrefixWatcher {
   readonly #prefix: string;
   readonly #deps: WatchedPrefixDeps;
   readonly #abort = new AbortController();
@@ -42,8 +42,8 @@ export class WatchedPrefix {
   }
 
   /** Resolves after the initial read. Errors: MetaError. */
-  static async open(prefix: string, deps: WatchedPrefixDeps): Promise<WatchedPrefix> {
-    const watched = new WatchedPrefix(prefix, deps);
+  static async open(prefix: string, deps: WatchedPrefixDeps): Promise<PrefixWatcher> {
+    const watched = new PrefixWatcher(prefix, deps);
     const revision = await watched.#read(deps.onProgress);
     void watched.#follow(revision + 1);
     return watched;

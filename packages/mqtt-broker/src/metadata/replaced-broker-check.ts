@@ -13,7 +13,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 /** The minimum interval between wall-clock reads, because many messages arrive per millisecond under load. */
 const WALL_EVERY_MS = 1;
 
-export class OwnershipCheck {
+export class ReplacedBrokerCheck {
   readonly #clock: Clock;
   readonly #certainUntilMs: (() => number) | undefined;
   readonly #certainUntilWallMs: () => number;

@@ -1,9 +1,9 @@
 // The message side of the engine: wires together the publish path, the log and delivery.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/permission-recheck.js';
 import type { JoinedCluster } from '../cluster/cluster-handle.js';
@@ -13,25 +13,25 @@ import type { DelayedStore } from '../delayed/delayed-store.js';
 import { DeliveryStats } from '../delivery/delivery-stats.js';
 import { LargeMessages } from '../delivery/large-message-backpressure.js';
 import { OfflineIndex } from '../delivery/offline-index.js';
-import type { OutboundMemory } from '../delivery/outbound-memory-pool.js';
-import { QueueBudget } from '../delivery/queue-memory-budget.js';
+import type { OutboundMemoryPool } from '../delivery/outbound-memory-pool.js';
+import { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
 import { LiveTopics } from '../diagnostics/live-topic-counters.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { Backlog, BacklogKinds } from '../limits/publisher-backpressure.js';
-import { MessageReader } from '../log/cached-page-reader.js';
+import { CachedPageReader } from '../log/cached-page-reader.js';
 import { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import type { MessageShards } from '../log/open-message-shards.js';
-import type { LossReport } from '../losses/data-loss-reporter.js';
-import type { OwnershipCheck } from '../metadata/replaced-broker-check.js';
+import type { DataLossReporter } from '../losses/data-loss-reporter.js';
+import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import { Dispatcher } from '../publish/dispatcher.js';
 import { RepeatedPublish } from '../publish/duplicate-qos2-publish.js';
 import { LocalListeners } from '../publish/in-process-subscribers.js';
 import { PublishPath } from '../publish/publish-path.js';
-import { RetainedReader } from '../retained/paged-retained-delivery.js';
+import { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
 import type { RetainedStore } from '../retained/retained-store.js';
-import { PendingRetained } from '../retained/undelivered-retained-tracker.js';
+import { UndeliveredRetainedTracker } from '../retained/undelivered-retained-tracker.js';
 import { createShareStrategy } from '../routing/share-strategy.js';
 import { SubscriptionIndex } from '../routing/subscription-index.js';
 import { CursorCommitter } from '../session/cursor-committer.js';
@@ -50,11 +50,11 @@ export interface MessagePipelineDeps {
   readonly backlogs: BacklogKinds;
   readonly newBacklog: () => Backlog;
   readonly retained: RetainedStore;
-  readonly reached: LimitReport;
-  readonly losses: LossReport;
+  readonly reached: LimitViolationReporter;
+  readonly losses: DataLossReporter;
   readonly delayed: DelayedStore;
-  readonly ownership: OwnershipCheck;
-  readonly waiting: OutboundMemory | undefined;
+  readonly ownership: ReplacedBrokerCheck;
+  readonly waiting: OutboundMemoryPool | undefined;
   readonly cluster: JoinedCluster;
   readonly rights: CurrentPermissions;
   /** Seeds the random share strategies. */
@@ -127,12 +127,12 @@ function createLog(deps: MessagePipelineDeps) {
   const dispatched = new DispatchedOffsets(shards.ends);
   const endOf = (shard: number) => dispatched.endOf(shard);
   const knownEndOf = (shard: number) => dispatched.knownEndOf(shard);
-  const onLost: LossReport['messagesLost'] = (range) => losses.messagesLost(range);
+  const onLost: DataLossReporter['messagesLost'] = (range) => losses.messagesLost(range);
   return {
     dispatched: dispatched,
     endOf,
     knownEndOf,
-    reader: new MessageReader({ ...deps, onLost }, shards.ids),
+    reader: new CachedPageReader({ ...deps, onLost }, shards.ids),
     cursors: new CursorCommitter({ ...deps, endOf, knownEndOf, lowWatermarks: deps.cluster.lowWatermarks }),
   };
 }
@@ -147,7 +147,7 @@ function createDelivery(deps: MessagePipelineDeps, log: ReturnType<typeof create
     strategyFor: (group, filter) => createShareStrategy(options.shareStrategy, prng.fork(`${group}/${filter}`)),
   });
   const stats = new DeliveryStats(deps.reached);
-  const queueBudget = new QueueBudget(options.queuedNodeBytesMax, deps.backlogs, deps.waiting);
+  const queueBudget = new QueueMemoryBudget(options.queuedNodeBytesMax, deps.backlogs, deps.waiting);
   const offlineIndex = new OfflineIndex({ clock, logger }, ids.length);
   const reading = { ...deps, ...log, stats, offlineIndex: offlineIndex, queueBudget };
   const shares = new ShareDispatcher({
@@ -174,8 +174,8 @@ function createDelivery(deps: MessagePipelineDeps, log: ReturnType<typeof create
   });
   const replays = new ReplaySubscriptions({ ...reading, tenant: options.tenant, streams, ids });
   const consumers = new StreamConsumers({ ...reading, streams, ids });
-  const pendingRetained = new PendingRetained(logger);
-  const retainedReader = new RetainedReader({
+  const pendingRetained = new UndeliveredRetainedTracker(logger);
+  const retainedReader = new PagedRetainedDelivery({
     retained,
     stats,
     clock,

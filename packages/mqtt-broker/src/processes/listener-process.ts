@@ -9,7 +9,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { LimitName } from '../limits/limit-violation-reporter.js';
-import { OpenSockets } from '../limits/open-socket-limiter.js';
+import { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Listener } from '../transport/listener.js';
 import { openListener } from '../transport/open-listener.js';
@@ -43,7 +43,7 @@ export class ListenerProcess {
   readonly #numbers = new ClientNumbers();
   readonly #listeners = new Map<number, Listener>();
   /** The open sockets of each listener. */
-  readonly #sockets: OpenSockets[] = [];
+  readonly #sockets: OpenSocketLimiter[] = [];
   #isAllPaused = false;
   /** The client whose output is currently being buffered. */
   #writing: ClientRelay | undefined;
@@ -101,7 +101,7 @@ export class ListenerProcess {
     const { listener, options, socketsMax, connectTimeoutMs, packetBytes, ticketKeys } = order;
     const reached = (limit: LimitName, who: object | (() => object)) =>
       this.#report({ what: 'limit', listener, limit, who: typeof who === 'function' ? who() : who });
-    const sockets = new OpenSockets(socketsMax, (address) => reached('connections', { address }));
+    const sockets = new OpenSocketLimiter(socketsMax, (address) => reached('connections', { address }));
     this.#sockets.push(sockets);
     return openListener(options, {
       accept: (transport) => this.#accept(listener, transport),

@@ -8,7 +8,7 @@ import type { Outbox } from '../delivery/connection-write-buffer.js';
 import type { SubscriptionGrant } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
-import { SharedBatch } from '../delivery/fan-out-frame-buffer.js';
+import { FanOutFrameBuffer } from '../delivery/fan-out-frame-buffer.js';
 import type { MessageListener } from '../delivery/in-process-message-types.js';
 import type { LargeMessages } from '../delivery/large-message-backpressure.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
@@ -85,7 +85,7 @@ interface WideBatches {
   readonly receivers: readonly Receiver<Session>[];
   readonly batches: readonly {
     readonly version: 4 | 5;
-    readonly batch: SharedBatch<Outbox>;
+    readonly batch: FanOutFrameBuffer<Outbox>;
     readonly members: number;
   }[];
   /** Receivers that need individual frames. */
@@ -310,7 +310,7 @@ export class Dispatcher {
     const [first] = members;
     assert(first, 'a batch must have members');
     const onSkipped = (skipped: readonly Outbox[]) => this.#deferOrDrop(skipped, version);
-    return { version, batch: new SharedBatch(first.turn, { members, onSkipped }), members: members.length };
+    return { version, batch: new FanOutFrameBuffer(first.turn, { members, onSkipped }), members: members.length };
   }
 
   /** Queues or drops the current message for the members that its batch skipped. */

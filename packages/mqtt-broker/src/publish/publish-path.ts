@@ -30,20 +30,20 @@ import type { SubscribedPeers } from '../cluster/peer-routing-table.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { LocalMessage } from '../delivery/in-process-message-types.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
-import type { QueueBudget } from '../delivery/queue-memory-budget.js';
+import type { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import type { LiveTopics } from '../diagnostics/live-topic-counters.js';
 import type { Backlog } from '../limits/publisher-backpressure.js';
-import { CountingLog } from '../limits/rate-limited-event-log.js';
+import { RateLimitedEventLog } from '../limits/rate-limited-event-log.js';
 import { errorForLaterRecords } from '../log/ambiguous-append-resolver.js';
-import type { MessageReader } from '../log/cached-page-reader.js';
+import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import { FENCE_RECORD } from '../log/fence-record.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { MessageShards } from '../log/open-message-shards.js';
-import { LogFollower } from '../log/ordered-log-dispatcher.js';
+import { OrderedLogDispatcher } from '../log/ordered-log-dispatcher.js';
 import { ShardAppender, type ShardAppenderHandler } from '../log/shard-appender.js';
 import { encodeStoredMessage, StoredMessage } from '../log/stored-message-codec.js';
-import type { OwnershipCheck } from '../metadata/replaced-broker-check.js';
+import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import type { Message } from '../protocol/message.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishPacket, QoS } from '../protocol/packets.js';
@@ -66,10 +66,10 @@ export interface PublishPathDeps {
   readonly retained: RetainedStore;
   readonly storage: ShardStorage;
   readonly newBacklog: () => Backlog;
-  readonly queueBudget: QueueBudget;
-  readonly ownership: OwnershipCheck;
+  readonly queueBudget: QueueMemoryBudget;
+  readonly ownership: ReplacedBrokerCheck;
   readonly shards: Pick<MessageShards, 'ids' | 'ends' | 'storages'>;
-  readonly reader: MessageReader;
+  readonly reader: CachedPageReader;
   readonly dispatched: DispatchedOffsets;
   /** Topics under live observation. */
   readonly live: LiveTopics;
@@ -101,9 +101,9 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   readonly settlement: Settlement;
   readonly acks: AckLatency;
   readonly #deps: PublishPathDeps;
-  readonly #follower: LogFollower;
+  readonly #follower: OrderedLogDispatcher;
   /** Failed appends, counted by error code. */
-  readonly #failures: CountingLog<string>;
+  readonly #failures: RateLimitedEventLog<string>;
   /**
    * Producers whose message was delivered without being stored. If retaining the message failed, a retry only retains
    * it.
@@ -128,7 +128,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     this.acks = new AckLatency(deps.clock);
     this.settlement = new Settlement(this.#once, this.acks);
     const { clock, logger, storage, shards, newBacklog, reader, dispatched } = deps;
-    this.#follower = new LogFollower({
+    this.#follower = new OrderedLogDispatcher({
       messages: reader,
       dispatched,
       onRead: (message, place, nowMs) => this.#onRead(message, place, nowMs),
@@ -140,7 +140,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       },
       shards.ids.map((id, n) => ({ id, end: at(shards.ends, n), storage: at(shards.storages, n) })),
     );
-    this.#failures = new CountingLog(clock, (code, fields) =>
+    this.#failures = new RateLimitedEventLog(clock, (code, fields) =>
       logger.error(
         { code, ...fields },
         'messages could not be stored; publishers are notified, and the messages are not delivered',

@@ -77,7 +77,7 @@ export interface RetainedReaderDeps {
   readonly onComplete: (session: Session, subscription: ActiveSubscription) => void;
 }
 
-export class RetainedReader {
+export class PagedRetainedDelivery {
   readonly #deps: RetainedReaderDeps;
   readonly #readings = new Map<Session, Reading[]>();
   /** Sessions that are ready for their next page, in FIFO order. */

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards, type ShardStorage } from '@robustmq/storage-adapter';
-import { LimitReport } from '../limits/limit-violation-reporter.js';
+import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { Message } from '../protocol/message.js';
 import { KillableStorage } from '../testing/crash-simulating-stores.js';
 import { RetainedStore } from './retained-store.js';
@@ -21,7 +21,7 @@ const open = (own: ShardStorage = storage) =>
   RetainedStore.open({
     ...{ storage: own, clock, logger: nullLogger },
     options: { tenant: 'default', retainedMessagesMax: 10, retainedBytesMax: 10_000, retainedAgeSecondsMax: 0 },
-    reached: new LimitReport(clock, nullLogger),
+    reached: new LimitViolationReporter(clock, nullLogger),
     losses: { messagesLost: () => {} },
   });
 

@@ -15,17 +15,17 @@
 //   - Messages set with show() are not stored. They are broker statistics, which are meaningless after a restart.
 
 import { assert } from '@robustmq/stdx/assert';
-import { errorMessage } from '@robustmq/stdx/coded-error';
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardDescription } from '@robustmq/storage-adapter';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { Backlog } from '../limits/publisher-backpressure.js';
 import {
+  CompactedShardCache,
   type KeyedAppend,
   type KeyedRecord,
-  MirroredShard,
   type MirroredShardDeps,
 } from '../log/compacted-shard-cache.js';
 import { encodeStoredMessage, StoredMessage } from '../log/stored-message-codec.js';
@@ -73,7 +73,7 @@ export interface RetainedStoreDeps extends MirroredShardDeps {
     readonly retainedBytesMax: number;
     readonly retainedAgeSecondsMax: number;
   };
-  readonly reached: LimitReport;
+  readonly reached: LimitViolationReporter;
 }
 
 /** Enough for clients that reconnect and resend an earlier packet. An entry costs little more than its topic name. */
@@ -85,7 +85,7 @@ export class RetainedStore {
   readonly #deps: RetainedStoreDeps;
   /** Holds encoded messages (stored-message-codec.ts). They are decoded for each delivery, and the result is not cached. */
   readonly #trie = new RetainedTrie<Buffer>();
-  readonly #shard: MirroredShard<StoreCallbacks>;
+  readonly #shard: CompactedShardCache<StoreCallbacks>;
   readonly #sweep: ExpirySweep;
   readonly #shown = new Set<string>();
   readonly #removals = new RemovalTimes();
@@ -110,7 +110,7 @@ export class RetainedStore {
 
   private constructor(deps: RetainedStoreDeps, place: ShardDescription) {
     this.#deps = deps;
-    this.#shard = new MirroredShard(deps, place, {
+    this.#shard = new CompactedShardCache(deps, place, {
       recordsAre: 'retained messages',
       unusedKey: '#fence', // not a valid topic name
       ownRecords: 'when kept',

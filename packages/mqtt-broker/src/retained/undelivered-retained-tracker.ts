@@ -9,7 +9,7 @@
 import type { Logger } from '@robustmq/stdx/logger';
 import type { ActiveSubscription, Session } from '../session/session.js';
 
-export class PendingRetained {
+export class UndeliveredRetainedTracker {
   readonly #logger: Logger;
   /** Sessions that were loaded from storage and have not connected since. */
   readonly #restored = new WeakSet<Session>();

@@ -5,7 +5,7 @@ import { assert } from '@robustmq/stdx/assert';
 
 const INITIAL_SLOTS = 1024;
 
-export class Presence {
+export class ConnectedSubscriberFlags {
   /** One slot per session: 1 if the session is connected locally. */
   slots = new Uint8Array(INITIAL_SLOTS);
   /** Incremented when a client connects or must be re-evaluated. A disconnect is detected on the next send instead. */

@@ -1,6 +1,6 @@
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { Presence } from './connected-subscriber-flags.js';
+import type { ConnectedSubscriberFlags } from './connected-subscriber-flags.js';
 import { type Receiver, receiverOf } from './matched-subscriber.js';
 import { NO_SLOT, type Subscriber, type Subscription } from './subscription.js';
 
@@ -63,7 +63,7 @@ export class FilterSubscribers<Session extends Subscriber> {
   }
 
   /** Returns the filter's receivers. From MANY subscribers on, returns only those that are connected locally. */
-  receivers(presence: Presence): readonly Receiver<Session>[] {
+  receivers(presence: ConnectedSubscriberFlags): readonly Receiver<Session>[] {
     const isMany = this.size >= MANY;
     if (this.#receivers === undefined || (isMany && this.#asOf !== presence.changes)) {
       this.#asOf = presence.changes;
@@ -133,7 +133,7 @@ class SubscriberLists<Session extends Subscriber> {
     this.#put(position, last, receiver);
   }
 
-  receivers(presence: Presence | undefined): readonly Receiver<Session>[] {
+  receivers(presence: ConnectedSubscriberFlags | undefined): readonly Receiver<Session>[] {
     const found: Receiver<Session>[] = [];
     const slots = this.#slots;
     for (let position = 0; position < this.#subscriptions.length; position++) {

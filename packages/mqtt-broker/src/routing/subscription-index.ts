@@ -15,7 +15,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { hash32 } from '@robustmq/stdx/hash32';
 import { endOfLevel, hasWildcard } from '../protocol/topic-filter.js';
-import { Presence } from './connected-subscriber-flags.js';
+import { ConnectedSubscriberFlags } from './connected-subscriber-flags.js';
 import { FilterSubscribers } from './filter-subscribers.js';
 import { MatchCache } from './match-cache.js';
 import { mergeReceivers, type Receiver } from './matched-subscriber.js';
@@ -38,7 +38,7 @@ export class MatchResult<Session extends Subscriber, Member extends ShareMember 
   readonly weight: number;
   /** @internal The sum of the generation counters at match time, and the slots of the two prefix counters. */
   readonly stamp: MatchStamp;
-  readonly #presence: Presence;
+  readonly #presence: ConnectedSubscriberFlags;
   #receivers: readonly Receiver<Session>[] | undefined;
   /** The value of `Presence.changes` when `#receivers` was built. */
   #asOf = 0;
@@ -83,7 +83,7 @@ export class MatchResult<Session extends Subscriber, Member extends ShareMember 
 interface Found<Session extends Subscriber, Member extends ShareMember> {
   readonly subscribers: readonly FilterSubscribers<Session>[];
   readonly groups: readonly SharedGroup<Member>[];
-  readonly presence: Presence;
+  readonly presence: ConnectedSubscriberFlags;
 }
 
 interface MatchStamp {
@@ -123,7 +123,7 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
   readonly #groupsOf = new Map<Member, Set<SharedGroup<Member>>>();
   /** Number of shared subscriptions. */
   sharedSize = 0;
-  readonly #presence = new Presence();
+  readonly #presence = new ConnectedSubscriberFlags();
   // Reused by every match.
   readonly #foundShared: Map<string, SharedGroup<Member>>[] = [];
 
@@ -307,7 +307,7 @@ export class SubscriptionIndex<Session extends Subscriber, Member extends ShareM
  */
 function receiversOf<Session extends Subscriber>(
   found: readonly FilterSubscribers<Session>[],
-  presence: Presence,
+  presence: ConnectedSubscriberFlags,
 ): readonly Receiver<Session>[] {
   const [first] = found;
   if (first === undefined) return NO_SUBSCRIBERS;

@@ -12,7 +12,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { FilterOffsets } from '../delivery/queued-offsets-by-filter.js';
-import type { MessageReader } from '../log/cached-page-reader.js';
+import type { CachedPageReader } from '../log/cached-page-reader.js';
 import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
 import type { Dispatcher } from '../publish/dispatcher.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
@@ -20,7 +20,7 @@ import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.j
 export interface BacklogScanDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly reader: MessageReader;
+  readonly reader: CachedPageReader;
   readonly dispatcher: Dispatcher;
   readonly shares: ShareDispatcher;
   readonly offlineIndex: OfflineIndex;

@@ -6,10 +6,10 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { DetachReason } from '../engine-api/engine-contract.js';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { LinkToClient } from '../session/session.js';
 import { addressOf } from '../transport/transport.js';
 import type { NewOwner } from './session-lifetime-rules.js';
@@ -20,17 +20,17 @@ const LAST_PACKETS_MS = 1000;
 interface TakeoversDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly reached: LimitReport;
+  readonly reached: LimitViolationReporter;
 }
 
 /** Drains connections that are being taken over, and logs the takeover. */
-export class Takeovers {
+export class ClientIdTakeover {
   readonly #clock: Clock;
   readonly #log: LimitedLog;
   /** Connections being drained, each with its completion callback. */
   readonly #served = new Map<LinkToClient, (reason: DetachReason | undefined) => void>();
 
-  readonly #reached: LimitReport;
+  readonly #reached: LimitViolationReporter;
 
   constructor({ clock, logger, reached }: TakeoversDeps) {
     this.#clock = clock;

@@ -2,7 +2,7 @@
 
 import { overtaken } from '../cluster/session-takeover.js';
 import { type AttachRequest, CLOSED_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Session } from '../session/session.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
@@ -22,7 +22,7 @@ export function checkIsWaiting({ isWaiting }: AttachRequest): void {
 
 /** Enforces the session limit. `sessions` is the cluster-wide number of persistent sessions. Errors: QUOTA_EXCEEDED. */
 export function checkSessionLimit(
-  reached: LimitReport,
+  reached: LimitViolationReporter,
   { clientId, sessions, bound }: { readonly clientId: string; readonly sessions: number; readonly bound: number },
 ): void {
   if (sessions < bound) return;

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { IncomingPackets } from '../session/inbound-qos2.js';
 import type { Session } from '../session/session.js';
-import { Qos2Sessions } from './qos2-session-tracker.js';
+import { Qos2SessionTracker } from './qos2-session-tracker.js';
 
 let asked: string[] = [];
 
@@ -26,7 +26,7 @@ function sessionOf(clientId: string, lifetime: 'durable' | 'transient' = 'durabl
 }
 
 it('A snapshot asks sessions with packets of QoS 2 under way, and no others', () => {
-  const handshakes = new Qos2Sessions();
+  const handshakes = new Qos2SessionTracker();
   const [idle, storing, stored, ended] = ['idle', 'storing', 'stored', 'ended'].map((name) => sessionOf(name)) as [
     Session,
     Session,

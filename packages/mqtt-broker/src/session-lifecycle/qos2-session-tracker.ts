@@ -6,7 +6,7 @@ import { stateOf } from './unreleased-qos2.js';
  * Tracks the persistent sessions that may have QoS 2 packets in flight. A session log snapshot visits them
  * synchronously, and they are usually a small fraction of all sessions.
  */
-export class Qos2Sessions {
+export class Qos2SessionTracker {
   readonly #sessions = new Set<Session>();
 
   /** Called when a QoS 2 handshake starts or advances, in either direction. */

@@ -11,22 +11,22 @@ import { PortionedLoop } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/permission-recheck.js';
 import type { JoinedCluster } from '../cluster/cluster-handle.js';
-import { ExclusiveFilters } from '../cluster/exclusive-subscription-locks.js';
+import { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
 import type { MigrationKnowledge } from '../cluster/filter-announcer.js';
-import type { DurableDelivery } from '../delivery/persistent-session-delivery.js';
+import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { MessageShards } from '../log/open-message-shards.js';
-import type { OwnershipCheck } from '../metadata/replaced-broker-check.js';
+import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import type { MessagePipeline } from '../pipeline/message-pipeline-wiring.js';
-import type { SessionLog } from '../session/qos2-session-log.js';
+import type { Qos2SessionLog } from '../session/qos2-session-log.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { SessionStore } from '../session/session-store.js';
 import { RecordCleanup } from '../session/stale-record-cleanup.js';
 import { FROM_NOW_ON } from '../session/subscription-record.js';
 import { HandoverRecord } from '../shared-subscriptions/coordinator-handover-record.js';
-import { ForwardedMessages } from '../shared-subscriptions/forwarded-message-delivery.js';
+import { ForwardedMessageDelivery } from '../shared-subscriptions/forwarded-message-delivery.js';
 import { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 import { PersistedGroups } from '../shared-subscriptions/stored-group-names.js';
 import { Subscriptions } from '../subscribe/subscribe-handler.js';
@@ -36,8 +36,8 @@ import { BacklogScan } from './backlog-scan.js';
 import { IndexCheckpoints } from './index-checkpoints.js';
 import { PendingWrites } from './migration/await-pending-writes.js';
 import { CatchUp } from './migration/log-end-catch-up.js';
-import { Qos2Sessions } from './qos2-session-tracker.js';
-import type { SessionLogs } from './session-log-manager.js';
+import { Qos2SessionTracker } from './qos2-session-tracker.js';
+import type { SessionLogManager } from './session-log-manager.js';
 import { UnreleasedPackets } from './unreleased-qos2.js';
 
 export interface SessionServicesDeps {
@@ -50,12 +50,12 @@ export interface SessionServicesDeps {
   readonly logger: Logger;
   readonly shards: MessageShards;
   readonly messages: MessagePipeline;
-  readonly sessionLog: SessionLog;
-  readonly ownership: OwnershipCheck;
-  readonly reached: LimitReport;
+  readonly sessionLog: Qos2SessionLog;
+  readonly ownership: ReplacedBrokerCheck;
+  readonly reached: LimitViolationReporter;
   readonly rights: CurrentPermissions;
   readonly meta: MetaClient;
-  readonly logs: SessionLogs;
+  readonly logs: SessionLogManager;
   readonly cluster: JoinedCluster;
 }
 
@@ -63,16 +63,16 @@ export class SessionServices {
   readonly deps: SessionServicesDeps;
   /** The sessions of this broker by client id. Only the registry adds and removes them. */
   readonly sessions = new ChurnMap<string, Session>();
-  readonly handshakes = new Qos2Sessions();
+  readonly handshakes = new Qos2SessionTracker();
   readonly unreleased: UnreleasedPackets;
   /** The record of messages that share groups have dispatched ahead of their cursors. */
   readonly ahead: HandoverRecord;
   readonly catchUp: CatchUp;
   readonly backlogScan: BacklogScan;
   readonly checkpoints: IndexCheckpoints;
-  readonly forwarded: ForwardedMessages;
+  readonly forwarded: ForwardedMessageDelivery;
   readonly groups: GroupCoordinator;
-  readonly exclusive: ExclusiveFilters;
+  readonly exclusive: ExclusiveSubscriptionLocks;
   readonly subscriptions: Subscriptions;
   readonly recheck: SubscriptionRecheck;
   readonly recordCleanup: RecordCleanup;
@@ -95,9 +95,9 @@ export class SessionServices {
     const readers = { sessions: () => this.sessions.values(), groups: () => this.groups.owners() };
     this.checkpoints = new IndexCheckpoints({ ...deps, ...readers });
     const sessionOf = (clientId: string) => this.sessions.get(clientId);
-    this.forwarded = new ForwardedMessages({ clock, stats: messages.stats, lowWatermarks, sessionOf });
+    this.forwarded = new ForwardedMessageDelivery({ clock, stats: messages.stats, lowWatermarks, sessionOf });
     this.groups = this.#newGroups();
-    this.exclusive = new ExclusiveFilters({
+    this.exclusive = new ExclusiveSubscriptionLocks({
       meta: others.meta,
       tenant,
       clock,
@@ -138,7 +138,7 @@ export class SessionServices {
 
   #newBacklogScan(): BacklogScan {
     const { clock, messages, shards } = this.deps;
-    const searched = new PortionedLoop<DurableDelivery>(clock, {
+    const searched = new PortionedLoop<PersistentSessionDelivery>(clock, {
       items: () => this.deliveries(),
       visit: (delivery) => delivery.onSearched(),
     });
@@ -170,7 +170,7 @@ export class SessionServices {
   }
 
   /** Yields the deliveries of all persistent sessions. */
-  *deliveries(): Generator<DurableDelivery> {
+  *deliveries(): Generator<PersistentSessionDelivery> {
     for (const { durable } of this.sessions.values()) if (durable !== undefined) yield durable;
   }
 

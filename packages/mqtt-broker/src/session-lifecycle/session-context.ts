@@ -10,42 +10,42 @@ import { isBridge } from '../access/bridge-client-id.js';
 import type { CurrentPermissions } from '../access/permission-recheck.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
-import type { DurableDelivery, DurableDeliveryDeps } from '../delivery/persistent-session-delivery.js';
+import type { DurableDeliveryDeps, PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
 import type { DurableInflightDeps } from '../delivery/persistent-session-inflight.js';
-import type { QueueBudget } from '../delivery/queue-memory-budget.js';
+import type { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import type { MessageReader } from '../log/cached-page-reader.js';
+import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { MessageShards } from '../log/open-message-shards.js';
 import type { LogPositionsDeps, OfflineIndexView } from '../log/unread-offset-tracker.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { PendingRetained } from '../retained/undelivered-retained-tracker.js';
+import type { UndeliveredRetainedTracker } from '../retained/undelivered-retained-tracker.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
-import type { SessionLog } from '../session/qos2-session-log.js';
+import type { Qos2SessionLog } from '../session/qos2-session-log.js';
 import { queuedOffsetsOfSession } from '../session/queued-offsets.js';
 import type { Session } from '../session/session.js';
 import type { SessionToWrite } from '../session/session-record-writer.js';
 import type { SessionStore } from '../session/session-store.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
-import type { Qos2Sessions } from './qos2-session-tracker.js';
+import type { Qos2SessionTracker } from './qos2-session-tracker.js';
 
 /** The broker components that sessions depend on. */
 export interface SessionFactoryDeps {
   readonly options: ResolvedEngineOptions;
   readonly clock: Clock;
   readonly stats: DeliveryStats;
-  readonly queueBudget: QueueBudget;
+  readonly queueBudget: QueueMemoryBudget;
   readonly store: SessionStore;
-  readonly reader: MessageReader;
-  readonly sessionLog: SessionLog;
-  readonly handshakes: Qos2Sessions;
+  readonly reader: CachedPageReader;
+  readonly sessionLog: Qos2SessionLog;
+  readonly handshakes: Qos2SessionTracker;
   readonly shards: MessageShards;
   readonly dispatched: DispatchedOffsets;
   readonly index: SessionIndex;
   readonly offlineIndex: OfflineIndex;
   readonly rights: CurrentPermissions;
-  readonly pendingRetained: PendingRetained;
+  readonly pendingRetained: UndeliveredRetainedTracker;
   readonly cursors: CursorCommitter;
   readonly onCapacity: (session: Session) => void;
   /** Called when a peer has taken ownership of the session. */
@@ -128,7 +128,7 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
     this.#broker.cursors.moved(this.#delivery, shard);
   }
 
-  get #delivery(): DurableDelivery {
+  get #delivery(): PersistentSessionDelivery {
     assert(this.session.durable, 'a log reader must be a persistent session');
     return this.session.durable;
   }

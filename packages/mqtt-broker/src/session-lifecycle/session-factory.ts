@@ -1,13 +1,13 @@
 // Creates sessions with the delivery implementation that matches their lifetime.
 
 import { assert } from '@robustmq/stdx/assert';
-import { TransientDelivery } from '../delivery/clean-session-delivery.js';
-import { DurableDelivery } from '../delivery/persistent-session-delivery.js';
+import { CleanSessionDelivery } from '../delivery/clean-session-delivery.js';
+import { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { withImportedQueue } from '../session/imported-queue.js';
 import { Session } from '../session/session.js';
 import type { RecoveredSession } from '../session/session-log-recovery.js';
-import { RecordWriter } from '../session/session-record-writer.js';
+import { SessionRecordWriter } from '../session/session-record-writer.js';
 import type { StoredSession } from '../session/session-store.js';
 import { consumerOf, SessionContext, type SessionFactoryDeps } from './session-context.js';
 
@@ -33,8 +33,8 @@ export type PersistedSession = Omit<StoredSession, 'revision'> & { readonly revi
 export class SessionFactory {
   readonly #deps: SessionFactoryDeps;
   /** Creates the writer for a session that has no record yet. */
-  readonly #newWriter = (session: Session) => new RecordWriter(this.#deps, session, undefined);
-  readonly #transient = (session: Session) => new TransientDelivery(session, this.#deps);
+  readonly #newWriter = (session: Session) => new SessionRecordWriter(this.#deps, session, undefined);
+  readonly #transient = (session: Session) => new CleanSessionDelivery(session, this.#deps);
 
   constructor(deps: SessionFactoryDeps) {
     this.#deps = deps;
@@ -69,7 +69,9 @@ export class SessionFactory {
 
   #make(clientId: string, { lifetime, stored, positions, unread = [], recovered }: Origin): Session {
     const writer =
-      stored === undefined ? this.#newWriter : (session: Session) => new RecordWriter(this.#deps, session, stored);
+      stored === undefined
+        ? this.#newWriter
+        : (session: Session) => new SessionRecordWriter(this.#deps, session, stored);
     const record = stored === undefined ? 'none' : 'kept';
     if (lifetime === 'transient') return new Session({ clientId, record, writer, lifetime, delivery: this.#transient });
     assert(positions.length === this.#deps.shards.ids.length, 'a log reader must have a cursor in each shard');
@@ -85,7 +87,7 @@ export class SessionFactory {
       record,
       writer,
       lifetime,
-      delivery: (session) => new DurableDelivery(new SessionContext(this.#deps, session), from),
+      delivery: (session) => new PersistentSessionDelivery(new SessionContext(this.#deps, session), from),
     });
   }
 }

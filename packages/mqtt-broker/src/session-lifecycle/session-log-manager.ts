@@ -5,7 +5,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type Offset, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { OpenShards } from '../log/opened-shard-types.js';
-import type { LossReport } from '../losses/data-loss-reporter.js';
+import type { DataLossReporter } from '../losses/data-loss-reporter.js';
 import { loadSessions } from '../session/load-sessions.js';
 import { type RecoveredLog, type RecoveryDeps, recoverSessionLog } from '../session/session-log-recovery.js';
 import { BEFORE } from '../session/session-record.js';
@@ -17,7 +17,7 @@ export interface SessionLogsDeps {
   readonly tenant: string;
   readonly shards: OpenShards;
   readonly delayedShard: ShardId;
-  readonly losses: LossReport;
+  readonly losses: DataLossReporter;
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
 }
@@ -34,7 +34,7 @@ export interface OpenedLog extends RecoveredLog {
 
 const NOTHING: RecoveredLog = { sessions: new Map(), snapshotAt: 0, messageEnds: 0, scannedBytes: 0, places: 'true' };
 
-export class SessionLogs {
+export class SessionLogManager {
   readonly #deps: SessionLogsDeps;
 
   constructor(deps: SessionLogsDeps) {

@@ -19,9 +19,9 @@ import { sendOrDrop } from '../delivery/send-publish.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { DetachReason, LinkToSession, PublishDecisions } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { Backlog } from '../limits/publisher-backpressure.js';
-import type { OwnershipCheck } from '../metadata/replaced-broker-check.js';
+import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import { ackFirstByte, encodeAck, type WireProfile } from '../protocol/encode.js';
 import { LARGE_BYTES } from '../protocol/frame-reader.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
@@ -39,7 +39,7 @@ import type { PublishPath } from '../publish/publish-path.js';
 import { contentOf } from '../session/inbound-qos2.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { Subscriptions } from '../subscribe/subscribe-handler.js';
-import type { Qos2Sessions } from './qos2-session-tracker.js';
+import type { Qos2SessionTracker } from './qos2-session-tracker.js';
 import type { SessionServices } from './session-component-wiring.js';
 import type { UnreleasedPackets } from './unreleased-qos2.js';
 
@@ -47,16 +47,16 @@ export interface SessionLinkDeps {
   readonly clock: Clock;
   readonly stats: DeliveryStats;
   readonly logger: Logger;
-  readonly reached: LimitReport;
+  readonly reached: LimitViolationReporter;
   readonly options: ResolvedEngineOptions;
   readonly rights: CurrentPermissions;
-  readonly ownership: OwnershipCheck;
+  readonly ownership: ReplacedBrokerCheck;
   readonly publishPath: PublishPath;
   readonly repeated: RepeatedPublish;
   readonly delayed: DelayedPublisher;
   readonly subscriptions: Subscriptions;
   readonly unreleased: UnreleasedPackets;
-  readonly handshakes: Qos2Sessions;
+  readonly handshakes: Qos2SessionTracker;
   readonly services: SessionServices;
   readonly sessions: LinkOwner;
 }
@@ -80,7 +80,7 @@ const PACKET_IDS = 65_535;
 const PUBCOMP_FIRST_BYTE = ackFirstByte(PacketType.pubcomp);
 
 /** Handles the packets of one connection that involve its session. */
-export class SessionLink implements LinkToSession, LinkToClient {
+export class SessionPacketHandler implements LinkToSession, LinkToClient {
   readonly session: Session;
   readonly port: SessionPort;
   readonly profile: WireProfile;

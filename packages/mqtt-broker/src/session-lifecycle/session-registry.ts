@@ -35,7 +35,7 @@ import { holderFor, type SessionRecord } from '../session/session-record.js';
 import { isFenced, isTransient, type SessionToWrite } from '../session/session-record-writer.js';
 import { addressOf } from '../transport/transport.js';
 import type { WillPublisher } from '../will/will-publisher.js';
-import { Takeovers } from './client-id-takeover.js';
+import { ClientIdTakeover } from './client-id-takeover.js';
 import { checkIsNewest, checkIsWaiting, checkSessionLimit } from './connect-checks.js';
 import { handOverSession, logHandoverFailure } from './migration/session-sender.js';
 import { resumeOrDiscard } from './resume-or-discard.js';
@@ -43,7 +43,7 @@ import type { SessionServices, SessionServicesDeps } from './session-component-w
 import { SessionEpochs } from './session-epochs.js';
 import { SessionFactory } from './session-factory.js';
 import { deleteRecord, isOver, isSame, lifetimeOf, type NewOwner, saveIfStored } from './session-lifetime-rules.js';
-import { type LinkOwner, SessionLink, type SessionLinkDeps } from './session-packet-handler.js';
+import { type LinkOwner, type SessionLinkDeps, SessionPacketHandler } from './session-packet-handler.js';
 
 /**
  * Sessions taken offline concurrently at startup, each with a metadata write. After a crash this affects all clients.
@@ -71,7 +71,7 @@ export class SessionRegistry implements LinkOwner {
   readonly #others: ClusterFacade;
   readonly #linkDeps: SessionLinkDeps;
   readonly #refusals: LimitedLog;
-  readonly #takeovers: Takeovers;
+  readonly #takeovers: ClientIdTakeover;
   readonly #failures: LimitedLog;
   readonly #sessions: ChurnMap<string, Session>;
   /** Sessions that a peer may still own. This broker must not run their timers. */
@@ -111,7 +111,7 @@ export class SessionRegistry implements LinkOwner {
       onDue: (session) => this.#onExpired(session),
     });
     this.#offlineWrites = new DeferredOfflineWrites(deps.clock, (session) => this.writeRecord(session));
-    this.#takeovers = new Takeovers(deps);
+    this.#takeovers = new ClientIdTakeover(deps);
     this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'error' });
     this.#epochs = new SessionEpochs(deps.clock, this.#others.tickets);
   }
@@ -394,7 +394,7 @@ export class SessionRegistry implements LinkOwner {
     assert(session.state === 'open', 'an ended session must not be connected');
     assert(this.#sessions.get(session.clientId) === session, 'a connected session must be registered');
     assert(session.link === undefined, 'a client id must have only one connection');
-    const link = new SessionLink(session, { port, profile: wireProfile(connect) }, this.#linkDeps);
+    const link = new SessionPacketHandler(session, { port, profile: wireProfile(connect) }, this.#linkDeps);
     session.link = link;
     session.ticket = ticket.number;
     session.connectMs = Math.floor(ticket.sinceMs);

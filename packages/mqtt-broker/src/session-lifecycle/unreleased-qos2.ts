@@ -12,7 +12,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { inPortions } from '@robustmq/stdx/time-sliced-loop';
 import type { StoredAt } from '../log/message-position.js';
 import type { IncomingPacket } from '../session/inbound-qos2.js';
-import type { SessionLog } from '../session/qos2-session-log.js';
+import type { Qos2SessionLog } from '../session/qos2-session-log.js';
 import type { Session } from '../session/session.js';
 import type { SessionState } from '../session/session-log-entry.js';
 
@@ -24,7 +24,7 @@ export interface UnreleasedPacketsDeps {
 
 export class UnreleasedPackets {
   readonly #clock: Clock;
-  readonly #log: SessionLog;
+  readonly #log: Qos2SessionLog;
   readonly #sessions: () => Iterable<Session>;
   /** For each message shard, the offset below which all unreleased packets are in the session log. */
   #loggedBelow: readonly number[];
@@ -33,7 +33,7 @@ export class UnreleasedPackets {
    * `starts` are the log start offsets of the message shards. Packets below them were logged before their messages were
    * trimmed.
    */
-  constructor(log: SessionLog, { clock, sessions, starts }: UnreleasedPacketsDeps) {
+  constructor(log: Qos2SessionLog, { clock, sessions, starts }: UnreleasedPacketsDeps) {
     this.#clock = clock;
     this.#log = log;
     this.#sessions = sessions;

@@ -2,7 +2,7 @@ import { expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
-import { SessionLog } from './qos2-session-log.js';
+import { Qos2SessionLog } from './qos2-session-log.js';
 import type { SessionState } from './session-log-entry.js';
 
 it('Sessions that are too many for a snapshot are counted once a minute, and no further than to one too many', async () => {
@@ -11,7 +11,7 @@ it('Sessions that are too many for a snapshot are counted once a minute, and no 
   const id = await storage.createShard('log', { cleanup: 'keep' });
   const { end } = await storage.describeShard(id);
   const deps = { storage, clock, logger: nullLogger, entriesMax: 0, messageBytes: () => 0 };
-  const log = new SessionLog(deps, { id, end, snapshotAt: 0, messageEnds: 0, scannedBytes: 0 });
+  const log = new Qos2SessionLog(deps, { id, end, snapshotAt: 0, messageEnds: 0, scannedBytes: 0 });
   const now = { ends: [0], delayedEnd: 0 };
   let sessions = 100_000;
   let counted = 0;
@@ -43,7 +43,7 @@ it('An entry that is pending when a snapshot is taken is stored before it: a res
   const id = await storage.createShard('log', { cleanup: 'keep' });
   const { end } = await storage.describeShard(id);
   const deps = { storage, clock, logger: nullLogger, entriesMax: 0, messageBytes: () => 0 };
-  const log = new SessionLog(deps, { id, end, snapshotAt: 0, messageEnds: 0, scannedBytes: 0 });
+  const log = new Qos2SessionLog(deps, { id, end, snapshotAt: 0, messageEnds: 0, scannedBytes: 0 });
   const superseded = log.appendState({ kind: 'state', clientId: 'c', epoch: 1, kept: [] });
   await Promise.all([log.snapshot({ ends: [0], delayedEnd: 0 }, []), superseded]);
   expect(await storage.describeShard(id)).toMatchObject({ logStart: 1, end: 2 });
@@ -57,7 +57,7 @@ it('asks a full storage to accept its entries and snapshots', async () => {
   const { end } = await storage.describeShard(id);
   const append = jest.spyOn(storage, 'append');
   const deps = { storage, clock, logger: nullLogger, entriesMax: 10, messageBytes: () => 0 };
-  const log = new SessionLog(deps, { id, end, snapshotAt: 0, messageEnds: 0, scannedBytes: 0 });
+  const log = new Qos2SessionLog(deps, { id, end, snapshotAt: 0, messageEnds: 0, scannedBytes: 0 });
   const noted = log.appendState({ kind: 'state', clientId: 'c', epoch: 1, kept: [] });
   await Promise.all([noted, log.snapshot({ ends: [0], delayedEnd: 0 }, [])]);
   expect(append.mock.calls.map(([, , options]) => options?.priority)).toEqual(['reclaim', 'reclaim']);

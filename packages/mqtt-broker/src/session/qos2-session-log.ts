@@ -72,7 +72,7 @@ const OVERSIZE_BACKOFF_MS = 60_000;
 const RECLAIM = { priority: 'reclaim' } as const;
 
 /** Records the steps of all QoS 2 handshakes of one broker. */
-export class SessionLog {
+export class Qos2SessionLog {
   readonly #deps: SessionLogDeps;
   readonly #id: ShardId;
   readonly #log: ShardAppender<PendingStep>;

@@ -12,7 +12,7 @@ import { offsetOfPublished } from '../log/delayed-publish-marker.js';
 import type { StoredAt } from '../log/message-position.js';
 import { OffsetSets } from '../log/offset-sets.js';
 import { StoredMessage } from '../log/stored-message-codec.js';
-import type { LossReport } from '../losses/data-loss-reporter.js';
+import type { DataLossReporter } from '../losses/data-loss-reporter.js';
 import { readRecords } from '../losses/read-skipping-lost-records.js';
 import { contentOf } from './inbound-qos2.js';
 import { isBeyond } from './load-sessions.js';
@@ -43,7 +43,7 @@ export interface RecoveryDeps {
   readonly delayedShard: ShardId;
   /** Returns the first epoch of a client's session, or undefined if the client has no session. */
   readonly firstEpochOf: (clientId: string) => number | undefined;
-  readonly losses: Pick<LossReport, 'messagesLost'>;
+  readonly losses: Pick<DataLossReporter, 'messagesLost'>;
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
 }

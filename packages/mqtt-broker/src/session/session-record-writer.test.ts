@@ -4,14 +4,14 @@ import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { SessionRecord } from './session-record.js';
-import { RecordWriter } from './session-record-writer.js';
+import { SessionRecordWriter } from './session-record-writer.js';
 import { NO_REVISION, SessionStore } from './session-store.js';
 
 let clock: ManualClock;
 let meta: MemoryMeta;
 let store: SessionStore;
 let record: SessionRecord;
-let writer: RecordWriter;
+let writer: SessionRecordWriter;
 
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 const kept = async () => (await store.read('c'))?.record;
@@ -27,7 +27,8 @@ const sessionOf = (current: () => SessionRecord) => ({
 });
 
 /** The writer of a session that has no record yet. */
-const writerOf = (current: () => SessionRecord) => new RecordWriter({ clock, store }, sessionOf(current), undefined);
+const writerOf = (current: () => SessionRecord) =>
+  new SessionRecordWriter({ clock, store }, sessionOf(current), undefined);
 
 /** Disconnects the client while the metadata service is unavailable. */
 async function leaveUnnoticed(): Promise<void> {
@@ -191,7 +192,7 @@ it('RecordWriter does not bring a session back that has ended at another broker 
 });
 
 it('RecordWriter keeps its session when the answer to a transaction of many sessions is lost', async () => {
-  const other = new RecordWriter({ clock, store }, { ...sessionOf(() => record), clientId: 'd' }, undefined);
+  const other = new SessionRecordWriter({ clock, store }, { ...sessionOf(() => record), clientId: 'd' }, undefined);
   await other.save();
   const { transact } = meta;
   meta.transact = async (...given) => {

@@ -72,7 +72,7 @@ interface ReleasingPeer {
 }
 
 /** Serializes the record writes of one session. */
-export class RecordWriter {
+export class SessionRecordWriter {
   readonly #deps: RecordWriterDeps;
   readonly #session: SessionToWrite;
   #revision: number | 'unknown';

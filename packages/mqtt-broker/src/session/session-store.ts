@@ -27,16 +27,16 @@ import { at } from '@robustmq/stdx/at';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
-import { shortText } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
+import { shortText } from '@robustmq/stdx/rate-limited-log';
 import { encodeSessionLoss, lossesPrefix, lossKey } from '../losses/data-loss-record.js';
 import { MqttError } from '../protocol/errors.js';
 import {
   bytesOf,
+  MetadataWriteBatcher,
   OPERATION_BYTES_MAX,
   OPERATIONS_MAX,
   type SessionWrite,
-  WriteBatcher,
 } from './metadata-write-batcher.js';
 import { sessionsPrefix } from './session-keys.js';
 import {
@@ -153,7 +153,7 @@ export class SessionStore {
   readonly #prefix: string;
   readonly #subscriptionsPrefix: string;
   readonly #lossesPrefix: string;
-  readonly #writes: WriteBatcher;
+  readonly #writes: MetadataWriteBatcher;
   /** Bounded by the number of sessions, because each session has at most one pending call. */
   readonly #waiting = new BoundedQueue<QueuedCall>(Number.MAX_SAFE_INTEGER);
   readonly #calls = new Set<InFlightCall>();
@@ -168,7 +168,7 @@ export class SessionStore {
     this.#subscriptionsPrefix = `mqtt/${tenant}/subs/`;
     this.#lossesPrefix = lossesPrefix(tenant);
     const transact = (transaction: Transaction) => this.#limited(() => meta.transact(transaction));
-    this.#writes = new WriteBatcher(deps.clock, transact, isUnavailable);
+    this.#writes = new MetadataWriteBatcher(deps.clock, transact, isUnavailable);
   }
 
   /**

@@ -8,7 +8,7 @@ import type { AckQueue } from '../delivery/ack-queue.js';
 import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
-import type { DurableDelivery } from '../delivery/persistent-session-delivery.js';
+import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
@@ -22,7 +22,7 @@ import { NO_SLOT, type Subscription } from '../routing/subscription.js';
 import { type ImportedQueue, rangeAt } from './imported-queue.js';
 import { IncomingPackets } from './inbound-qos2.js';
 import type { SessionHolder, SessionRecord, WillRecord } from './session-record.js';
-import type { RecordWriter } from './session-record-writer.js';
+import type { SessionRecordWriter } from './session-record-writer.js';
 import type { SubscriptionChanges } from './session-store.js';
 import { isSameSubscription, type SubscriptionRecord } from './subscription-record.js';
 
@@ -71,13 +71,13 @@ const NUMBERS_BEFORE_REUSE = 36 ** 3;
 
 /** Creates the session's delivery, which reads from the log or from memory. Called once by the constructor. */
 type DeliveryFields =
-  | { readonly lifetime: 'durable'; readonly delivery: (session: Session) => DurableDelivery }
+  | { readonly lifetime: 'durable'; readonly delivery: (session: Session) => PersistentSessionDelivery }
   | { readonly lifetime: 'transient'; readonly delivery: (session: Session) => SessionDelivery };
 
 export type SessionFields = DeliveryFields & {
   readonly clientId: string;
   /** Creates the record writer on first use. Most clean sessions never need one. */
-  readonly writer: (session: Session) => RecordWriter;
+  readonly writer: (session: Session) => SessionRecordWriter;
   readonly record: 'kept' | 'none';
 };
 
@@ -110,8 +110,8 @@ export class Session implements GroupMember {
    * to QoS 0.
    */
   #lastSince: Map<number, number> | undefined;
-  readonly #makeWriter: ((session: Session) => RecordWriter) | undefined;
-  #writer: RecordWriter | undefined;
+  readonly #makeWriter: ((session: Session) => SessionRecordWriter) | undefined;
+  #writer: SessionRecordWriter | undefined;
   link: LinkToClient | undefined;
   /** Whether an earlier connection was sent more than its network link could carry (inflight-byte-limiter.ts). */
   hasSlowLink = false;
@@ -153,8 +153,8 @@ export class Session implements GroupMember {
   }
 
   /** The delivery of a persistent session, or undefined for a clean session. */
-  get durable(): DurableDelivery | undefined {
-    return this.lifetime === 'durable' ? (this.delivery as DurableDelivery) : undefined; // guaranteed by DeliveryFields
+  get durable(): PersistentSessionDelivery | undefined {
+    return this.lifetime === 'durable' ? (this.delivery as PersistentSessionDelivery) : undefined; // guaranteed by DeliveryFields
   }
 
   /** Created on first use, because most clients never publish at QoS 2. */
@@ -167,7 +167,7 @@ export class Session implements GroupMember {
     return this.#incoming !== undefined && this.#incoming.size > 0;
   }
 
-  get writer(): RecordWriter {
+  get writer(): SessionRecordWriter {
     this.#writer ??= this.#makeWriter?.(this);
     assert(this.#writer, 'a session must have a writer');
     return this.#writer;

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import type { RecordWriter } from './session-record-writer.js';
+import type { SessionRecordWriter } from './session-record-writer.js';
 import { RecordCleanup } from './stale-record-cleanup.js';
 
 it('EndedRecords holds so many that cannot be removed and no more, and says so', async () => {
@@ -16,7 +16,7 @@ it('EndedRecords holds so many that cannot be removed and no more, and says so',
     tried++;
     return Promise.reject(error);
   };
-  const left = Array.from({ length: 100_002 }, () => records.remove({ remove } as unknown as RecordWriter));
+  const left = Array.from({ length: 100_002 }, () => records.remove({ remove } as unknown as SessionRecordWriter));
   await Promise.allSettled(left);
   expect(lines).toEqual([{ bound: 100_000 }]);
   tried = 0;

@@ -6,9 +6,9 @@
 // reads the stored record first, and does not delete the newer one.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
-import { isTransient, type RecordWriter } from './session-record-writer.js';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { isTransient, type SessionRecordWriter } from './session-record-writer.js';
 
 /** The session store limits how many deletions run concurrently. */
 const RETRY_MS = 5000;
@@ -18,7 +18,7 @@ const PENDING_MAX = 100_000;
 export class RecordCleanup {
   readonly #clock: Clock;
   readonly #abandoned: LimitedLog;
-  readonly #pending = new Set<RecordWriter>();
+  readonly #pending = new Set<SessionRecordWriter>();
   #retry: Timer | 'closed' | undefined;
 
   constructor(clock: Clock, logger: Logger) {
@@ -27,7 +27,7 @@ export class RecordCleanup {
   }
 
   /** Deletes the record, and schedules a retry after a transient error. Errors: those of RecordWriter. */
-  async remove(writer: RecordWriter): Promise<void> {
+  async remove(writer: SessionRecordWriter): Promise<void> {
     this.#pending.delete(writer);
     try {
       await writer.remove();
@@ -43,7 +43,7 @@ export class RecordCleanup {
     this.#retry = 'closed';
   }
 
-  #removeLater(writer: RecordWriter): void {
+  #removeLater(writer: SessionRecordWriter): void {
     if (this.#pending.size >= PENDING_MAX) {
       this.#abandoned.say(
         { bound: PENDING_MAX },

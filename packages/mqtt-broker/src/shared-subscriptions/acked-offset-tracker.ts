@@ -13,7 +13,7 @@ export interface DeliveredOffsetsByShard {
   readonly left: readonly (readonly number[])[];
 }
 
-export class DeliveredOffsets {
+export class AckedOffsetTracker {
   readonly #to: readonly number[];
   readonly #left: readonly ReadonlySet<number>[];
 
@@ -38,4 +38,4 @@ export class DeliveredOffsets {
   }
 }
 
-export const NONE_DELIVERED = new DeliveredOffsets({ to: [], left: [] });
+export const NONE_DELIVERED = new AckedOffsetTracker({ to: [], left: [] });

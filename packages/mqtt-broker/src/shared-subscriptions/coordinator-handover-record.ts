@@ -10,7 +10,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { list, object, wholeNumber } from '../session/json-field-validators.js';
-import { DeliveredOffsets, type DeliveredOffsetsByShard, NONE_DELIVERED } from './acked-offset-tracker.js';
+import { AckedOffsetTracker, type DeliveredOffsetsByShard, NONE_DELIVERED } from './acked-offset-tracker.js';
 import type { ShareBacklog } from './share-backlog.js';
 import type { GroupName } from './share-groups.js';
 
@@ -42,10 +42,13 @@ export class HandoverRecord {
    * Returns a group's delivered offsets. They are capped at the current log `ends`, because a shard may have been
    * recreated since.
    */
-  of(name: GroupName, ends: readonly number[]): DeliveredOffsets {
+  of(name: GroupName, ends: readonly number[]): AckedOffsetTracker {
     const found = this.#found.get(keyOf(name));
     if (found === undefined) return NONE_DELIVERED;
-    return new DeliveredOffsets({ ...found, to: found.to.map((offset, shard) => Math.min(offset, ends[shard] ?? 0)) });
+    return new AckedOffsetTracker({
+      ...found,
+      to: found.to.map((offset, shard) => Math.min(offset, ends[shard] ?? 0)),
+    });
   }
 
   /** Writes the record. Call after dispatching has stopped. Never rejects. */

@@ -15,7 +15,7 @@ import type { Assignment, AssignmentOwner } from '../delivery/delivery-interface
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
-import type { DurableDelivery } from '../delivery/persistent-session-delivery.js';
+import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
 import { StoredMessage } from '../log/stored-message-codec.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
@@ -36,7 +36,7 @@ interface Forwarded {
 const NO_OWNER: AssignmentOwner = { settled: () => {}, returned: () => {} };
 const RETRY_MS = 500;
 
-export class ForwardedMessages {
+export class ForwardedMessageDelivery {
   readonly #deps: ForwardedMessagesDeps;
   /** Messages that wait for space in the send window, by session. */
   readonly #waiting = new Map<Session, Forwarded[]>();
@@ -124,7 +124,7 @@ export class ForwardedMessages {
    * Lowers the low watermark before confirming a QoS 2 message. The session may now own the message, so the log must
    * not be trimmed past it when the coordinator releases it.
    */
-  async #pinLowWatermark(durable: DurableDelivery, answer: Forwarded['answer']): Promise<void> {
+  async #pinLowWatermark(durable: PersistentSessionDelivery, answer: Forwarded['answer']): Promise<void> {
     const { clock, lowWatermarks } = this.#deps;
     while (!this.#ended.signal.aborted)
       try {

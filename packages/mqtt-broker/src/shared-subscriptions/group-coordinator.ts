@@ -38,7 +38,7 @@ import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { HandoverRecord } from './coordinator-handover-record.js';
-import type { ForwardedMessages } from './forwarded-message-delivery.js';
+import type { ForwardedMessageDelivery } from './forwarded-message-delivery.js';
 import { RemoteMembers } from './remote-members.js';
 import { consumerOfGroup, type ShareBacklog } from './share-backlog.js';
 import type { ShareDispatcher } from './share-dispatcher.js';
@@ -62,7 +62,7 @@ export interface GroupCoordinatorDeps {
     /** Adds the backlog of a group that resumes at these cursors to the offline index. */
     restoreGroup(backlog: ShareBacklog, cursors: readonly number[]): void;
   };
-  readonly forwarded: ForwardedMessages;
+  readonly forwarded: ForwardedMessageDelivery;
   /** Returns the offset up to which this broker has dispatched, by message shard. */
   readonly ends: () => readonly number[];
   /** Returns the highest log end known to this broker, by message shard. */

@@ -21,7 +21,7 @@ import type { StoredAt } from '../log/message-position.js';
 import { groupByShard, type RangesByShard } from '../log/offset-ranges.js';
 import { OffsetSets } from '../log/offset-sets.js';
 import type { ShardReader } from '../log/shard-reader.js';
-import { LogPositions, type LogPositionsDeps, type UnreadRange } from '../log/unread-offset-tracker.js';
+import { type LogPositionsDeps, UnreadOffsetTracker, type UnreadRange } from '../log/unread-offset-tracker.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { SharedGroup } from '../routing/shared-group.js';
 import { type DeliveredOffsetsByShard, NONE_DELIVERED } from './acked-offset-tracker.js';
@@ -68,7 +68,7 @@ export class ShareBacklog implements CursorOwner {
   readonly waiting: SubscriberQueue<WaitingMessage>;
   readonly #assigned = new OffsetSets();
   /** The group's read positions in the log; undefined while it has no persistent member. */
-  #positions: LogPositions | undefined;
+  #positions: UnreadOffsetTracker | undefined;
   /** The group's start offset, by message shard. */
   #since: readonly number[] = [];
   #ahead = NONE_DELIVERED;
@@ -103,7 +103,7 @@ export class ShareBacklog implements CursorOwner {
   becomeDurable(positions: readonly number[], ahead = NONE_DELIVERED): void {
     const { log, offlineIndex } = this.#deps;
     assert(this.#positions === undefined, 'the group must not have a cursor yet');
-    this.#positions = new LogPositions(positions, { ...log, places: offlineIndex.of(() => [this.places]) });
+    this.#positions = new UnreadOffsetTracker(positions, { ...log, places: offlineIndex.of(() => [this.places]) });
     this.#since = positions;
     this.cursorState = 'kept';
     this.#ahead = ahead;

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
-import { QueueBudget } from '../delivery/queue-memory-budget.js';
+import { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
 import { backlogKinds } from '../limits/publisher-backpressure.js';
 import { createShareStrategy } from '../routing/share-strategy.js';
@@ -47,7 +47,7 @@ function waitingGroups(workers: readonly Worker[]) {
   const shares = new ShareDispatcher({
     options: { tenant: 't', queuedMessagesMax: 10, queuedBytesMax: 1000 },
     groupsOf: (member: GroupMember) => index.groupsOf(member),
-    queueBudget: new QueueBudget(1_000_000, backlogKinds(clock)),
+    queueBudget: new QueueMemoryBudget(1_000_000, backlogKinds(clock)),
     clock,
   } as never);
   for (let i = 0; i < GROUPS; i++) {

@@ -14,7 +14,7 @@ import { checkExpiry } from '../delivery/message-expiry.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
 import { type SubscriberQueueDeps, shareName } from '../delivery/subscriber-queue.js';
-import type { MessageReader } from '../log/cached-page-reader.js';
+import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { StoredAt } from '../log/message-position.js';
 import { ShardReader } from '../log/shard-reader.js';
 import type { LogPositionsDeps, UnreadRange } from '../log/unread-offset-tracker.js';
@@ -27,7 +27,7 @@ import { ShareBacklog, type ShareBacklogDeps, type WaitingMessage } from './shar
 export interface ShareDispatcherDeps extends SubscriberQueueDeps {
   readonly options: ShareBacklogDeps['options'];
   readonly clock: Clock;
-  readonly reader: MessageReader;
+  readonly reader: CachedPageReader;
   readonly log: Omit<LogPositionsDeps, 'places'>;
   readonly offlineIndex: OfflineIndex;
   readonly cursors: CursorCommitter;

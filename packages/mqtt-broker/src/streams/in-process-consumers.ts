@@ -10,7 +10,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
-import type { MessageReader } from '../log/cached-page-reader.js';
+import type { CachedPageReader } from '../log/cached-page-reader.js';
 import { findReplayStart } from '../log/find-replay-start.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import { MqttError } from '../protocol/errors.js';
@@ -47,7 +47,7 @@ export interface StreamMessage {
 export interface StreamConsumersDeps {
   readonly storage: ShardStorage;
   readonly clock: Clock;
-  readonly reader: MessageReader;
+  readonly reader: CachedPageReader;
   readonly streams: StreamShards;
   readonly ids: readonly ShardId[];
   /** Returns the offset up to which a shard has been dispatched. */

@@ -25,7 +25,7 @@ import { checkExpiry } from '../delivery/message-expiry.js';
 import { earliest, oldestPublishTime } from '../delivery/oldest-queued-message.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
 import { withStreamOffset } from '../delivery/stream-offset-property.js';
-import type { MessageReader } from '../log/cached-page-reader.js';
+import type { CachedPageReader } from '../log/cached-page-reader.js';
 import { findReplayStart } from '../log/find-replay-start.js';
 import type { StoredAt } from '../log/message-position.js';
 import { ShardReader } from '../log/shard-reader.js';
@@ -40,7 +40,7 @@ import { Replay, type ReplayFields } from './replay-cursor.js';
 
 export interface ReplaySubscriptionsDeps {
   readonly storage: ShardStorage;
-  readonly reader: MessageReader;
+  readonly reader: CachedPageReader;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly stats: DeliveryStats;

@@ -10,7 +10,7 @@
 //     message.
 
 import type { Logger } from '@robustmq/stdx/logger';
-import type { RetainedReader } from '../retained/paged-retained-delivery.js';
+import type { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
@@ -18,7 +18,7 @@ import { subscriptionInEitherForm } from './exclusive-prefix.js';
 
 export interface RetainedOnSubscribeDeps {
   readonly retained: RetainedStore;
-  readonly retainedReader: RetainedReader;
+  readonly retainedReader: PagedRetainedDelivery;
   readonly logger: Logger;
 }
 

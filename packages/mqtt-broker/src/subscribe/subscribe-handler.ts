@@ -7,11 +7,11 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { shortText } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
+import { shortText } from '@robustmq/stdx/rate-limited-log';
 import { inPortions } from '@robustmq/stdx/time-sliced-loop';
 import { isBridge } from '../access/bridge-client-id.js';
-import type { ExclusiveFilters } from '../cluster/exclusive-subscription-locks.js';
+import type { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
 import type { FilterAnnouncer, MigrationKnowledge } from '../cluster/filter-announcer.js';
 import type { FilterKind } from '../cluster/peer-routing-table.js';
 import type { ChangedSubscriptions } from '../cluster/resubscribe-delivery-path.js';
@@ -19,7 +19,7 @@ import { lowerQoS } from '../delivery/effective-qos.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import { NO_PACKET } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import { encodeSuback } from '../protocol/encode.js';
 import type { SubscribePacket, SubscriptionRequest, UnsubscribePacket } from '../protocol/packets.js';
@@ -27,7 +27,7 @@ import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import { reasonText } from '../protocol/reason-text.js';
 import { whyImplausible } from '../protocol/replay-position-parser.js';
 import { parseTopicFilter, type SubscriptionTarget } from '../protocol/topic-filter.js';
-import type { RetainedReader } from '../retained/paged-retained-delivery.js';
+import type { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { ActiveSubscription, LinkToClient, Session } from '../session/session.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
@@ -44,10 +44,10 @@ export interface SubscriptionsDeps {
   readonly options: ResolvedEngineOptions;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly reached: LimitReport;
+  readonly reached: LimitViolationReporter;
   readonly index: SessionIndex;
   readonly retained: RetainedStore;
-  readonly retainedReader: RetainedReader;
+  readonly retainedReader: PagedRetainedDelivery;
   readonly retainedOnSubscribe: RetainedOnSubscribe;
   /** Returns the start offsets of a new subscription: the log ends of the message shards in which the session lags. */
   readonly sinceFor: (session: Session) => ReadonlyMap<number, number>;
@@ -57,7 +57,7 @@ export interface SubscriptionsDeps {
   readonly announcer: FilterAnnouncer;
   readonly changed: ChangedSubscriptions;
   /** The cluster-wide ownership of exclusive filters. */
-  readonly exclusive: ExclusiveFilters;
+  readonly exclusive: ExclusiveSubscriptionLocks;
   readonly onGranting: (port: SessionPort) => void;
 }
 

@@ -1,19 +1,19 @@
 import type { ConnectionCounters } from '../connection/connection-deps.js';
 import type { ReadScheduler } from '../connection/read-scheduler.js';
 import type { FlushScheduler } from '../delivery/flush-scheduler.js';
-import type { InboundMemory } from '../delivery/inbound-memory-budget.js';
+import type { InboundMemoryBudget } from '../delivery/inbound-memory-budget.js';
 import type { EngineStats } from '../engine-api/engine-contract.js';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { ProtocolChecks } from '../limits/protocol-strictness.js';
 
 export interface BrokerNumbers {
   readonly counters: ConnectionCounters;
   readonly turn: FlushScheduler;
   readonly reads: ReadScheduler;
-  readonly packets: InboundMemory;
+  readonly packets: InboundMemoryBudget;
   readonly connections: () => number;
   readonly connectionsRejected: () => number;
-  readonly limits: LimitReport;
+  readonly limits: LimitViolationReporter;
   readonly checks: ProtocolChecks;
   readonly engine: () => EngineStats;
 }

@@ -10,7 +10,7 @@ import type { Duplex } from 'node:stream';
 import { MqttError } from '../protocol/errors.js';
 import type { Accept, OpenListenerDeps } from './listener.js';
 import { peerOfSocket } from './socket-acceptor.js';
-import { TrustedAddresses } from './trusted-address-set.js';
+import { TrustedAddressSet } from './trusted-address-set.js';
 import { messageLimits, notSpokenHere, pathOf, refuse, upgradesTo, withoutSlash } from './websocket-upgrade.js';
 
 /** A node:http or node:https server, such as Fastify's `app.server` or the result of Express's `app.listen()`. */
@@ -57,7 +57,7 @@ export function attachTo(
       `a broker is attached to ${path} of this server: close it first, or choose another path`,
     );
   taken.set(server, paths.add(asked));
-  const trustedProxies = new TrustedAddresses(options.trustedProxies ?? []);
+  const trustedProxies = new TrustedAddressSet(options.trustedProxies ?? []);
   const { refusals, clock } = deps;
   const take = upgradesTo(deps.accept, { ...messageLimits(deps), path, origins, trustedProxies, refusals, clock });
   const onUpgrade = (request: IncomingMessage, stream: Duplex, head: Buffer): void => {

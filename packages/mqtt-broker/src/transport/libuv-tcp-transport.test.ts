@@ -5,7 +5,7 @@ import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { OpenSockets } from '../limits/open-socket-limiter.js';
+import { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import { acceptDirectly } from './libuv-tcp-transport.js';
 import { peerOfSocket } from './socket-acceptor.js';
 import { StreamTransport } from './stream-transport.js';
@@ -23,7 +23,7 @@ async function listen(path: 'direct' | 'stream', socketsMax = 10) {
   const server = createServer((socket) => accept(new StreamTransport(socket, 'tcp', peerOfSocket(socket))));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   cleanups.push(() => server.close());
-  const sockets = new OpenSockets(socketsMax, () => {});
+  const sockets = new OpenSocketLimiter(socketsMax, () => {});
   expect(acceptDirectly(server, { sockets, accept, isProxy: () => path === 'stream' })).toBe(true);
   const dial = () => {
     const client = connect({ port: boundPort(server, 0), host: '127.0.0.1', allowHalfOpen: true, noDelay: true });

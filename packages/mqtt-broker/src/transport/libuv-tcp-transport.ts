@@ -7,7 +7,7 @@
 import type { Server } from 'node:net';
 import { getSystemErrorName } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
-import type { OpenSockets } from '../limits/open-socket-limiter.js';
+import type { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import {
   type ClientTransport,
   type Liveness,
@@ -92,7 +92,7 @@ interface CountingServer extends Server {
 }
 
 export interface DirectAcceptDeps {
-  readonly sockets: OpenSockets;
+  readonly sockets: OpenSocketLimiter;
   /** Whether connections from this address start with a PROXY header, which only the stream path parses. */
   readonly isProxy: (address: string) => boolean;
   readonly accept: (transport: ClientTransport) => void;

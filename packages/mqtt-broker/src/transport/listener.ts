@@ -2,8 +2,8 @@ import type { Server } from 'node:net';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { LimitReport } from '../limits/limit-violation-reporter.js';
-import type { OpenSockets } from '../limits/open-socket-limiter.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import type { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import type { RefusalLog } from '../limits/refused-connection-log.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ResolvedListener } from './listener-options.js';
@@ -38,8 +38,8 @@ export interface OpenListenerDeps {
   /** Timeout in milliseconds for each of the PROXY header, the TLS handshake and the WebSocket request. */
   readonly connectTimeoutMs: number;
   /** The open sockets of all listeners of the broker. */
-  readonly sockets: OpenSockets;
-  readonly reached: Pick<LimitReport, 'reached'>;
+  readonly sockets: OpenSocketLimiter;
+  readonly reached: Pick<LimitViolationReporter, 'reached'>;
   /** Whether other processes share the port, with the kernel distributing connections. Default false. */
   readonly reusePort?: boolean | undefined;
   /** TLS session ticket keys shared by those processes. */

@@ -4,7 +4,7 @@ import { listenQuic } from './quic-listener.js';
 import { SocketAcceptor } from './socket-acceptor.js';
 import { listenTcp } from './tcp-listener.js';
 import { TlsCredentials } from './tls-credentials.js';
-import { TrustedAddresses } from './trusted-address-set.js';
+import { TrustedAddressSet } from './trusted-address-set.js';
 import { listenWebSocket } from './websocket-listener.js';
 import { messageLimits } from './websocket-upgrade.js';
 
@@ -19,7 +19,7 @@ export async function openListener(options: ResolvedListener, deps: OpenListener
   if (options.kind === 'quic') return await listenQuic(options, deps);
   const { kind, host, port, proxyProtocol = [], proxyCertificates: certificates = 'ignored' } = options;
   const { accept, clock, logger, refusals, sockets, connectTimeoutMs, ticketKeys } = deps;
-  const trusted = new TrustedAddresses(proxyProtocol);
+  const trusted = new TrustedAddressSet(proxyProtocol);
   const isTls = kind === 'tls' || kind === 'wss';
   const credentials = isTls ? await TlsCredentials.load(options.tls, { clock, logger, ticketKeys }) : undefined;
   const common: ListenDeps = {
@@ -46,7 +46,7 @@ export async function openListener(options: ResolvedListener, deps: OpenListener
     if (kind === 'tcp' || kind === 'tls') return { ...(await listenTcp(common, accept)), ...renewing };
     const path = (options.path ?? '/mqtt').replace(/^(?!\/)/, '/');
     const origins = options.origins && [options.origins].flat(); // JavaScript callers may pass a string
-    const trustedProxies = new TrustedAddresses(options.trustedProxies ?? []);
+    const trustedProxies = new TrustedAddressSet(options.trustedProxies ?? []);
     const webSocket = { path, origins, trustedProxies, clock, ...messageLimits(deps) };
     return { ...(await listenWebSocket({ ...common, ...webSocket }, accept)), ...renewing };
   } catch (error) {

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { parseProxyHeader } from './proxy-header.js';
 import { proxiedPeer } from './socket-acceptor.js';
-import { TrustedAddresses } from './trusted-address-set.js';
+import { TrustedAddressSet } from './trusted-address-set.js';
 
 const signature = Buffer.from('\r\n\r\n\0\r\nQUIT\n', 'latin1');
 
@@ -143,7 +143,7 @@ it('never throws, and never takes more than there is', () => {
 });
 
 it('TrustedAddresses knows networks, and IPv4 in IPv6', () => {
-  const trusted = new TrustedAddresses(['10.0.0.0/8', '192.0.2.7', '2001:db8::/32']);
+  const trusted = new TrustedAddressSet(['10.0.0.0/8', '192.0.2.7', '2001:db8::/32']);
   for (const address of ['10.255.0.1', '192.0.2.7', '::ffff:10.1.1.1', '2001:db8:1::1']) {
     expect(trusted.has(address)).toBe(true);
   }

@@ -3,18 +3,18 @@ import { createServer, type Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { OpenSockets } from '../limits/open-socket-limiter.js';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import { SocketAcceptor } from './socket-acceptor.js';
-import { TrustedAddresses } from './trusted-address-set.js';
+import { TrustedAddressSet } from './trusted-address-set.js';
 
 it('knows whom a socket speaks for, also when an older one with its port closes late', async () => {
   const behind = createServer();
   const clock = new ManualClock();
   const acceptor = new SocketAcceptor(behind, {
-    sockets: new OpenSockets(2, () => {}),
-    trusted: new TrustedAddresses(['192.0.2.1']),
+    sockets: new OpenSocketLimiter(2, () => {}),
+    trusted: new TrustedAddressSet(['192.0.2.1']),
     certificates: 'ignored',
     allowHalfOpen: 'no',
     timeoutMs: 1000,
@@ -43,7 +43,11 @@ it('drops a socket that was reset before it had an address, where a PROXY header
   const behind = createServer();
   const clock = new ManualClock();
   const acceptor = new SocketAcceptor(behind, {
-    ...{ sockets: new OpenSockets(2, () => {}), trusted: new TrustedAddresses(['192.0.2.1']), certificates: 'ignored' },
+    ...{
+      sockets: new OpenSocketLimiter(2, () => {}),
+      trusted: new TrustedAddressSet(['192.0.2.1']),
+      certificates: 'ignored',
+    },
     ...{ allowHalfOpen: 'no', timeoutMs: 1000, tcpKeepAliveMs: 1000, clock },
     refusals: new LimitedLog(clock, nullLogger),
   } as const);

@@ -12,20 +12,20 @@ import { createServer, type Server, Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { OpenSockets } from '../limits/open-socket-limiter.js';
+import type { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import type { RefusalLog } from '../limits/refused-connection-log.js';
 import { acceptQuickly } from './fast-accept.js';
 import { acceptDirectly } from './libuv-tcp-transport.js';
 import { type ProxyHeader, parseProxyHeader, type Source } from './proxy-header.js';
 import { type ClientTransport, type PeerAddress, plainAddress, scopeOf } from './transport.js';
-import type { TrustedAddresses } from './trusted-address-set.js';
+import type { TrustedAddressSet } from './trusted-address-set.js';
 
 type ReadHeader = Extract<ProxyHeader, { readonly kind: 'header' }>;
 
 export interface SocketAcceptorOptions {
-  readonly sockets: OpenSockets;
+  readonly sockets: OpenSocketLimiter;
   /** Load balancers that send a PROXY header. */
-  readonly trusted: TrustedAddresses;
+  readonly trusted: TrustedAddressSet;
   /** Whether to trust client certificates that a load balancer has verified. */
   readonly certificates: 'ignored' | 'trusted';
   /** Timeout for receiving the complete header, in milliseconds. */

@@ -3,7 +3,7 @@ import { MqttError } from '../protocol/errors.js';
 import { plainAddress } from './transport.js';
 
 /** A set of addresses and networks, such as `10.0.0.0/8`, `192.0.2.7` and `2001:db8::/32`. */
-export class TrustedAddresses {
+export class TrustedAddressSet {
   readonly #list = new BlockList();
   readonly #trusts: 'nobody' | 'some';
 

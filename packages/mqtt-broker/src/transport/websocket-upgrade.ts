@@ -9,7 +9,7 @@ import type { Accept, OpenListenerDeps } from './listener.js';
 import { withCertificate } from './tcp-listener.js';
 import { logUntrusted } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';
-import type { TrustedAddresses } from './trusted-address-set.js';
+import type { TrustedAddressSet } from './trusted-address-set.js';
 import { type WebSocketCarrier, WebSocketTransport } from './websocket-transport.js';
 import { forwardedClient } from './x-forwarded-for.js';
 
@@ -25,7 +25,7 @@ export interface UpgradeOptions extends Pick<WebSocketCarrier, 'unauthenticatedB
    */
   readonly origins: readonly string[] | undefined;
   /** HTTP proxies whose X-Forwarded-For header is trusted. */
-  readonly trustedProxies: TrustedAddresses;
+  readonly trustedProxies: TrustedAddressSet;
   /** Maximum WebSocket message size in bytes. */
   readonly messageBytesMax: number;
 }

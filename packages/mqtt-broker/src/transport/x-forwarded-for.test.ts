@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
-import { TrustedAddresses } from './trusted-address-set.js';
+import { TrustedAddressSet } from './trusted-address-set.js';
 import { forwardedClient } from './x-forwarded-for.js';
 
-const trusted = new TrustedAddresses(['127.0.0.1', '10.0.0.0/8']);
+const trusted = new TrustedAddressSet(['127.0.0.1', '10.0.0.0/8']);
 const here = { address: '127.0.0.1', port: 7, scope: 'loopback' } as const;
 const elsewhere = { address: '192.0.2.9', port: 7, scope: 'remote' } as const;
 

@@ -9,7 +9,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
 import { type PeerAddress, plainAddress } from './transport.js';
-import type { TrustedAddresses } from './trusted-address-set.js';
+import type { TrustedAddressSet } from './trusted-address-set.js';
 
 /** Headers that a proxy adds to a request. */
 const FORWARDED = ['forwarded', 'x-forwarded-for', 'x-real-ip', 'via'] as const;
@@ -17,7 +17,7 @@ const FORWARDED = ['forwarded', 'x-forwarded-for', 'x-real-ip', 'via'] as const;
 /** Returns the client address of a request whose socket peer is `direct`. */
 export function forwardedClient(
   headers: IncomingHttpHeaders,
-  { direct, trusted }: { readonly direct: PeerAddress; readonly trusted: TrustedAddresses },
+  { direct, trusted }: { readonly direct: PeerAddress; readonly trusted: TrustedAddressSet },
 ): PeerAddress {
   if (!FORWARDED.some((name) => headers[name] !== undefined)) return direct;
   const named = trusted.has(direct.address) ? clientIn(String(headers['x-forwarded-for'] ?? ''), trusted) : undefined;
@@ -25,7 +25,7 @@ export function forwardedClient(
   return { ...direct, address: named, scope: 'remote' };
 }
 
-function clientIn(header: string, trusted: TrustedAddresses): string | undefined {
+function clientIn(header: string, trusted: TrustedAddressSet): string | undefined {
   let client: string | undefined;
   for (const entry of header.split(',').reverse()) {
     client = addressIn(entry.trim());

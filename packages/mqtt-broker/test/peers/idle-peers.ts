@@ -9,8 +9,8 @@ import { ClusterFacade, type ClusterPlace } from '../../src/cluster/cluster-faca
 import { createEngine } from '../../src/engine/engine.js';
 import type { SessionEngine } from '../../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../../src/engine-api/engine-options.js';
-import { LimitReport } from '../../src/limits/limit-violation-reporter.js';
-import { OwnershipCheck } from '../../src/metadata/replaced-broker-check.js';
+import { LimitViolationReporter } from '../../src/limits/limit-violation-reporter.js';
+import { ReplacedBrokerCheck } from '../../src/metadata/replaced-broker-check.js';
 import type { BrokerOptions } from '../../src/options.js';
 import { type StartBrokerDeps, startBroker } from '../../src/start-broker.js';
 import { transportPair } from '../../src/testing/transport-pair.js';
@@ -67,7 +67,7 @@ export async function startBesidePeers<T extends Closable>(
 export function engineBesidePeers(options: EngineOptions, shared: Shared): Promise<SessionEngine> {
   const { storage, meta, clock } = shared;
   return startBesidePeers({ engine: options }, shared, (cluster) => {
-    const reached = new LimitReport(clock, nullLogger);
+    const reached = new LimitViolationReporter(clock, nullLogger);
     const others = new ClusterFacade(cluster, {
       meta,
       sessions: meta,
@@ -76,7 +76,7 @@ export function engineBesidePeers(options: EngineOptions, shared: Shared): Promi
       logger: nullLogger,
       reached,
     });
-    const ownership = new OwnershipCheck(
+    const ownership = new ReplacedBrokerCheck(
       clock,
       () => others.certainUntilMs,
       () => others.certainUntilWallMs,

@@ -11,7 +11,7 @@ import { loadRpcTls } from '@robustmq/node-runtime/tls';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { metaEndpoints } from '../rpc-clients/create-meta-client.js';
-import { JournalNodeList } from '../start/journal-node-cache.js';
+import { JournalNodeCache } from '../start/journal-node-cache.js';
 import { openTarget } from './backup-location.js';
 import { withBackupLock } from './backup-lock.js';
 import {
@@ -92,7 +92,7 @@ async function openJournal(meta: MetaClient, { cluster_name: clusterName, grpc }
       'BACKUP_REFUSED',
       'the journal of this cluster has no shards: no broker has started yet, or storage.type is not journal (docs/backup.md)',
     );
-  const nodes = new JournalNodeList(meta, clock, 'alive');
+  const nodes = new JournalNodeCache(meta, clock, 'alive');
   const credentials = (await loadRpcTls(grpc.tls))?.client;
   return await RemoteShardStorage.open(
     { clusterName, secret: grpc.secret, credentials, ...READ_OPTIONS },

@@ -1,7 +1,7 @@
 // `bridges deliver` and `bridges discard`, which resolve the queue of a renamed or removed bridge.
 
 import { type Config, EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
-import { BridgeRecords } from '../node/bridge-metadata-store.js';
+import { BridgeMetadataStore } from '../node/bridge-metadata-store.js';
 import { clusterOrphans, type NodeBridges } from '../node/orphaned-bridge-queues.js';
 import type { AccessTerminal } from './access-commands.js';
 import { callApi } from './api-client.js';
@@ -26,7 +26,7 @@ export async function deliverQueue(
   await changeMetadata(
     config,
     () => `assigned the queue of the bridge ${name} to ${to}`,
-    (meta) => new BridgeRecords(meta).assign(name, to),
+    (meta) => new BridgeMetadataStore(meta).assign(name, to),
   );
   print(
     `${to} delivers the queue and dead letters of ${name} before its own queue; \`bridges list\` shows the progress`,
@@ -42,7 +42,7 @@ export async function discardQueue(
 ): Promise<ExitCode> {
   await withOrphan(loaded, name);
   // Delete the record first, or a bridge that delivers the queue would reconnect to it.
-  await withMetadata(config, (meta) => new BridgeRecords(meta).delete(name));
+  await withMetadata(config, (meta) => new BridgeMetadataStore(meta).delete(name));
   const query = new URLSearchParams({ id: `$bridge/${name}`, session: 'true' });
   await callApi(loaded, { method: 'DELETE', path: `/client?${query}` });
   print(`the queue of ${name} is deleted`);

@@ -14,7 +14,7 @@ import { diagnosisRoute } from './client-diagnosis.js';
 import { LiveStreams } from './event-stream.js';
 import { streamSources } from './event-stream-sources.js';
 import { currentFlow } from './flow-diagram-route.js';
-import { type Identity, Logins } from './login-sessions.js';
+import { type Identity, LoginSessions } from './login-sessions.js';
 import { MassDisconnects } from './mass-disconnect-detector.js';
 import { withOpenApi } from './openapi.js';
 import { overview } from './overview.js';
@@ -46,13 +46,13 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
   if (config.http.login === 'off') return NO_DASHBOARD;
   const silentNodes = async () => (await facts.silentNodes?.list()) ?? [];
   const cluster = new ClusterQueries(clock, fanOut, silentNodes);
-  let known: Logins | undefined;
+  let known: LoginSessions | undefined;
   const meta = () => {
     if (facts.meta === undefined) throw notReady('The metadata is not available yet.');
     return facts.meta;
   };
   const logins = () => {
-    known ??= new Logins(meta(), clock);
+    known ??= new LoginSessions(meta(), clock);
     return known;
   };
   const changes = () => new AuditLog(meta(), clock);

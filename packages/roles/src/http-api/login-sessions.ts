@@ -49,7 +49,7 @@ export async function newCode(meta: MetaClient): Promise<string> {
 export const loginUrl = (address: string, code: string): string => `http://${address}/#in=${code}`;
 
 /** Verifies login codes, passwords and cookies. */
-export class Logins {
+export class LoginSessions {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
   readonly #users: AccessStore;

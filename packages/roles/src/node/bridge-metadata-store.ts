@@ -14,7 +14,7 @@ const ASSIGNED = 'mqtt/bridges/assigned/';
 const RETAINED = 'mqtt/bridges/retained/';
 
 /** All methods reject with MetaError. */
-export class BridgeRecords implements QueueRecords {
+export class BridgeMetadataStore implements QueueRecords {
   readonly #meta: MetaClient;
 
   constructor(meta: MetaClient) {

@@ -3,7 +3,7 @@
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { OrphanedQueue } from '../api-schemas/index.js';
-import type { BridgeRecords } from './bridge-metadata-store.js';
+import type { BridgeMetadataStore } from './bridge-metadata-store.js';
 import { type BridgeReport, formatDuration, lagMsOf } from './bridge-status.js';
 
 export type OrphanReport = Omit<OrphanedQueue, 'node' | 'say'>;
@@ -19,7 +19,7 @@ const PREFIX = '$bridge/';
 
 interface OrphanDeps {
   readonly broker: RunningBroker;
-  readonly records: BridgeRecords;
+  readonly records: BridgeMetadataStore;
   readonly clock: Clock;
 }
 

@@ -4,9 +4,9 @@ import type { StartBridgesDeps } from '@robustmq/bridges';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { type Config, RuntimeError } from '@robustmq/node-runtime';
-import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { BridgeRecords } from '../node/bridge-metadata-store.js';
+import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
+import { BridgeMetadataStore } from '../node/bridge-metadata-store.js';
 import { bridgeReports, lagMsOf } from '../node/bridge-status.js';
 import type { Node } from '../node/node.js';
 import { describeOrphan, orphansAmong, sessionNamesAt } from '../node/orphaned-bridge-queues.js';
@@ -19,7 +19,7 @@ export const bridgeStreams = (config: Config, hasQueues = false): readonly strin
 
 /** Whether the metadata has any bridge queue, including orphaned queues. */
 export const hasBridgeQueues = async (meta: MetaClient): Promise<boolean> =>
-  (await new BridgeRecords(meta).names().catch(() => [])).length > 0;
+  (await new BridgeMetadataStore(meta).names().catch(() => [])).length > 0;
 
 /** Validates the bridge settings without connecting. Errors: CONFIG_INVALID. */
 export async function checkBridges(config: Config): Promise<void> {
@@ -48,7 +48,7 @@ const RESCAN_MS = 10_000;
  */
 export async function prepareBridges(node: BridgeNode, broker: RunningBroker, meta: MetaClient): Promise<void> {
   const { config, clock, prng, log } = node;
-  const records = new BridgeRecords(meta);
+  const records = new BridgeMetadataStore(meta);
   await checkBridges(config);
   const names = Object.keys(config.bridges);
   // A failure is tolerated, so that a node with a full disk can start read-only.
@@ -63,7 +63,7 @@ export async function prepareBridges(node: BridgeNode, broker: RunningBroker, me
 }
 
 /** In a cluster, a queue is closed only if its bridge is not configured on any node, including nodes that are down. */
-async function closableQueues(broker: RunningBroker, records: BridgeRecords): Promise<string[]> {
+async function closableQueues(broker: RunningBroker, records: BridgeMetadataStore): Promise<string[]> {
   if (broker.cluster === undefined) return await sessionNamesAt(broker);
   try {
     const used = [...(await records.configured()).values()].flat();
@@ -74,7 +74,7 @@ async function closableQueues(broker: RunningBroker, records: BridgeRecords): Pr
 }
 
 /** Logs the orphaned queues, and exposes them to `bridges list`. */
-async function reportOrphans(node: BridgeNode, broker: RunningBroker, records: BridgeRecords): Promise<void> {
+async function reportOrphans(node: BridgeNode, broker: RunningBroker, records: BridgeMetadataStore): Promise<void> {
   const { config, clock, log, facts } = node;
   let search = { atMs: clock.now(), names: sessionNamesAt(broker) };
   facts.orphanedQueues = async () => {
@@ -94,7 +94,7 @@ export async function startBridgeRole(
   meta: MetaClient,
 ): Promise<AsyncDisposable | undefined> {
   const { config, clock, prng, log, metrics, facts } = node;
-  const records = new BridgeRecords(meta);
+  const records = new BridgeMetadataStore(meta);
   await reportOrphans(node, broker, records);
   if (!hasBridges(config)) return undefined;
   if (config.journal.retention_bytes === 0 && config.journal.retention_total_bytes === 0)

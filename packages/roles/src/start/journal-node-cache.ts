@@ -12,7 +12,7 @@ const CACHE_MS = 250;
  */
 type Wanted = 'registered' | 'alive';
 
-export class JournalNodeList {
+export class JournalNodeCache {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
   readonly #wanted: Wanted;

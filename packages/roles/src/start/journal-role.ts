@@ -8,7 +8,7 @@ import type { ShardStorage } from '@robustmq/storage-adapter';
 import { checkJournal } from '../health/journal-health.js';
 import { replicationFactorForNewShards } from '../node/actual-replica-count.js';
 import { type Node, pathOf } from '../node/node.js';
-import { JournalNodeList } from './journal-node-cache.js';
+import { JournalNodeCache } from './journal-node-cache.js';
 import { LostRecords } from './lost-message-report.js';
 import type { MetaRole } from './meta-role.js';
 import { openTier } from './open-tiered-storage.js';
@@ -96,7 +96,7 @@ export function isStandalone({ config: { meta, journal } }: Node): boolean {
 }
 
 function replicaTransport({ config, clock, tls }: Node, meta: MetaClient, rpc: RpcServer): GrpcReplicaTransport {
-  const nodes = new JournalNodeList(meta, clock);
+  const nodes = new JournalNodeCache(meta, clock);
   const transport = new GrpcReplicaTransport(
     { clusterName: config.cluster_name, nodeId: config.node_id, secret: config.grpc.secret, credentials: tls?.client },
     { clock, addressOf: async (node) => (await nodes.find()).find((found) => found.node === node)?.address },

@@ -23,7 +23,7 @@ import { cachedProbe } from '../health/cached-probe.js';
 import { StorageHealth } from '../health/storage-health.js';
 import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
-import { JournalNodeList } from './journal-node-cache.js';
+import { JournalNodeCache } from './journal-node-cache.js';
 import type { MetaRole } from './meta-role.js';
 import { StorageOffsets } from './storage-rollback-detector.js';
 
@@ -188,7 +188,7 @@ function openRemoteJournal(
   { client: meta, clientOf }: StorageRoleDeps['meta'],
 ): Promise<RemoteShardStorage> {
   // Use only live nodes, because a call to a stalled node would hang while its shards have already failed over.
-  const nodes = new JournalNodeList(meta, clock, 'alive');
+  const nodes = new JournalNodeCache(meta, clock, 'alive');
   const findNodes = () => nodes.find();
   return RemoteShardStorage.open(
     {

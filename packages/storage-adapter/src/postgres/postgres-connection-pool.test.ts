@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { PostgresConnections, toStorageError } from './postgres-connection-pool.js';
+import { PostgresConnectionPool, toStorageError } from './postgres-connection-pool.js';
 import { resolvePostgresStorageOptions } from './postgres-options.js';
 
 it.each([
@@ -17,7 +17,7 @@ it.each([
 
 it('a URL that names a missing certificate is rejected, and not reported as an unreachable server', async () => {
   const options = resolvePostgresStorageOptions({ url: 'postgres://u@127.0.0.1:1/db?sslrootcert=/nowhere/ca.pem' });
-  await expect(PostgresConnections.open(options, nullLogger)).rejects.toMatchObject({
+  await expect(PostgresConnectionPool.open(options, nullLogger)).rejects.toMatchObject({
     code: 'INVALID_ARGUMENT',
     message: expect.stringContaining('/nowhere/ca.pem'),
   });

@@ -27,7 +27,7 @@ const IDLE_MS_MAX = 2_000;
 /** The minimum assumed throughput for large payloads: 4 MB/s. */
 const BYTES_PER_MS = 4_000;
 
-export class PostgresConnections {
+export class PostgresConnectionPool {
   readonly #pool: Pool;
   /** The statements that start a transaction and apply its settings. */
   readonly #begin: string;
@@ -50,7 +50,7 @@ export class PostgresConnections {
   }
 
   /** Loads the client library, which connects on first use. Rejects with CLIENT_MISSING or INVALID_ARGUMENT. */
-  static async open(options: ResolvedPostgresStorageOptions, logger: Logger): Promise<PostgresConnections> {
+  static async open(options: ResolvedPostgresStorageOptions, logger: Logger): Promise<PostgresConnectionPool> {
     const { Client, Pool } = await loadClient({ name: 'pg', range: '^8.11' }, () => import('pg'));
     try {
       new Client({ connectionString: options.url }); // validates the files that the URL names
@@ -69,7 +69,7 @@ export class PostgresConnections {
       application_name: 'robustmq',
     });
     pool.on('error', (error) => logger.debug({ engine: 'postgres' }, errorMessage(error)));
-    return new PostgresConnections(pool, options);
+    return new PostgresConnectionPool(pool, options);
   }
 
   /** Runs a statement outside a transaction. Its table names must be schema-qualified. */

@@ -35,7 +35,7 @@ import {
 import { appendInTransaction, hashOf, lockShard, type ShardRow, shardOf } from './postgres-append.js';
 import {
   isMissingTable,
-  PostgresConnections,
+  PostgresConnectionPool,
   type Query,
   type Row,
   type TimeLimit,
@@ -56,11 +56,11 @@ export async function openPostgresStorage(
   deps: ExternalStorageDeps = SYSTEM_DEPS,
 ): Promise<ExternalShardStorage> {
   const options = resolvePostgresStorageOptions(given);
-  const connections = await PostgresConnections.open(options, deps.logger ?? nullLogger);
+  const connections = await PostgresConnectionPool.open(options, deps.logger ?? nullLogger);
   try {
     const durability = await checkServer(connections);
     await createTables(connections, options.schema);
-    const diagnostics = await PostgresConnections.open({ ...options, connectionsMax: 1 }, deps.logger ?? nullLogger);
+    const diagnostics = await PostgresConnectionPool.open({ ...options, connectionsMax: 1 }, deps.logger ?? nullLogger);
     return new ExternalShardStorage(
       new PostgresEngine({ connections, diagnostics, schema: options.schema, clock: deps.clock, durability }),
       options,
@@ -105,8 +105,8 @@ class PostgresEngine implements ExternalEngine {
       }),
   };
   readonly durability: Durability;
-  readonly #connections: PostgresConnections;
-  readonly #diagnostics: PostgresConnections;
+  readonly #connections: PostgresConnectionPool;
+  readonly #diagnostics: PostgresConnectionPool;
   readonly #clock: Clock;
   /** The quoted schema name, for statements outside a transaction. */
   readonly #schema: string;
@@ -118,8 +118,8 @@ class PostgresEngine implements ExternalEngine {
   readonly #unconfirmed = new Map<ShardId, { readonly from: number }>();
 
   constructor(parts: {
-    readonly connections: PostgresConnections;
-    readonly diagnostics: PostgresConnections;
+    readonly connections: PostgresConnectionPool;
+    readonly diagnostics: PostgresConnectionPool;
     readonly schema: string;
     readonly clock: Clock;
     readonly durability: Durability;

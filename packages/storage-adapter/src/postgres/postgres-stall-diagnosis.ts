@@ -1,6 +1,6 @@
 // Diagnoses why commits stall on a responsive PostgreSQL server.
 
-import type { PostgresConnections } from './postgres-connection-pool.js';
+import type { PostgresConnectionPool } from './postgres-connection-pool.js';
 
 /**
  * Needs no privileges. Without pg_read_all_stats, sync_state is null, so every connected standby is counted. Commits
@@ -13,7 +13,7 @@ const REPLICATION_STATE = `SELECT current_setting('synchronous_standby_names') A
   WHERE NOT pg_is_in_recovery()`;
 
 /** `connections` must not be the write pool, because stalled commits occupy all its connections. */
-export async function diagnosePostgres(connections: PostgresConnections): Promise<string | undefined> {
+export async function diagnosePostgres(connections: PostgresConnectionPool): Promise<string | undefined> {
   const [row] = await connections.query(REPLICATION_STATE);
   const names = String(row?.['names'] ?? '');
   if (names === '') return undefined;

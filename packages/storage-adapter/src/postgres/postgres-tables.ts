@@ -14,7 +14,7 @@
 
 import type { Durability } from '../contract/capabilities.js';
 import { StorageError } from '../contract/errors.js';
-import { type PostgresConnections, type Query, READ_ONLY_TEXT } from './postgres-connection-pool.js';
+import { type PostgresConnectionPool, type Query, READ_ONLY_TEXT } from './postgres-connection-pool.js';
 
 /** Versions before 13 no longer receive fixes. */
 const VERSION_MIN = 130_000;
@@ -77,7 +77,7 @@ const WRITER_CLAIM: SchemaPart = {
 };
 
 /** Creates only what is missing. IF NOT EXISTS would require the CREATE privilege even if everything exists. */
-export async function createTables(connections: PostgresConnections, schema: string): Promise<void> {
+export async function createTables(connections: PostgresConnectionPool, schema: string): Promise<void> {
   await connections.transact(async (query) => {
     await query('SELECT pg_advisory_xact_lock($1)', [CREATION_LOCK]);
     const schemas = await query('SELECT FROM pg_namespace WHERE nspname = $1', [schema]);
@@ -91,7 +91,7 @@ export async function createTables(connections: PostgresConnections, schema: str
  * Creates the table for named claims. Call it before the first such claim. Rejects with ENGINE_UNFIT if the user lacks
  * the privilege.
  */
-export async function createWriterClaim(connections: PostgresConnections, schema: string): Promise<void> {
+export async function createWriterClaim(connections: PostgresConnectionPool, schema: string): Promise<void> {
   try {
     await connections.transact(async (query) => {
       await query('SELECT pg_advisory_xact_lock($1)', [CREATION_LOCK]);
@@ -117,7 +117,7 @@ async function createMissing(query: Query, schema: string, parts: readonly Schem
  * Checks the server's settings and derives its durability. Rejects with ENGINE_UNFIT, naming the setting to change.
  * Rejects with UNAVAILABLE for a standby, because a host name may point to one briefly after a failover.
  */
-export async function checkServer(connections: PostgresConnections): Promise<Durability> {
+export async function checkServer(connections: PostgresConnectionPool): Promise<Durability> {
   const names = ['server_version_num', 'fsync', 'full_page_writes', 'synchronous_commit', 'synchronous_standby_names'];
   const rows = await connections.transact((query) =>
     query(

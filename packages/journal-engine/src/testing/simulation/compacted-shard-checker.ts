@@ -3,9 +3,9 @@
 // Invariant: for each key, a full read returns the latest record acknowledged before the read, or a newer one.
 
 import { assert } from '@robustmq/stdx/assert';
-import { type SeenRecord, ShardHistory, type WholeShard } from './shard-history-checker.js';
+import { type SeenRecord, ShardHistoryChecker, type WholeShard } from './shard-history-checker.js';
 
-export class CompactedHistory extends ShardHistory {
+export class CompactedShardChecker extends ShardHistoryChecker {
   /** The offset of each key's latest acknowledged record. */
   readonly #newest = new Map<string, number>();
   /** The offset of each key's latest acknowledged tombstone. */

@@ -17,7 +17,7 @@ export interface WholeShard {
   readonly end: number;
 }
 
-export class ShardHistory {
+export class ShardHistoryChecker {
   readonly name: string;
   /** The value acknowledged or read at each offset, which must never change. */
   protected readonly values = new Map<number, string>();

@@ -15,8 +15,8 @@ import {
   type StoredRecord,
 } from '@robustmq/storage-adapter';
 import { findAnomalies, type HistoryRecorder, type SendEvent } from '../history-anomaly-checker.js';
-import { CompactedHistory } from './compacted-shard-checker.js';
-import { type SeenRecord, ShardHistory, type WholeShard } from './shard-history-checker.js';
+import { CompactedShardChecker } from './compacted-shard-checker.js';
+import { type SeenRecord, ShardHistoryChecker, type WholeShard } from './shard-history-checker.js';
 import type { SimJournalNode } from './sim-journal-node.js';
 import { SimReader, textOf } from './sim-reader.js';
 import { callNode, writerOf } from './sim-rpc-call.js';
@@ -54,7 +54,7 @@ interface Append {
 }
 
 export class SimClients {
-  readonly #histories: ReadonlyMap<ShardId, ShardHistory>;
+  readonly #histories: ReadonlyMap<ShardId, ShardHistoryChecker>;
   readonly #deps: SimClientsDeps;
   readonly #seen: HistoryRecorder;
   readonly calls = { acknowledged: 0, refused: 0, unknown: 0, reads: 0, scans: 0, trims: 0 };
@@ -68,7 +68,7 @@ export class SimClients {
     this.#histories = new Map(
       deps.shards.map(({ name, cleanup }) => [
         name,
-        cleanup === 'compact' ? new CompactedHistory(name) : new ShardHistory(name),
+        cleanup === 'compact' ? new CompactedShardChecker(name) : new ShardHistoryChecker(name),
       ]),
     );
   }
@@ -147,7 +147,7 @@ export class SimClients {
       if (dice < 0.5) sequence = await this.#appendOnce(shard, client, { sequence, prng });
       else if (dice < 0.75)
         await this.#append(shard, { client, records: this.#newRecords(shard, 'any', prng), node: anyNode });
-      else if (dice < 0.85 && history instanceof CompactedHistory) await this.#scan(shard, history);
+      else if (dice < 0.85 && history instanceof CompactedShardChecker) await this.#scan(shard, history);
       else if (dice < 0.94) this.calls.reads += (await reader.poll(node, prng)) ? 1 : 0;
       else if (dice < 0.97) await reader.commit(anyNode);
       else if (dice < 0.99) await reader.fetch(anyNode);
@@ -168,7 +168,7 @@ export class SimClients {
     const { nodes, world } = this.#deps;
     const records = this.#newRecords(shard, 'once', prng);
     const history = this.#history(shard);
-    if (history instanceof CompactedHistory) history.send(records.map(seenOf));
+    if (history instanceof CompactedShardChecker) history.send(records.map(seenOf));
     const append = { client, records, producer: { id: client, epoch: 1, sequence } };
     const began = this.#seen.begin();
     let node = writerOf(shard, nodes) ?? prng.pick(nodes);
@@ -218,7 +218,7 @@ export class SimClients {
   }
 
   /** Reads a whole compacted shard during concurrent writes and compaction. */
-  async #scan(shard: ShardId, history: CompactedHistory): Promise<void> {
+  async #scan(shard: ShardId, history: CompactedShardChecker): Promise<void> {
     const check = history.expectNow();
     const found = new Map<number, SeenRecord>();
     const { trimmedTo: start, acknowledgedEnd } = history;
@@ -248,7 +248,7 @@ export class SimClients {
   }
 
   #newRecords(shard: ShardId, kind: 'once' | 'any' | 'probe', prng = this.#deps.prng): AppendRecord[] {
-    const hasKeys = this.#history(shard) instanceof CompactedHistory;
+    const hasKeys = this.#history(shard) instanceof CompactedShardChecker;
     return Array.from({ length: prng.between(1, 3) }, () => {
       const filler = 'x'.repeat(prng.between(0, this.#deps.recordBytesMax));
       const payload = Buffer.from(`${kind}-${this.#values++}|${filler}`);
@@ -258,7 +258,7 @@ export class SimClients {
     });
   }
 
-  #history(shard: ShardId): ShardHistory {
+  #history(shard: ShardId): ShardHistoryChecker {
     const history = this.#histories.get(shard);
     assert(history, 'clients use only existing shards');
     return history;

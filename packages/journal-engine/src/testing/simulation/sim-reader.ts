@@ -4,13 +4,13 @@
 import type { Prng } from '@robustmq/stdx/prng';
 import type { Offset, ShardId } from '@robustmq/storage-adapter';
 import type { HistoryRecorder } from '../history-anomaly-checker.js';
-import type { ShardHistory } from './shard-history-checker.js';
+import type { ShardHistoryChecker } from './shard-history-checker.js';
 import type { SimJournalNode } from './sim-journal-node.js';
 import { callNode, type SimCallDeps } from './sim-rpc-call.js';
 
 export interface SimReaderDeps extends SimCallDeps {
   readonly seen: HistoryRecorder;
-  readonly history: ShardHistory;
+  readonly history: ShardHistoryChecker;
 }
 
 export class SimReader {

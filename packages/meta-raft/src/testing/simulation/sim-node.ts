@@ -15,7 +15,7 @@ import type { NodeId } from '../../core/types.js';
 import { Bootstrap } from '../../driver/bootstrap.js';
 import { type Introduction, introductionOf } from '../../driver/bootstrap-handshake.js';
 import { GROUP_IDS, type GroupName } from '../../driver/group-id.js';
-import { type AlignedGroup, GroupAlignment } from '../../driver/group-membership-sync.js';
+import { type AlignedGroup, GroupMembershipSync } from '../../driver/group-membership-sync.js';
 import { MultiRaft } from '../../driver/multi-raft.js';
 import { IdentityFile } from '../../driver/node-identity.js';
 import { PeerIncarnations } from '../../driver/peer-incarnations.js';
@@ -61,7 +61,7 @@ export interface GroupInstance {
 export interface NodeInstance extends GroupInstance {
   readonly groups: ReadonlyMap<GroupName, GroupInstance>;
   /** Changes the membership of all groups. */
-  readonly alignment: GroupAlignment;
+  readonly alignment: GroupMembershipSync;
   /** Resolves when the process dies. */
   readonly died: Promise<void>;
 }
@@ -194,7 +194,7 @@ export class SimNode {
       const prng = lifePrng.fork(name === 'metadata' ? 'raft' : `raft ${name}`);
       rafts.set(name, await recoverRaft({ ...recovery, group: GROUP_IDS[name], applied, prng }));
     }
-    let alignment: GroupAlignment | undefined;
+    let alignment: GroupMembershipSync | undefined;
     const incarnations = new PeerIncarnations(file, () => rafts.get('metadata')?.status.membership);
     const multi = new MultiRaft({
       node: id,
@@ -220,7 +220,7 @@ export class SimNode {
     const [first, ...others] = [...lives.values()].map(({ group }): AlignedGroup => group);
     assert(first, 'there is a first group');
     const retryMs = tickMs * core.electionTicks;
-    alignment = new GroupAlignment({ first, others, clock, logger: nullLogger, retryMs });
+    alignment = new GroupMembershipSync({ first, others, clock, logger: nullLogger, retryMs });
     await guard.start();
     this.#begin(lives, alignment);
     multi.start();
@@ -272,7 +272,7 @@ export class SimNode {
     return disk;
   }
 
-  #begin(lives: ReadonlyMap<GroupName, GroupInstance>, alignment: GroupAlignment): void {
+  #begin(lives: ReadonlyMap<GroupName, GroupInstance>, alignment: GroupMembershipSync): void {
     const { settings, booted, applied } = this.#deps;
     const judged = lives.get(settings.judged);
     assert(judged, 'the judged group runs');

@@ -8,11 +8,11 @@
 //     scanned at the start, and again after peers have adopted sessions.
 
 import { assert } from '@robustmq/stdx/assert';
-import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
+import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import type { LowWatermarks } from '../../cluster/log-trim-watermarks.js';
 import { capOffsets, refersToLostMessages } from '../../session/load-sessions.js';
@@ -21,7 +21,7 @@ import { BEFORE, type SessionHolder } from '../../session/session-record.js';
 import { isFenced } from '../../session/session-record-writer.js';
 import type { OwnedSession, SessionStore, StoredSession } from '../../session/session-store.js';
 import type { IndexCheckpoints } from '../index-checkpoints.js';
-import type { SessionLogs } from '../session-log-manager.js';
+import type { SessionLogManager } from '../session-log-manager.js';
 import type { SessionRegistry } from '../session-registry.js';
 import type { CatchUp } from './log-end-catch-up.js';
 import { SessionPrefetch, type SessionPrefetchDeps } from './session-prefetch.js';
@@ -38,7 +38,7 @@ export interface AdoptionDeps {
   readonly store: Pick<SessionStore, 'ownedBy' | 'read' | 'readWithSubscriptions' | 'readMany' | 'write'>;
   readonly cursors: SessionPrefetchDeps['cursors'];
   readonly consumerOf: SessionPrefetchDeps['consumerOf'];
-  readonly logs: Pick<SessionLogs, 'recover' | 'remove' | 'endsNow'>;
+  readonly logs: Pick<SessionLogManager, 'recover' | 'remove' | 'endsNow'>;
   readonly lowWatermarks: Pick<LowWatermarks, 'of' | 'forget'>;
   /** Called after sessions were adopted, because they may have queued messages. */
   readonly onAdopted: () => void;

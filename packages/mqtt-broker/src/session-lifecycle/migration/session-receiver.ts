@@ -17,7 +17,7 @@ import type { TransferredSession } from '../../cluster/session-transfer-format.j
 import type { MessagePipeline } from '../../pipeline/message-pipeline-wiring.js';
 import { pending } from '../../retained/undelivered-retained-tracker.js';
 import type { CursorCommitter } from '../../session/cursor-committer.js';
-import type { SessionLog } from '../../session/qos2-session-log.js';
+import type { Qos2SessionLog } from '../../session/qos2-session-log.js';
 import type { Session } from '../../session/session.js';
 import { type RecoveredSession, recoveredFrom } from '../../session/session-log-recovery.js';
 import { isFenced, isTransient } from '../../session/session-record-writer.js';
@@ -38,7 +38,7 @@ export interface SessionReceiverDeps {
   readonly subscriptions: Subscriptions;
   readonly messages: MessagePipeline;
   readonly cursors: CursorCommitter;
-  readonly sessionLog: SessionLog;
+  readonly sessionLog: Qos2SessionLog;
   readonly lowWatermarks: LowWatermarks;
   readonly metaTimeout: MetaTimeout;
   readonly catchUp: CatchUp;

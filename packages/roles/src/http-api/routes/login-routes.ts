@@ -8,7 +8,7 @@ import * as z from 'zod';
 import { Login, LoginRequest } from '../../api-schemas/index.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
-import type { Identity, Logins } from '../login-sessions.js';
+import type { Identity, LoginSessions } from '../login-sessions.js';
 import { LoginThrottle } from '../login-throttle.js';
 import { basicLogin, cookieIn } from '../request-validation.js';
 
@@ -17,7 +17,7 @@ export interface LoginDeps {
   readonly version: string;
   readonly clock: Clock;
   /** Errors: NOT_READY until the metadata is available. */
-  readonly logins: () => Logins;
+  readonly logins: () => LoginSessions;
 }
 
 /** Includes the cluster name, because several clusters may run on one host and cookies are not scoped by port. */
