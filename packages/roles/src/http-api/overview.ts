@@ -7,11 +7,11 @@ import type { MissingNode } from '../node/cluster-fan-out.js';
 import { listenersOf } from '../node/describe-listeners.js';
 import { describeClients } from '../node/status-descriptions.js';
 import { localAddress } from '../rpc-clients/bind-to-connect-address.js';
-import type { ClusterQueries } from './peer-query-fan-out.js';
-import { withProgramName } from './status-descriptions.js';
 import type { MassDisconnects } from './mass-disconnect-detector.js';
 import { backupProblems, problemsOf } from './overview-problems.js';
+import type { ClusterQueries } from './peer-query-fan-out.js';
 import type { Input, QueryResult } from './peer-query-schemas.js';
+import { withProgramName } from './status-descriptions.js';
 import { SPANS, wholeSteps } from './time-series.js';
 
 export interface OverviewDeps {

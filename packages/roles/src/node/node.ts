@@ -34,14 +34,14 @@ import { applyRecovery } from '../recovery/apply-recovery.js';
 import { repairWithoutLoss } from '../recovery/lossless-repair.js';
 import { RecoveryRequestWatch } from '../recovery/recovery-request.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
+import type { ReplicaStatus } from './actual-replica-count.js';
 import type { BackupMonitor } from './backup-monitor.js';
 import type { BridgeReport } from './bridge-status.js';
 import type { ClusterFanOut } from './cluster-fan-out.js';
+import { type Reload, type Reloadable, reloadOnSighup } from './config-reload.js';
 import { registerBackupMetric, registerHealthMetric } from './metrics.js';
 import type { OrphanReport } from './orphaned-bridge-queues.js';
 import { preloadPlugins } from './plugin-loader.js';
-import { type Reload, type Reloadable, reloadOnSighup } from './config-reload.js';
-import type { ReplicaStatus } from './actual-replica-count.js';
 
 /** A dashboard file, as bundled by scripts/pages.mjs. */
 export interface Page {

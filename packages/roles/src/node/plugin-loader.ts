@@ -8,8 +8,8 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { type LoadedConfig, type RunContext, RuntimeError } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 
 export interface Plugin {
   /** As written in the configuration. */

@@ -3,9 +3,9 @@
 import type { ListenerProcesses } from '@robustmq/mqtt-broker/processes';
 import type { Config } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
+import { socketsWithin } from '@robustmq/stdx/file-descriptor-limit';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
-import { socketsWithin } from '@robustmq/stdx/file-descriptor-limit';
 import { processCount, thisMachine } from './choose-process-count.js';
 
 /** Returns undefined for a single-process server, without loading the multi-process code. Errors: CONFIG_INVALID. */

@@ -27,20 +27,20 @@ import { createQueryHandler } from '../http-api/peer-query-handlers.js';
 import { protectedRoutes } from '../http-api/routes/protected-routes.js';
 import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
 import { releaseIdleMemory } from '../memory/idle-memory-release.js';
-import { AddressConflicts } from '../node/unreachable-address-warnings.js';
 import { BackupMonitor } from '../node/backup-monitor.js';
 import { ClusterFanOut } from '../node/cluster-fan-out.js';
 import { type Node, runsRole } from '../node/node.js';
 import { describeClients, describeStorage } from '../node/status-descriptions.js';
+import { AddressConflicts } from '../node/unreachable-address-warnings.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
+import { adviceFor, thisMachine } from './choose-process-count.js';
 import { watchCpuSaturation } from './cpu-saturation-warning.js';
+import { followRemovedNodes } from './exclude-removed-nodes.js';
 import { assertNotCopiedDirectory, describeNode } from './identity-conflicts.js';
 import type { JournalRole } from './journal-role.js';
 import { explainUnreachable } from './meta-role.js';
 import { localHandlers, summaryOf } from './peer-request-handlers.js';
 import { withAllTakenPorts } from './port-conflicts.js';
-import { adviceFor, thisMachine } from './choose-process-count.js';
-import { followRemovedNodes } from './exclude-removed-nodes.js';
 import {
   bannerLogLines,
   dashboardUrl,
