@@ -88,7 +88,9 @@ const PACKET_IDS = 65_534;
 /** A skipped message is retried after this much idle time. */
 const RETRY_MS = 10_000;
 const TOPIC_BYTES_MAX = 65_535;
-/** The size that a bridge may add to a message, within the allowance of the broker's in-process-bridge-connection.ts. */
+/**
+ * The size that a bridge may add to a message, within the allowance of the broker's in-process-bridge-connection.ts.
+ */
 const ADDED_BYTES_MAX = 1024;
 const ADDED_PROPERTIES_MAX = 4;
 

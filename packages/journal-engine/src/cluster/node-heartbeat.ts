@@ -1,5 +1,6 @@
 // The periodic heartbeat of a journal node in a cluster. Each round publishes the node's liveness record and picks up
-// its takeover requests. Rounds also trigger file cleanup and, on the elected node, the audit (re-replication-controller.ts).
+// its takeover requests. Rounds also trigger file cleanup and, on the elected node, the audit
+// (re-replication-controller.ts).
 //
 // Invariants:
 //   - `journal/live/<node>` exists only while this process renews its lease. Without it, peers treat the node as down.

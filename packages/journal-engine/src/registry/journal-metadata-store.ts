@@ -107,8 +107,8 @@ export class JournalMetadataStore {
   }
 
   /**
-   * Rewrites the node record, which invalidates this node's earlier replica confirmations (replica-set-updates.ts). Call it
-   * before load(). A concurrent change to the record has the same effect.
+   * Rewrites the node record, which invalidates this node's earlier replica confirmations (replica-set-updates.ts).
+   * Call it before load(). A concurrent change to the record has the same effect.
    */
   async startInstance(): Promise<void> {
     const key = JOURNAL_KEYS.node(this.#nodeId);

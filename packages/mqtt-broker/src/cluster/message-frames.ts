@@ -39,7 +39,8 @@ export function encodeMessageFrame(message: OutgoingMessage, { at, producerId }:
 }
 
 /**
- * Decodes a message frame. `stored` is a view of the frame, in the format of stored-message-codec.ts. Errors: PROTOCOL_ERROR.
+ * Decodes a message frame. `stored` is a view of the frame, in the format of stored-message-codec.ts. Errors:
+ * PROTOCOL_ERROR.
  */
 export function decodeMessageFrame({ type, content }: BrokerFrame): PeerMessage & { readonly stored: Buffer } {
   const isStored = type === FrameType.stored || type === FrameType.storedOnce;

@@ -1,7 +1,7 @@
 // Applies backpressure to publishers of large QoS 0 messages.
 //
-// A few large messages would exhaust the burst allowance even of a client that reads continuously (qos0-burst-limit.ts).
-// So their publishers are paused until the client's socket has drained.
+// A few large messages would exhaust the burst allowance even of a client that reads continuously
+// (qos0-burst-limit.ts). So their publishers are paused until the client's socket has drained.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import { Backlog } from '../limits/publisher-backpressure.js';

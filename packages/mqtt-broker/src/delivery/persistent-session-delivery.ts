@@ -1,8 +1,8 @@
 // Delivers messages from the log to a persistent session.
 //
-// The session tracks offsets, not messages (unread-offset-tracker.ts). A session that is caught up receives a message in the
-// event-loop iteration in which the message becomes durable. If the send window is full or the socket is slow, the
-// session records the offset and reads the message from the log later. While the client is offline, offsets are
+// The session tracks offsets, not messages (unread-offset-tracker.ts). A session that is caught up receives a message
+// in the event-loop iteration in which the message becomes durable. If the send window is full or the socket is slow,
+// the session records the offset and reads the message from the log later. While the client is offline, offsets are
 // recorded per filter (offline-index.ts).
 //
 // Invariants:
@@ -25,15 +25,10 @@ import type { PublishFrame } from '../protocol/publish-frame.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
+import { DurableInflight, type DurableInflightDeps, type Inflight, type RestoredDelivery } from './durable-inflight.js';
 import { checkExpiry } from './message-expiry.js';
 import { oldestPublishTime } from './oldest-queued-message.js';
 import { PacketIdState } from './packet-id-table.js';
-import {
-  DurableInflight,
-  type DurableInflightDeps,
-  type Inflight,
-  type RestoredDelivery,
-} from './persistent-session-inflight.js';
 import { sourceOf } from './qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
 import { applyDeliveryHook, type Handshakes, type Sending, sendPublish, shapeFor } from './send-publish.js';

@@ -4,8 +4,8 @@
 //   mqtt/<tenant>/retained     key: topic name, payload: stored-message-codec.ts; an empty payload is a tombstone
 //
 // Invariants:
-//   - The trie changes only after the append is stored (compacted-shard-cache.ts), so subscribers see only state that survives
-//     a restart.
+//   - The trie changes only after the append is stored (compacted-shard-cache.ts), so subscribers see only state that
+//     survives a restart.
 //   - A subscription made after a publish sees its result. settled() waits for the pending writes; settledSoon() waits
 //     at most one second.
 //   - In a cluster, a subscriber also waits until the peers have stored their pending retained messages and the trie
@@ -83,7 +83,10 @@ const AHEAD_MS_MAX = 10_000;
 
 export class RetainedStore {
   readonly #deps: RetainedStoreDeps;
-  /** Holds encoded messages (stored-message-codec.ts). They are decoded for each delivery, and the result is not cached. */
+  /**
+   * Holds encoded messages (stored-message-codec.ts). They are decoded for each delivery, and the result is not
+   * cached.
+   */
   readonly #trie = new RetainedTrie<Buffer>();
   readonly #shard: CompactedShardCache<StoreCallbacks>;
   readonly #sweep: ExpirySweep;

@@ -29,7 +29,7 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import { ClientLock } from '../session/client-id-lock.js';
 import { DeferredOfflineWrites, writeDelayFor } from '../session/deferred-offline-writes.js';
 import { ExpiryTimers, remainingMs, setOfflineExpiries, warnIfClockIsBehind } from '../session/expiry-timers.js';
-import { isOutcomeUnknown } from '../session/metadata-write-batcher.js';
+import { isOutcomeUnknown } from '../session/meta-write-batcher.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import { holderFor, type SessionRecord } from '../session/session-record.js';
 import { isFenced, isTransient, type SessionToWrite } from '../session/session-record-writer.js';

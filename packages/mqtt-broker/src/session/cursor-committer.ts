@@ -9,7 +9,7 @@
 //   - A committed cursor never passes an in-flight message, so a crash may repeat messages but never loses them.
 //   - A message shard is trimmed only below the offsets that all cursor owners still need. Committed cursors may be
 //     lower; startup raises them to the log start. Groups are queried before sessions, because messages pass from
-//     groups to sessions (persistent-session-inflight.ts).
+//     groups to sessions (durable-inflight.ts).
 //   - The first acknowledgement after an idle period is committed immediately, so that a broker in a crash loop still
 //     makes progress. Later ones are batched, with a delay that grows with the previous batch: 250 ms for a few
 //     sessions, at most `cursorCommitIntervalMs` for many.

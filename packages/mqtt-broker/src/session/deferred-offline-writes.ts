@@ -8,7 +8,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { OPERATIONS_MAX } from './metadata-write-batcher.js';
+import { OPERATIONS_MAX } from './meta-write-batcher.js';
 
 const SOON_MS = 1000;
 /** Long enough for devices that wake up every few minutes. */

@@ -7,7 +7,7 @@
 //
 // Imported messages are at the start of message shard 0. Each is stored with the QoS and retain flag of its delivery.
 
-import type { RestoredDelivery } from '../delivery/persistent-session-inflight.js';
+import type { RestoredDelivery } from '../delivery/durable-inflight.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { list, object, wholeNumber } from './json-field-validators.js';
 

@@ -18,7 +18,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
-import type { StepOutcome } from '../delivery/persistent-session-inflight.js';
+import type { StepOutcome } from '../delivery/durable-inflight.js';
 import type { StoredAt } from '../log/message-position.js';
 import { ShardAppender } from '../log/shard-appender.js';
 import { MqttError } from '../protocol/errors.js';

@@ -5,7 +5,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
-import type { RestoredDelivery } from '../delivery/persistent-session-inflight.js';
+import type { RestoredDelivery } from '../delivery/durable-inflight.js';
 import { fromLoggedPosition, NO_POSITION } from '../delivery/qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from '../delivery/qos2-snapshot-entry.js';
 import { offsetOfPublished } from '../log/delayed-publish-marker.js';

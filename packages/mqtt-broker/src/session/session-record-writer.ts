@@ -17,7 +17,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { MqttError } from '../protocol/errors.js';
-import { isUnsent } from './metadata-write-batcher.js';
+import { isUnsent } from './meta-write-batcher.js';
 import { BEFORE, type SessionRecord } from './session-record.js';
 import { NO_REVISION, type SessionStore, type StoredSession, type SubscriptionChanges } from './session-store.js';
 

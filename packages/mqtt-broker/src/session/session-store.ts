@@ -31,13 +31,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import { encodeSessionLoss, lossesPrefix, lossKey } from '../losses/data-loss-record.js';
 import { MqttError } from '../protocol/errors.js';
-import {
-  bytesOf,
-  MetadataWriteBatcher,
-  OPERATION_BYTES_MAX,
-  OPERATIONS_MAX,
-  type SessionWrite,
-} from './metadata-write-batcher.js';
+import { bytesOf, OPERATION_BYTES_MAX, OPERATIONS_MAX, type SessionWrite, WriteBatcher } from './meta-write-batcher.js';
 import { sessionsPrefix } from './session-keys.js';
 import {
   decodeSessionRecord,
@@ -153,7 +147,7 @@ export class SessionStore {
   readonly #prefix: string;
   readonly #subscriptionsPrefix: string;
   readonly #lossesPrefix: string;
-  readonly #writes: MetadataWriteBatcher;
+  readonly #writes: WriteBatcher;
   /** Bounded by the number of sessions, because each session has at most one pending call. */
   readonly #waiting = new BoundedQueue<QueuedCall>(Number.MAX_SAFE_INTEGER);
   readonly #calls = new Set<InFlightCall>();
@@ -168,7 +162,7 @@ export class SessionStore {
     this.#subscriptionsPrefix = `mqtt/${tenant}/subs/`;
     this.#lossesPrefix = lossesPrefix(tenant);
     const transact = (transaction: Transaction) => this.#limited(() => meta.transact(transaction));
-    this.#writes = new MetadataWriteBatcher(deps.clock, transact, isUnavailable);
+    this.#writes = new WriteBatcher(deps.clock, transact, isUnavailable);
   }
 
   /**

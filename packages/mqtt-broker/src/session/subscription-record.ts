@@ -30,7 +30,10 @@ export interface SubscriptionRecord {
   readonly since: ReadonlyMap<number, number>;
   /** Earlier grants, which preserve the messages that were queued when the QoS was downgraded to 0. [MQTT-3.8.4-4] */
   readonly earlier: readonly EarlierGrant[] | undefined;
-  /** `owed` until the client has acknowledged all retained messages for this subscription (undelivered-retained-tracker.ts). */
+  /**
+   * `owed` until the client has acknowledged all retained messages for this subscription
+   * (undelivered-retained-tracker.ts).
+   */
   readonly retained: 'owed' | undefined;
   /** The message shard to which a bridge's replay is pinned, even if its stream is renamed or removed. */
   readonly shard?: number | undefined;

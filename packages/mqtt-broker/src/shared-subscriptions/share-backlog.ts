@@ -1,8 +1,8 @@
 // Holds the messages of one share group that have not been dispatched to a member yet, or must be redispatched.
 //
 // While a member has capacity, messages are dispatched immediately and nothing is queued. Otherwise, a group with a
-// persistent member falls back to the log, like a persistent session (persistent-session-delivery.ts). Any other group uses a
-// bounded in-memory queue.
+// persistent member falls back to the log, like a persistent session (persistent-session-delivery.ts). Any other group
+// uses a bounded in-memory queue.
 //
 // Invariants:
 //   - Each matching stored message is assigned to one member, settled, returned or unread. The committed cursor is the

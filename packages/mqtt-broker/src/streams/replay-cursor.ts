@@ -5,7 +5,7 @@
 //     messages.
 //   - The committed cursor is the minimum of the position and all unacknowledged offsets. After a crash the replay
 //     resumes there, so it repeats messages acknowledged since the last commit but skips none. A QoS 2 message counts
-//     as acknowledged once it is in the session log (persistent-session-inflight.ts).
+//     as acknowledged once it is in the session log (durable-inflight.ts).
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Assignment, AssignmentOwner, SubscriptionGrant } from '../delivery/delivery-interfaces.js';

@@ -42,7 +42,8 @@ export async function startBesidePeers<T extends Closable>(
   start: (cluster: ClusterPlace) => Promise<T>,
 ): Promise<T> {
   const { storage, storages = {}, meta, clock } = shared;
-  // Tests bring storages for one writer. No claim is needed: crash-simulating-stores.ts stops the writes of a killed broker.
+  // Tests bring storages for one writer. No claim is needed: crash-simulating-stores.ts stops the writes of a killed
+  // broker.
   for (const one of [storage, ...Object.values(storages)]) {
     Object.assign(one, { claim: async () => {}, fence: async () => {} });
     Object.assign(one.capabilities, { manyWriters: true });

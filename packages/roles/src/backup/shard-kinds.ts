@@ -20,7 +20,10 @@ export function kindOf(shard: string): ShardKind {
   return KINDS.get(/^mqtt\/[^/]+\/([^/]+)/.exec(shard)?.[1]) ?? 'other';
 }
 
-/** Returns the storages other than the journal that hold messages of streams or storage rules (log/stream-shard-assignment.ts). */
+/**
+ * Returns the storages other than the journal that hold messages of streams or storage rules
+ * (log/stream-shard-assignment.ts).
+ */
 export function otherStoragesOf(shards: readonly { readonly name: string }[]): string[] {
   const storages = shards.flatMap(({ name }) => /^mqtt\/[^/]+\/streams\/[^.]*\.(.+)$/.exec(name)?.[1] ?? []);
   return [...new Set(storages)].filter((storage) => storage !== 'journal');

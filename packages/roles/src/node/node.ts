@@ -65,7 +65,10 @@ export interface Node {
   readonly app: AppIdentity;
   readonly loaded: LoadedConfig;
   readonly config: Config;
-  /** The effective roles. A broker drops the journal role if other nodes store the messages (journal-placement.ts). */
+  /**
+   * The effective roles. A broker drops the journal role if other nodes store the messages
+   * (message-storage-location.ts).
+   */
   readonly roles: Set<Config['roles'][number]>;
   readonly log: NodeLogger;
   readonly metrics: NodeMetrics;

@@ -54,7 +54,7 @@ interface Waiting extends SessionWrite {
 type Outcome = Pick<TransactionResult, 'succeeded' | 'revision'>;
 
 /** Sends the session record writes of one broker. */
-export class MetadataWriteBatcher {
+export class WriteBatcher {
   readonly #clock: Clock;
   readonly #transact: (transaction: Transaction) => Promise<TransactionResult>;
   /** Returns whether an error means that the metadata service is unavailable, so that queued writes should fail too. */

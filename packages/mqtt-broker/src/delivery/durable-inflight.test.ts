@@ -2,8 +2,8 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { encodePublishFrame } from '../protocol/publish-frame.js';
 import { Outbox } from './connection-write-buffer.js';
+import { DurableInflight, type Inflight } from './durable-inflight.js';
 import { FlushScheduler } from './flush-scheduler.js';
-import { DurableInflight, type Inflight } from './persistent-session-inflight.js';
 
 const unused = () => {};
 const deps = { logStep: unused, onPacketIdStored: unused, onReleased: unused };
