@@ -2,6 +2,7 @@ import { afterEach, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { type BrokerFrame, FrameType } from './inter-broker-wire-format.js';
 import { SessionTakeover } from './session-takeover.js';
+import { packSession } from './session-transfer-format.js';
 
 /** Creates a fake peer that records the parsed frames it receives. */
 const peer = (epoch: number) => {
@@ -77,4 +78,19 @@ it('A late request for a session does not take it from a connection that came la
   request(30);
   expect(given).toEqual(['dev']);
   holder.close();
+});
+
+it.each(['taken', 'returned'] as const)('tells both peers that offer a session when it is %s', async (outcome) => {
+  const asked = ask();
+  for (const from of peers) {
+    const offline = { username: undefined, offlineSinceMs: undefined, will: undefined };
+    const record = { ...offline, born: 1, beginnings: [0], epoch: from.epoch, expirySeconds: 60 };
+    const empty = { subscriptions: [], unread: [], sentBelow: [], handshakes: [], received: [], contents: [] };
+    reply(from, { is: 'session', session: packSession({ ...empty, record, revision: 1, ends: [0] }) });
+  }
+  const { settle } = await asked;
+  const told = () => peers.map(({ heard }) => heard.at(-1)?.taken);
+  expect(told()).toEqual([undefined, undefined]);
+  settle(outcome);
+  expect(told()).toEqual([outcome === 'taken', outcome === 'taken']);
 });

@@ -264,8 +264,8 @@ export class SessionTakeover {
     const isLate = replies.some(({ is }) => is === 'later');
     // After a partition, two brokers may have the session. The one with the most recent connection wins.
     const [newest, ...others] = isLate ? [] : sessions.sort((a, b) => b.session.record.epoch - a.session.record.epoch);
-    for (const { from, id } of isLate ? sessions : others)
-      sendJson(from, FrameType.outcome, { id, taken: !isLate, epoch: UNWRITTEN });
+    for (const { from, id } of isLate ? sessions : [])
+      sendJson(from, FrameType.outcome, { id, taken: false, epoch: UNWRITTEN });
     if (isLate) throw new MqttError('SESSION_ELSEWHERE', `client "${clientId}" has a newer connection to another node`);
     let isSettled = false;
     return {
@@ -276,6 +276,9 @@ export class SessionTakeover {
         if (newest === undefined) return;
         if (outcome === 'taken') this.taken++;
         sendJson(newest.from, FrameType.outcome, { id: newest.id, taken: outcome === 'taken', epoch });
+        // Not earlier: if the record could not be written, it may name one of the others, which must keep the session.
+        for (const { from, id } of others)
+          sendJson(from, FrameType.outcome, { id, taken: outcome === 'taken', epoch: UNWRITTEN });
       },
     };
   }
