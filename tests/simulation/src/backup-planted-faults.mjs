@@ -4,8 +4,8 @@
 const file = 'packages/roles/src/backup/create-backup.ts';
 
 const BEFORE_METADATA = 'const createdMs = Math.floor(clock.wallTime());';
-const AFTER_METADATA = 'const copier = new ShardCopier(options, deps);';
-const BEFORE_SHARDS = 'const copied: (BackupShard | undefined)[] = [];';
+const AFTER_METADATA = 'const { metadata } = sessions;';
+const BEFORE_SHARDS = 'const copied = [...logs];';
 const copy = (kind) => `for (const shard of ofKind('${kind}')) copied.push(await copier.copyCaughtUp(shard));`;
 
 export const BACKUP_PLANTED_FAULTS = [
@@ -29,7 +29,7 @@ export const BACKUP_PLANTED_FAULTS = [
   },
   {
     name: 'compacted-first',
-    from: 22,
+    from: 8,
     what: 'the retained messages are read first, up to the end that their shard has at the start',
     file,
     changes: [
@@ -48,16 +48,16 @@ export const BACKUP_PLANTED_FAULTS = [
     changes: [
       [
         AFTER_METADATA,
-        `const none = { keys: 0, sessions: 0, users: 0, rules: 0, messages: 0, retained: 0 };
+        `${AFTER_METADATA}
+        const none = { keys: 0, sessions: 0, users: 0, rules: 0, messages: 0, retained: 0 };
         const early = { name, version, cluster, createdMs, counts: none, metadata, settings, shards: [] };
-        await store.put(name + '.json', [encodeManifest(early)]);
-        ${AFTER_METADATA}`,
+        await store.put(name + '.json', [encodeManifest(early)]);`,
       ],
     ],
   },
   {
     name: 'delayed-last',
-    from: 6,
+    from: 32,
     what: 'the delayed messages are read after the log, so one that becomes due in between is in neither',
     file,
     changes: [
@@ -70,6 +70,6 @@ export const BACKUP_PLANTED_FAULTS = [
     from: 28,
     what: 'the session logs are not read again, so released packet ids stay reserved',
     file,
-    changes: [[`${copy('session-log')}\n  const latest`, 'const latest']],
+    changes: [[copy('session-log'), '']],
   },
 ];

@@ -147,6 +147,15 @@ describe('a backup of a serving cluster', () => {
     expect(await cluster.payloads(SESSION_LOG)).toEqual(['released']);
   });
 
+  it('takes a new snapshot if a session log is deleted before its first copy', async () => {
+    const cluster = await Cluster.with('a');
+    cluster.once(SESSION_LOG, 0, () => {
+      cluster.metadata['mqtt/default/sessions/adopted'] = {};
+      return cluster.storage.deleteShard(SESSION_LOG);
+    });
+    expect((await cluster.backup()).manifest.counts.sessions).toBe(1);
+  });
+
   it.each([
     [3, ['d', 'e']],
     [6, []],

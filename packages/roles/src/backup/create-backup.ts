@@ -3,7 +3,8 @@
 //
 // The order of the copies matters:
 //   1. The metadata, so that no cursor is beyond the copied records.
-//   2. The session logs, in case a broker stops and its log is deleted before step 6.
+//   2. The session logs, in case a broker stops and its log is deleted before step 6. If one is deleted even before
+//      this copy, the metadata may refer to it, so the backup returns to step 1.
 //   3. The delayed messages. One that becomes due is deleted there after it was appended to a message shard.
 //   4. The log ends of all message shards and streams, then their records up to those ends.
 //   5. The retained messages, so that none is older than a copied message of its topic.
@@ -12,9 +13,10 @@
 //   7. The manifest, after all files are durable.
 
 import { RuntimeError } from '@robustmq/node-runtime';
-import { putFile, readFile } from './backup-store.js';
+import type { ShardId } from '@robustmq/storage-adapter';
+import { type BackupFile, putFile, readFile } from './backup-store.js';
 import { assertComplete, listBackups, prune } from './catalog.js';
-import { type Inventory, type SnapshotDecoder, takeInventory } from './inventory.js';
+import { type SnapshotDecoder, takeInventory } from './inventory.js';
 import {
   type BackupShard,
   backupNameAt,
@@ -50,6 +52,9 @@ export interface CreatedBackup {
   /** The names of the backups that `keep` has deleted. */
   readonly deleted: readonly string[];
 }
+
+/** Allows for a rolling restart during the backup. */
+const SNAPSHOT_ATTEMPTS_MAX = 10;
 
 /** The caller holds the backup lock. Errors: BACKUP_REFUSED, BACKUP_FAILED, and those of the dependencies. */
 export async function createBackup(options: BackupOptions, deps: BackupDeps): Promise<CreatedBackup> {
@@ -103,10 +108,10 @@ async function copyCluster(
   const { store, clock } = deps;
   const settings = await putFile(store, `files/${name}-settings.toml`, [Buffer.from(options.settings)]);
   const createdMs = Math.floor(clock.wallTime());
-  const metadata = await putFile(store, `files/${name}-metadata.snapshot`, deps.metadata.snapshot());
   const copier = new ShardCopier(options, deps);
-  const readInventory = () => takeInventory(deps.metadata.keys(readFile(store, metadata)));
-  const { shards, inventory } = await copyShards(copier, deps, readInventory);
+  const sessions = await copySessions(name, copier, deps);
+  const { metadata } = sessions;
+  const { shards, inventory } = await copyShards(copier, deps, sessions);
   const messages = shards
     .filter((shard) => kindOf(shard.name) === 'messages')
     .reduce((n, one) => n + recordsOf(one), 0);
@@ -114,15 +119,36 @@ async function copyCluster(
   return { name, version, cluster, createdMs, counts, metadata, settings, shards };
 }
 
+interface CopiedSessions {
+  readonly metadata: BackupFile;
+  readonly logs: readonly (BackupShard | undefined)[];
+  /** The shards that existed just after the snapshot. */
+  readonly all: readonly ShardId[];
+}
+
+/** Copies the metadata and the session logs that it refers to. */
+async function copySessions(name: string, copier: ShardCopier, deps: BackupDeps): Promise<CopiedSessions> {
+  const { store, storage } = deps;
+  for (let attempt = 1; attempt <= SNAPSHOT_ATTEMPTS_MAX; attempt++) {
+    const before = await storage.listShards();
+    const metadata = await putFile(store, `files/${name}-metadata.snapshot`, deps.metadata.snapshot());
+    const all = await storage.listShards();
+    const logs: (BackupShard | undefined)[] = [];
+    for (const shard of new Set([...before, ...all]))
+      if (kindOf(shard) === 'session-log') logs.push(await copier.copyCaughtUp(shard));
+    if (!logs.includes(undefined)) return { metadata, logs, all };
+  }
+  const message = `a broker stopped during each of ${SNAPSHOT_ATTEMPTS_MAX} metadata snapshots. Try again when the cluster is stable`;
+  throw new RuntimeError('BACKUP_FAILED', message);
+}
+
 /** The inventory is read after the log ends are fixed, so that steps 1 to 4 are close together in time. */
-async function copyShards(copier: ShardCopier, { storage }: BackupDeps, readInventory: () => Promise<Inventory>) {
-  const all = await storage.listShards();
+async function copyShards(copier: ShardCopier, deps: BackupDeps, { metadata, logs, all }: CopiedSessions) {
   const ofKind = (...kinds: ShardKind[]) => all.filter((shard) => kinds.includes(kindOf(shard)));
-  const copied: (BackupShard | undefined)[] = [];
-  for (const shard of ofKind('session-log')) copied.push(await copier.copyCaughtUp(shard));
+  const copied = [...logs];
   for (const shard of ofKind('delayed')) copied.push(await copier.copyCaughtUp(shard));
   const ends = await Promise.all(ofKind('messages', 'other').map((shard) => copier.describe(shard)));
-  const inventory = await readInventory();
+  const inventory = await takeInventory(deps.metadata.keys(readFile(deps.store, metadata)));
   for (const described of ends) {
     if (described?.config.cleanup === 'compact') copied.push(await copier.copyCaughtUp(described.shard));
     else if (described) copied.push(await copier.copyToEnd(described, inventory.segments.get(described.shard) ?? []));

@@ -110,7 +110,7 @@ export class BrokerNemesis {
       // by themselves, so that all else goes its way
       const [stops, pairs, disks] = [prng.fork('stops'), prng.fork('pairs'), prng.fork('disks')];
       if (stops.chance(0.3)) this.#stopNext(stops);
-      if (pairs.chance(0.3)) this.#partNext(pairs);
+      if (pairs.chance(0.3) && this.#deps.nodes.length > 1) this.#partNext(pairs);
       if (disks.chance(0.3)) this.#hangNext(disks);
     }
     if (serving === 'alone' || serving === 'embedded') {
