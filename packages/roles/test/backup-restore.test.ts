@@ -24,6 +24,7 @@ import { openStandalone } from '../src/recovery/standalone-metadata.js';
 const FORMAT_1 = fileURLToPath(new URL('backup-format-1', import.meta.url));
 const EIGHT_DAYS_MS = 8 * 86_400_000;
 const disk = nodeDisk();
+const { signal } = new AbortController();
 
 let directory: string;
 beforeEach(async () => {
@@ -120,19 +121,23 @@ describe('a backup directory', () => {
   });
 
   it('must be outside any data directory', async () => {
-    const { config } = configWith();
+    const loaded = configWith();
+    const { config } = loaded;
     await mkdir(config.data_path);
     await symlink(config.data_path, join(directory, 'link'));
     await mkdir(join(directory, 'other/meta'), { recursive: true });
     await writeFile(join(directory, 'other/identity.json'), '{}');
     for (const inside of ['data', 'data/..backup', 'link/a/b', 'other/backup'])
-      expect(() => openTarget(join(directory, inside), config)).toThrow('is inside the data directory');
-    expect(openTarget(join(directory, 'data-backup'), config).location).toBe(join(directory, 'data-backup'));
+      expect(() => openTarget(join(directory, inside), loaded, signal)).toThrow('is inside the data directory');
+    expect(openTarget(join(directory, 'data-backup'), loaded, signal).location).toBe(join(directory, 'data-backup'));
   });
 
   it('is distinguished from a snapshot file, and selects a backup by its manifest', () => {
     for (const name of ['2026-01-01T00-00-00Z', '2026-01-01T00-00-00Z.json'])
-      expect(openSource(join(directory, name))).toEqual({ store: { location: directory }, name: name.slice(0, 20) });
+      expect(openSource(join(directory, name), configWith(), signal)).toMatchObject({
+        store: { location: directory },
+        name: name.slice(0, 20),
+      });
     const anyFile = fileURLToPath(import.meta.url);
     expect([directory, join(directory, 'missing'), anyFile].map(isBackupSource)).toEqual([true, true, false]);
   });
