@@ -79,7 +79,10 @@ function newBytesIn(output: string): number {
       env,
     });
     expect(withoutSdk.stderr).toMatch(/needs the package @aws-sdk\/client-s3, which is not installed/);
-    expect(await status()).toMatchObject({ problem: 'failed', failure: { error: expect.stringMatching(/not installed/) } });
+    expect(await status()).toMatchObject({
+      problem: 'failed',
+      failure: { error: expect.stringMatching(/not installed/) },
+    });
 
     const full = newBytesIn(await reader.type(PAGE, CREATE));
     expect(full).toBeGreaterThan(6e6);
@@ -109,7 +112,9 @@ function newBytesIn(output: string): number {
     const restored = await start();
     expect(await (await resume(restored.url)).until(({ length }) => length === PAYLOADS.length)).toEqual(PAYLOADS);
     expect(await restored.metric()).toBe(createdSeconds);
-    expect(await status()).toEqual({ last: expect.objectContaining({ location: LOCATION, restoredMs: expect.any(Number) }) });
+    expect(await status()).toEqual({
+      last: expect.objectContaining({ location: LOCATION, restoredMs: expect.any(Number) }),
+    });
 
     const commands = commandsIn(repositoryRoot, PAGE).filter((command) => command.includes('s3://'));
     expect([...reader.typed]).toEqual(commands.map((command) => `${PAGE}: ${command}`));

@@ -170,7 +170,7 @@ it(
     expect(payloads.filter((payload) => payload.startsWith('expires'))).toEqual(['expires after 30 days']);
 
     const typed = [old, restored].flatMap(({ reader }) => [...reader.typed]);
-    const commands = commandsIn(repositoryRoot, PAGE).filter((command) => command.startsWith('robust-server '));
+    const commands = commandsIn(repositoryRoot, PAGE).filter((command) => /^robust-server (?!.*s3:)/.test(command));
     expect(commands.filter((command) => !typed.includes(`${PAGE}: ${command}`))).toEqual([]);
   },
   TIMEOUT_MS,

@@ -15,7 +15,7 @@ import { freePort, repositoryRoot } from '../src/server-process.js';
 /** Commands that are not typed here, by how they begin, or by their page. */
 const NOT_TYPED = {
   'docs/split-roles.md: ': 'split-roles.test.ts',
-  'docs/backup.md: ': 'backup.test.ts, etcd-postgres.test.ts, libraries.test.ts',
+  'docs/backup.md: ': 'backup.test.ts, backup-s3.test.ts, etcd-postgres.test.ts, libraries.test.ts',
   'docs/etcd-postgres.md: ': 'etcd-postgres.test.ts',
   'npm start': 'node-versions.test.ts starts servers; here its script is run by the artefact, below',
   'npm run package': 'archive.test.ts runs it',

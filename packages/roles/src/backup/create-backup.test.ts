@@ -241,6 +241,19 @@ describe('several backups in one store', () => {
     expect(await cluster.check()).toMatchObject({ messages: 4 });
   });
 
+  it('share a file in a remote store without reading it, unless it is truncated', async () => {
+    const { cluster, shared } = await withClosedSegment();
+    const { store } = cluster;
+    const read: string[] = [];
+    const get = store.get.bind(store);
+    Object.assign(store, { isRemote: true, get: (name: string) => read.push(name) && get(name) });
+    expect(messageFiles((await cluster.backup()).manifest)[0]?.name).toBe(shared);
+    expect(read).not.toContain(shared);
+    store.files.set(shared, Buffer.from('x'));
+    await cluster.backup();
+    expect(await cluster.check()).toMatchObject({ messages: 4 });
+  });
+
   it('do not share a segment with the same offsets but other content', async () => {
     const { cluster, shared } = await withClosedSegment();
     cluster.closeSegment(1, 0, 3, 8);

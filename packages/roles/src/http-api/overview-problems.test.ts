@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { NodeRow } from '../api-schemas/index.js';
-import { problemsOf } from './overview-problems.js';
+import { backupProblems, problemsOf } from './overview-problems.js';
 
 const META = ['meta'];
 const BROKER = ['broker', 'journal'];
@@ -39,5 +39,14 @@ it('says why a node is not ready, and what to do', () => {
     'Node 1 is not ready: it is full',
     { say: 'Free 3 MiB.' },
     [],
+  ]);
+});
+
+it('reports a failed or overdue backup, but not the absence of backups', () => {
+  const last = { name: 'n', location: '/b', createdMs: 5, bytes: 1 };
+  expect([undefined, {}, { last }].flatMap((report) => backupProblems(report))).toEqual([]);
+  expect(backupProblems({ last, problem: 'overdue' })).toMatchObject([{ id: 'backup-overdue', sinceMs: 5 }]);
+  expect(backupProblems({ last, failure: { atMs: 7, error: 'disk full' }, problem: 'failed' })).toMatchObject([
+    { id: 'backup-failed', more: 'Cause: disk full.', atMs: 7 },
   ]);
 });
