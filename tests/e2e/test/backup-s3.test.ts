@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
-import { S3Objects } from '../../../packages/storage-adapter/src/s3/s3-objects.js';
+import { S3Objects } from '../../../packages/storage-adapter/src/s3/s3-tier-object-store.js';
 import { findMinio, MinioServer } from '../../../packages/storage-adapter/test/minio-server.js';
 import { cleanUp, cleanups, resume } from '../src/clients.js';
 import { installWith } from '../src/installed-program.js';
