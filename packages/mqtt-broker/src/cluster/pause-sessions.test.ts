@@ -7,6 +7,7 @@ import { BROKER_KEYS, decodeInstance, encodeInstance } from './broker-list.js';
 import { pauseSessions } from './pause-sessions.js';
 
 const PAUSE_MS = 100_000;
+const PAUSE = { fromMs: 10, toMs: 10 + PAUSE_MS };
 const CONNECTED = { username: 'ü', born: 1, beginnings: [4], epoch: 2, expirySeconds: 600, will: undefined };
 
 const willOf = (messageExpiryInterval?: number) => {
@@ -19,7 +20,7 @@ async function paused(...records: Partial<SessionRecord>[]): Promise<SessionReco
   const meta = createMemoryMeta({ clock: new ManualClock() });
   for (const [at, record] of records.entries())
     await meta.put(sessionsPrefix() + at, encodeSessionRecord({ ...CONNECTED, offlineSinceMs: undefined, ...record }));
-  await pauseSessions({ meta, sessions: meta }, PAUSE_MS);
+  await pauseSessions({ meta, sessions: meta }, PAUSE);
   const { kvs } = await meta.range({ prefix: sessionsPrefix() });
   return kvs.map(({ key, value }) => decodeSessionRecord(key, value).record);
 }
@@ -28,6 +29,10 @@ it('moves the disconnect time of every offline session, and nothing else', async
   const count = 250;
   const sessions = await paused(...Array(count).fill({ offlineSinceMs: 5 }));
   expect(sessions).toEqual(Array(count).fill({ ...CONNECTED, offlineSinceMs: 5 + PAUSE_MS }));
+});
+
+it('moves no time into the future if the clock of the backup was behind', async () => {
+  expect(await paused({ offlineSinceMs: PAUSE.fromMs + 60_000 })).toMatchObject([{ offlineSinceMs: PAUSE.toMs }]);
 });
 
 it('leaves a connected client and its will unchanged', async () => {
@@ -52,7 +57,7 @@ it('moves the time at which the clients of a failed broker were disconnected, an
   const life = { epoch: 7, node: 3, lostAtMs: 5, state: 'fenced' } as const;
   await meta.put(`${BROKER_KEYS.epochs}6`, Buffer.from('{'));
   await meta.put(`${BROKER_KEYS.epochs}7`, encodeInstance(life));
-  await pauseSessions({ meta, sessions: meta }, PAUSE_MS);
+  await pauseSessions({ meta, sessions: meta }, PAUSE);
   const found = await meta.get(`${BROKER_KEYS.epochs}7`);
   expect(found && decodeInstance(7, found.value)).toEqual({ ...life, lostAtMs: 5 + PAUSE_MS });
 });

@@ -33,18 +33,25 @@ const PAGE_KEYS = 100;
 /** Below the request limit of the metadata service. A larger record is written alone. */
 const TRANSACTION_BYTES = MiB / 2;
 
-/** Moves all disconnect times forward by `pauseMs`, a whole number. Errors: MetaError. */
-export async function pauseSessions({ meta, sessions }: PausedSessionStores, pauseMs: number): Promise<void> {
-  if (pauseMs <= 0) return;
+/**
+ * Moves all disconnect times forward by the pause, but not beyond its end, because `fromMs` is from another clock. The
+ * times are whole Unix milliseconds. Errors: MetaError.
+ */
+export async function pauseSessions(
+  { meta, sessions }: PausedSessionStores,
+  { fromMs, toMs }: { readonly fromMs: number; readonly toMs: number },
+): Promise<void> {
+  const pauseMs = Math.max(0, toMs - fromMs);
+  const shifted = (timeMs: number) => Math.min(timeMs + pauseMs, toMs);
   await rewrite(meta, BROKER_KEYS.epochs, (life) =>
-    typeof life.lostAt === 'number' ? { ...life, lostAt: life.lostAt + pauseMs } : undefined,
+    typeof life.lostAt === 'number' ? { ...life, lostAt: shifted(life.lostAt) } : undefined,
   );
   await rewrite(sessions, sessionsPrefix(), (session) => {
     const { offlineSince, will } = session;
     const late = session.late?.flatMap((one) => agedWill(one, pauseMs) ?? []);
     const aged = { ...session, late: late?.length ? late : undefined };
     if (typeof offlineSince !== 'number') return late && aged;
-    return { ...aged, offlineSince: offlineSince + pauseMs, will: will && agedWill(will, pauseMs) };
+    return { ...aged, offlineSince: shifted(offlineSince), will: will && agedWill(will, pauseMs) };
   });
 }
 

@@ -31,6 +31,9 @@ export interface RestoredBackup extends RestoredNode {
   readonly settings: string;
 }
 
+/** The clocks of two machines may differ by this much. */
+const CLOCK_SKEW_MS_MAX = 300_000;
+
 /** Errors: BACKUP_REFUSED, BACKUP_DAMAGED, BACKUP_FAILED, and those of fillDataDirectory(). */
 export async function restoreBackup(
   loaded: LoadedConfig,
@@ -41,6 +44,7 @@ export async function restoreBackup(
   assertBuiltInStores(config);
   const settings = await text(readFile(store, manifest.settings));
   const nowMs = Math.floor(clock.wallTime());
+  assertClockIsAfter(manifest, nowMs);
   const counter = new MessageCounter(nowMs);
   async function* countedPages(shard: BackupShard): AsyncGenerator<readonly StoredRecord[]> {
     for await (const records of readShard(store, shard)) {
@@ -56,7 +60,7 @@ export async function restoreBackup(
   };
   const finish = async (meta: MetaService) => {
     const sessions = config.meta.groups.includes('mqtt') ? meta.group('mqtt').client : meta.client;
-    await pauseSessions({ meta: meta.client, sessions }, nowMs - manifest.createdMs);
+    await pauseSessions({ meta: meta.client, sessions }, backup.pause);
     // The snapshot predates the outcome of its own backup.
     const success = { ...successOf(manifest, store, manifest.createdMs), restoredMs: nowMs };
     await writeBackupStatus(meta.client, { attempt: { atMs: manifest.createdMs }, success });
@@ -71,6 +75,16 @@ export async function restoreBackup(
       await rm(file, { force: true });
     }
   });
+}
+
+/** With a clock that is behind, sessions and queues would expire as soon as it is corrected. */
+function assertClockIsAfter({ createdMs }: Manifest, nowMs: number): void {
+  if (nowMs >= createdMs - CLOCK_SKEW_MS_MAX) return;
+  const [now, created] = [nowMs, createdMs].map((ms) => new Date(ms).toISOString());
+  throw new RuntimeError(
+    'BACKUP_REFUSED',
+    `the clock of this machine shows ${now}, but the backup was created later, at ${created}. Correct the clock. If the backup's time is wrong instead, restore an older backup, or set the clock to that time for the restore only`,
+  );
 }
 
 /** Backups cover the built-in metadata service and the journal. Throws BACKUP_REFUSED for other settings. */
