@@ -1,7 +1,7 @@
 // Restores backups from real directories. `backup-format-1` was written by version 0.2.0 and must never change: every
 // later version has to restore it.
 
-import { cp, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import { chown, cp, lstat, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -91,11 +91,61 @@ describe('a restore', () => {
     expect(await readRequest(disk, join(directory, 'data'))).toBeUndefined();
   });
 
+  it('is refused if the clock is before the time of the backup', async () => {
+    const store = new DirectoryStore(FORMAT_1);
+    const manifest = await openBackup(store);
+    const restoreAt = (wallTimeMs: number) =>
+      restoreBackup(configWith(), manifest, { store, clock: new ManualClock({ wallTimeMs }) });
+    await expect(restoreAt(manifest.createdMs - 3_600_000)).rejects.toThrow('Correct the clock');
+    expect((await restoreAt(manifest.createdMs - 1000)).counts.messages).toBe(5);
+  });
+
   it.each([
     ['storage.type=memory', 'storage.type is memory'],
     ['meta.groups=metadata,offset', 'Set meta.groups'],
   ])('is refused with %s', async (setting, message) => {
     await expect(restore(FORMAT_1, setting)).rejects.toThrow(message);
+  });
+});
+
+(process.getuid?.() === 0 ? describe : describe.skip)('as root', () => {
+  async function serviceDirectory(name: string): Promise<string> {
+    await mkdir(join(directory, name));
+    await chown(join(directory, name), 4711, 4712);
+    return join(directory, name);
+  }
+
+  async function ownersIn(path: string): Promise<string[]> {
+    const names = ['.', ...(await readdir(path, { recursive: true }))];
+    const found = await Promise.all(names.map((name) => lstat(join(path, name))));
+    return [...new Set(found.map(({ uid, gid }) => `${uid}:${gid}`))];
+  }
+
+  it('a restore leaves all files to the owner of the data directory, even if it fails', async () => {
+    const data = await serviceDirectory('data');
+    const disks = `journal.data_dirs=${join(directory, 'disk/journal')}`;
+    await expect(restore(FORMAT_1, disks, 'meta.groups=metadata,offset')).rejects.toThrow('Set meta.groups');
+    expect(await ownersIn(data)).toEqual(['4711:4712']);
+    await restore(FORMAT_1, disks);
+    for (const path of [data, join(directory, 'disk')]) expect(await ownersIn(path)).toEqual(['4711:4712']);
+  });
+
+  it('a restore changes no owner behind a symbolic link, or in a directory that it refuses', async () => {
+    const other = join(directory, 'other');
+    await cp(FORMAT_1, other, { recursive: true });
+    await symlink(other, join(await serviceDirectory('data'), 'link'));
+    await expect(restore(FORMAT_1, `journal.data_dirs=${other}`)).rejects.toThrow('is not empty');
+    expect(await ownersIn(other)).toEqual(['0:0']);
+  });
+
+  it('a backup leaves its files to the owner of the directory, and writes none through a symbolic link', async () => {
+    const store = new DirectoryStore(await serviceDirectory('backup'));
+    for (const name of ['files/a', 'b']) await store.put(name, [Buffer.from('one')]);
+    expect(await ownersIn(store.location)).toEqual(['4711:4712']);
+    await rm(join(store.location, 'files'), { recursive: true });
+    await symlink(directory, join(store.location, 'files'));
+    await expect(store.put('files/a', [])).rejects.toThrow('is a symbolic link');
+    expect(await readdir(directory)).toEqual(['backup']);
   });
 });
 

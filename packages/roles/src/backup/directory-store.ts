@@ -1,12 +1,13 @@
 // Stores backups in a directory. Only the owner can read the files, because they contain payloads and password hashes.
 
 import { constants } from 'node:fs';
-import { lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
+import { type FileHandle, lchown, lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { ignoreChownError, serviceAccountOf } from '../data-directory/file-ownership.js';
 import { type BackupStore, type Chunks, SAFE_NAME, type StoreEntry } from './backup-store.js';
 
 const FILES = 'files';
@@ -27,6 +28,7 @@ export class DirectoryStore implements BackupStore {
     await write(makeDirectory(dirname(path)));
     const file = await write(open(temporary, 'wx', 0o600));
     try {
+      await write(this.#inheritOwner(file, dirname(path)));
       let unsynced = 0;
       for await (const chunk of chunks) {
         await write(file.writeFile(chunk));
@@ -79,6 +81,17 @@ export class DirectoryStore implements BackupStore {
     const path = this.#pathOf(name);
     await withPath('delete', path, rm(path, { force: true }));
     await withPath('delete', path, syncDirectory(dirname(path)));
+  }
+
+  /** Lets the owner of the directory, such as a scheduled job, continue the backups that root has started. */
+  async #inheritOwner(file: FileHandle, parent: string): Promise<void> {
+    const owner = serviceAccountOf(this.location);
+    if (!owner) return;
+    if (parent !== this.location) {
+      if ((await lstat(parent)).isSymbolicLink()) throw new Error(`${parent} is a symbolic link`);
+      await lchown(parent, owner.uid, owner.gid).catch(ignoreChownError);
+    }
+    await file.chown(owner.uid, owner.gid).catch(ignoreChownError);
   }
 
   #pathOf(name: string): string {

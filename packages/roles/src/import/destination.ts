@@ -5,14 +5,11 @@ import {
   chownSync,
   constants,
   existsSync,
-  lchownSync,
   mkdirSync,
-  readdirSync,
   readFileSync,
   realpathSync,
   renameSync,
   rmSync,
-  type Stats,
   statSync,
   writeFileSync,
 } from 'node:fs';
@@ -20,13 +17,12 @@ import { dirname, join, resolve } from 'node:path';
 import { loadConfig, RuntimeError, readEnvironment } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nodeDisk } from '@robustmq/wal';
+import { type Account, serviceAccountOf } from '../data-directory/file-ownership.js';
 import { writeRequest } from '../recovery/recovery-request.js';
 import type { Settings } from './settings.js';
 
 /** A file with only these settings, such as that of the Debian package, is replaced. Its values are preserved. */
 const IDENTITY = ['cluster_name', 'node_id', 'data_path'] as const;
-
-type Account = Pick<Stats, 'uid' | 'gid'>;
 
 /** Returns the settings to preserve. Errors: USAGE if the file exists and has other settings. */
 export function identityIn(file: string): ReadonlyMap<string, string | number> {
@@ -61,10 +57,9 @@ export class Destination {
     this.directory = unusedPath(join(dirname(this.file), 'imported'));
     this.backup = existsSync(this.file) ? unusedPath(`${this.file}.before-import`) : undefined;
     this.#dataPath = dataPath;
-    const owner = process.getuid?.() === 0 ? statSync(dataPath, { throwIfNoEntry: false }) : undefined;
     // systemd creates a missing data directory at startup. The group of the settings file names the service too.
     const { gid = 0 } = (process.getuid?.() === 0 && statSync(this.file, { throwIfNoEntry: false })) || {};
-    this.#service = owner !== undefined && owner.uid !== 0 ? owner : gid === 0 ? undefined : { uid: -1, gid };
+    this.#service = serviceAccountOf(dataPath) ?? (gid === 0 ? undefined : { uid: -1, gid });
   }
 
   /** Returns whether the server can read a file that this process can read. */
@@ -98,7 +93,6 @@ export class Destination {
       }
       await fill?.();
       try {
-        if (fill !== undefined && this.#service !== undefined) chownAll(this.#dataPath, this.#service);
         renameSync(temporary, this.file);
       } catch (error) {
         // Without the imported rules, a node would serve the imported messages to any local client.
@@ -136,14 +130,5 @@ function unusedPath(path: string): string {
   for (let count = 1; ; count++) {
     const candidate = count === 1 ? path : `${path}-${count}`;
     if (!existsSync(candidate)) return candidate;
-  }
-}
-
-/** Does not follow links, which the service account could have planted. */
-function chownAll(directory: string, account: Account): void {
-  for (const entry of readdirSync(directory, { withFileTypes: true })) {
-    const path = join(directory, entry.name);
-    if (entry.isDirectory()) chownAll(path, account);
-    lchownSync(path, account.uid, account.gid);
   }
 }

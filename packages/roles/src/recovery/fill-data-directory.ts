@@ -5,6 +5,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Config, openDataDirectory, RuntimeError } from '@robustmq/node-runtime';
 import { type Disk, nodeDisk } from '@robustmq/wal';
+import { preserveOwnership } from '../data-directory/file-ownership.js';
 import { removeRequest, writeRequest } from './recovery-request.js';
 
 export interface EmptyDirectories {
@@ -24,6 +25,7 @@ export async function fillDataDirectory<Result>(
 ): Promise<Result> {
   const { node_id: nodeId, cluster_name: clusterName, data_path: path } = config;
   const disk = nodeDisk();
+  using _ownership = preserveOwnership(config);
   await using data = await openDataDirectory({ path, clusterName, nodeId, metadata: config.meta.backend }, { disk });
   const journalDirectory = config.journal.data_dirs[0] ?? data.within('journal');
   const metaDirectory = data.within('meta');

@@ -21,6 +21,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { copyFiles, type Disk } from '@robustmq/wal';
+import { preserveOwnership } from '../data-directory/file-ownership.js';
 import { metaClientFor } from '../rpc-clients/create-meta-client.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
 import { openStandalone } from './standalone-metadata.js';
@@ -65,6 +66,7 @@ const NO_DAMAGE: RepairedMetadata = {
  */
 export async function repairDirectory(config: Config, disk: Disk, what: 'look' | 'repair'): Promise<DirectoryDamage> {
   const { data_path: path } = config;
+  using _ownership = preserveOwnership(config);
   const lock = await disk.lock(path).catch((error: unknown) => {
     throw new RuntimeError(
       'DATA_PATH_IN_USE',

@@ -6,6 +6,7 @@ import { type Config, EXIT_CODES, type ExitCode } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
+import { preserveOwnership } from '../../data-directory/file-ownership.js';
 import { metaDirectoryError } from '../../recovery/meta-directory-error.js';
 import { randomSeed } from '../../rpc-clients/random-seed.js';
 import type { RepairFlags } from './recovery-flags.js';
@@ -22,6 +23,7 @@ export async function repairMeta(
     dataDirectory: join(config.data_path, 'meta'),
   };
   const deps = { disk: nodeDisk(), clock: systemClock, prng: createPrng(randomSeed()) };
+  using _ownership = preserveOwnership(config);
   try {
     if (!confirm) {
       for (const line of linesOf(await planRepair(options, deps))) print(line);

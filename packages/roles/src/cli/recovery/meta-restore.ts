@@ -6,6 +6,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { createPrng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
+import { preserveOwnership } from '../../data-directory/file-ownership.js';
 import { randomSeed } from '../../rpc-clients/random-seed.js';
 import type { RestoreFlags } from './recovery-flags.js';
 
@@ -17,6 +18,7 @@ export async function restoreMeta(
 ): Promise<ExitCode> {
   const { node_id: nodeId, cluster_name: clusterName } = config;
   const disk = nodeDisk();
+  using _ownership = preserveOwnership(config);
   await using directory = await openDataDirectory(
     { path: config.data_path, clusterName, nodeId, metadata: config.meta.backend },
     { disk, clock: systemClock },

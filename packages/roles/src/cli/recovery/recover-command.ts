@@ -26,6 +26,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { type Disk, directoryHolder, isHeldElsewhere, nodeDisk } from '@robustmq/wal';
 import { forgetHolders } from '../../broker-election/claim-record.js';
+import { preserveOwnership } from '../../data-directory/file-ownership.js';
 import { withRunningAddresses } from '../../node/status-and-stop.js';
 import { applyRecovery } from '../../recovery/apply-recovery.js';
 import { alreadyRecoveredNodes } from '../../recovery/detect-recovered-peers.js';
@@ -226,7 +227,10 @@ async function requestLocalRecovery(
   print: RecoverTerminal['print'],
 ): Promise<void> {
   const disk = nodeDisk();
-  await writeRequest(disk, config.data_path, order);
+  {
+    using _ownership = preserveOwnership(config); // a running node reads the request
+    await writeRequest(disk, config.data_path, order);
+  }
   if ((await directoryHolder(config.data_path)) === undefined && (await isLocalRecoveryDone(config, disk))) {
     print('done; start this node');
     return;
@@ -247,6 +251,7 @@ async function requestLocalRecovery(
 /** Returns false if the node has just started, in which case the node applies the recovery. */
 async function isLocalRecoveryDone(config: Config, disk: Disk): Promise<boolean> {
   const { data_path: path, cluster_name: clusterName, node_id: nodeId } = config;
+  using _ownership = preserveOwnership(config);
   try {
     await using _held = await openDataDirectory({ path, clusterName, nodeId }, { disk });
     await applyRecovery(config, { disk });
