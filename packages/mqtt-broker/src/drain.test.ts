@@ -49,8 +49,8 @@ async function pass(ms: number): Promise<void> {
   for (let passed = 0; passed < ms; passed += 50) await clock.advanceAndSettle(50);
 }
 
-describe('A broker that is emptied', () => {
-  it('takes clients for a while, closes its ports, and then sends all away evenly', async () => {
+describe('A draining broker', () => {
+  it('accepts clients for a while, closes its ports, and then disconnects all clients at an even rate', async () => {
     come(1_500);
     const emptied = empty();
     await pass(4_000);
@@ -67,7 +67,7 @@ describe('A broker that is emptied', () => {
     expect(new Set(left.map(({ told }) => told))).toEqual(new Set([ReasonCode.serverShuttingDown]));
   });
 
-  it('sends a hundred a second at least, and says where to go', async () => {
+  it('disconnects at least a hundred clients a second, and redirects them', async () => {
     come(50);
     const emptied = empty({ delayMs: 0, serverReference: 'other:1883' });
     await pass(600);
@@ -76,7 +76,7 @@ describe('A broker that is emptied', () => {
     expect(left[0]?.told).toEqual({ kind: 'now', serverReference: 'other:1883' });
   });
 
-  it('waits for nobody without clients, and keeps them when no other broker takes them any more', async () => {
+  it('does not wait if it has no clients, and keeps its clients if no peer accepts them any more', async () => {
     await empty();
     expect(listenersClosedMs).toBe(0);
     come(2_000);
@@ -88,7 +88,7 @@ describe('A broker that is emptied', () => {
     expect(left.length).toBe(1_000);
   });
 
-  it('goes on evenly when the others are heard again, as after a time in which its process stood still', async () => {
+  it('continues at an even rate when its peers are reachable again, as after a process pause', async () => {
     come(1_000);
     const emptied = empty({ delayMs: 0 });
     await pass(4_950);
@@ -104,7 +104,7 @@ describe('A broker that is emptied', () => {
     expect(left.length).toBe(1_000);
   });
 
-  it.each([0, 5_000])('keeps them when the others are not heard any more, with a delay of %i ms', async (delayMs) => {
+  it.each([0, 5_000])('keeps its clients when its peers become unreachable, with a delay of %i ms', async (delayMs) => {
     come(1_000);
     peersAccept = 'unheard';
     const emptied = empty({ delayMs });
@@ -114,7 +114,7 @@ describe('A broker that is emptied', () => {
     expect(left.length).toBe(0);
   });
 
-  it('leaves its ports open when it is to serve again before they were closed', async () => {
+  it('leaves its ports open if the drain is cancelled before they are closed', async () => {
     come(1);
     const emptied = empty();
     await pass(1_000);
@@ -125,7 +125,7 @@ describe('A broker that is emptied', () => {
   });
 });
 
-it('A broker that has more clients than others sends so many of them away, evenly', async () => {
+it('A broker with more clients than its peers disconnects the surplus at an even rate', async () => {
   come(1, '$bridge/cloud'); // skipped: it would reconnect
   come(999);
   const sent = rebalanceClients({ clock, connections, peersAccept: () => peersAccept }, { count: 500, overMs: 10_000 });
@@ -141,7 +141,7 @@ it('A broker that has more clients than others sends so many of them away, evenl
   expect(left[0]?.why).toBe('other nodes have fewer clients');
 });
 
-it('Clients that are told several servers are told another one first in their turn', async () => {
+it('The list of servers is rotated for each redirected client', async () => {
   come(4);
   const broker = { clock, connections, peersAccept: () => peersAccept };
   const sent = rebalanceClients(broker, { count: 4, overMs: 0, serverReference: 'b:1883 c:1883 d:1883' });

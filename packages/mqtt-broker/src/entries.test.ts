@@ -58,7 +58,7 @@ describe('An ambiguous access rule', () => {
     ['deny all user=!admin plant/#', /a stray character/],
     ['deny all user=guest: plant/#', /a stray character/],
     ['deny all user=ann,bob client=c a', /a rule for each name/],
-  ])('is refused when new, and stays in force with a warning when configured: %s', (line, why) => {
+  ])('is rejected when new, and stays in force with a warning when configured: %s', (line, why) => {
     expect(() => parseAclRule(line)).toThrow(why);
     expect(parseConfiguredRule(line).warning).toMatch(why);
   });
@@ -72,7 +72,7 @@ describe('An ambiguous access rule', () => {
     expect(parseAclRule(line).warning).toBeUndefined();
   });
 
-  it('is refused with the name of the character where it cannot be parsed', () => {
+  it('is rejected with the name of the character that cannot be parsed', () => {
     expect(() => parseConfiguredRule('deny\u00a0all a')).toThrow(/contains a no-break space \(U\+00A0\)/);
     expect(() => parseConfiguredRule('deny\tall a')).toThrow(/contains a tab/);
   });
@@ -99,7 +99,7 @@ describe('The other entries', () => {
     expect(warningsOf(options)).toEqual([expect.stringMatching(why)]);
   });
 
-  it('get none where they are clear', () => {
+  it('get no warning if they are unambiguous', () => {
     const options = {
       rewrite: ['publish a/# -> b', 'both a/x -> c/${username}', 'both "x y/+" -> "y x/${1}"'],
       autoSubscribe: ['qos=1 nl $replay/latest,acknowledged/k\u00fcche/a-b/${clientid}'],
@@ -113,7 +113,7 @@ describe('The other entries', () => {
     ]);
   });
 
-  it('are warned of once by a check, as are access rules', async () => {
+  it('get one warning from a check, as access rules do', async () => {
     const said: unknown[] = [];
     const logger = { ...nullLogger, warn: (text: unknown) => void said.push(text) };
     const options = { ...stream('s a b'), auth: { acl: { rules: ['deny all c d'] } } };
@@ -200,7 +200,7 @@ describe('A line that earlier versions accept keeps its meaning:', () => {
       RUNS,
     );
 
-  it('an access rule; and none is accepted that they would refuse, since they read the same metadata', () => {
+  it('an access rule; and no rule is accepted that they would reject, since they read the same metadata', () => {
     const name = `"[^"]+"|'[^']+'|[^\\s"']\\S*`;
     const form = new RegExp(`^deny +all +(?:user=(${name}) +)?(?:client=(${name}) +)?(\\S.*)$`);
     const unquoted = (word: string) => (/^(?:"[^"]*"|'[^']*')$/.test(word) ? word.slice(1, -1) : word);

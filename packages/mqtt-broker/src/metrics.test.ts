@@ -19,7 +19,7 @@ import { registerBrokerMetrics } from './metrics.js';
 import { registerProcessMetrics } from './processes/process-metrics.js';
 
 describe('The metrics of the broker', () => {
-  it('stand in the reference, and the reference names no others', async () => {
+  it('match the reference exactly', async () => {
     const registered: string[] = [];
     const registry: MetricsRegistry = {
       counter: ({ name }: MetricDescription) => registered.push(`${name} counter`),
@@ -55,7 +55,7 @@ describe('The metrics of the broker', () => {
     expect(documented.toSorted()).toEqual(registered.toSorted());
   });
 
-  it('name another broker by the label peer, for node is the label of who reports', () => {
+  it('identify another broker by the label peer, because the label node identifies the reporter', () => {
     const samples = new Map<string, unknown>();
     const gauge: MetricsRegistry['gauge'] = ({ name }, read) => samples.set(name, read());
     const peers = [{ node: 2, isHeard: true, isImpaired: false, unconfirmedBytes: 7 }];

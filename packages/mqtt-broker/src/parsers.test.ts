@@ -68,7 +68,7 @@ const READERS: Readonly<Record<string, (line: string) => unknown>> = {
 };
 
 describe.each(Object.entries(READERS))('The text of %s', (_name, read) => {
-  it('is read, or refused by an error of ours', () => {
+  it('is parsed, or rejected with a RobustMQ error', () => {
     fc.assert(
       fc.property(line, (text) => {
         try {
@@ -88,7 +88,7 @@ describe.each(Object.entries(READERS))('The text of %s', (_name, read) => {
     ['blanks between words', `s${' keep=1d'.repeat(20_000)} `],
     ['levels', `allow all ${'a/'.repeat(100_000)}`],
     ['lines', 'a:b\n'.repeat(50_000)],
-  ])('is looked through once: %s', (_what, text) => {
+  ])('is parsed in linear time: %s', (_what, text) => {
     try {
       read(text);
     } catch (error) {
@@ -97,13 +97,13 @@ describe.each(Object.entries(READERS))('The text of %s', (_name, read) => {
   });
 });
 
-describe('What is written', () => {
+describe('Text', () => {
   const level = fc.stringMatching(/^[a-z 0-9]{1,5}$/);
   const filter = fc
     .array(fc.oneof(level, fc.constant('+')), { minLength: 1, maxLength: 4 })
     .map((levels) => levels.join('/'));
 
-  it('in the filter of a stream, a storage rule and an access rule stays as it is, blanks included', () => {
+  it('in the filter of a stream, a storage rule or an access rule is preserved, including spaces', () => {
     fc.assert(
       fc.property(filter, (given) => {
         const text = given.trim();
@@ -119,7 +119,7 @@ describe('What is written', () => {
     );
   });
 
-  it('for a client in an access rule opens nothing but its own level', () => {
+  it('substituted for a client in an access rule matches only its own level', () => {
     fc.assert(
       fc.property(fc.string(), fc.option(fc.string(), { nil: undefined }), (clientId, username) => {
         const names = plainNamesOf({ clientId, username });
@@ -136,7 +136,7 @@ describe('What is written', () => {
   });
 });
 
-it('Records of users and bans, verifiers and passwords of any text are read, or told to be none', () => {
+it('Arbitrary user records, ban records, verifiers and passwords are parsed or reported as invalid', () => {
   fc.assert(
     fc.property(fc.oneof(fc.string({ unit: 'binary' }), fc.json()), (text) => {
       const bytes = Buffer.from(text);

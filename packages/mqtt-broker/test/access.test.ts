@@ -48,7 +48,7 @@ describe('A password file', () => {
   const clock = new ManualClock();
 
   // [attack 36]
-  it('holds what we and mosquitto_passwd write, and is read again while the broker runs', async () => {
+  it('accepts hashes of RobustMQ and mosquitto_passwd, and is reloaded while the broker runs', async () => {
     const salt = randomBytes(12);
     const key = pbkdf2Sync('pass', salt, 101, 64, 'sha512');
     const bob = `bob:$7$101$${salt.toString('base64')}$${key.toString('base64')}`;
@@ -78,7 +78,7 @@ describe('A password file', () => {
     file.close();
   });
 
-  it('is read as editors on Windows save it, or refused with its line', async () => {
+  it('is parsed as Windows editors save it, or rejected with the line number', async () => {
     const text = `# Gäste\r\nann:${await hashPassword('secret', randomBytes(16))} \r\n`;
     for (const bytes of [Buffer.from(`\ufeff${text}`), Buffer.from(`\ufeff${text}`, 'utf16le')]) {
       const file = await PasswordFile.open(await newFile('passwords', bytes), { clock, logger: nullLogger });
@@ -95,12 +95,12 @@ describe('A password file', () => {
   it.each([
     ['a password in plain text', 'ann:secret', /`mosquitto_passwd -U \S+`, or add each user with `users add`$/],
     ['a hash of another form', 'ann:PBKDF2$sha512$100000$c2FsdA==$a2V5', /not supported: .* `users add`$/],
-  ])('with %s is refused with what to do', async (_name, content, wanted) => {
+  ])('with %s is rejected with advice', async (_name, content, wanted) => {
     const path = await newFile('passwords', content);
     await expect(PasswordFile.open(path, { clock, logger: nullLogger })).rejects.toThrow(wanted);
   });
 
-  it('that cannot be read stops the start', async () => {
+  it('that cannot be read fails startup', async () => {
     for (const content of ['ann', 'ann:secret', ':scrypt$2$1$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAA']) {
       const path = await newFile('passwords', content);
       await expect(PasswordFile.open(path, { clock, logger: nullLogger })).rejects.toMatchObject({
@@ -129,7 +129,7 @@ describe('A token (attack 37)', () => {
   };
   const base64 = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url');
 
-  it('lets in by its claims, until it expires', async () => {
+  it('admits a client by its claims until it expires', async () => {
     const jwt = await open();
     const password = await sign(claims());
     const expiresAtMs = (seconds() + 60) * 1000;
@@ -146,7 +146,7 @@ describe('A token (attack 37)', () => {
     );
   });
 
-  it('may be the user name, for clients that send no password, or another one', async () => {
+  it('may be sent as the user name by clients with no password or an unrelated one', async () => {
     const jwt = await open();
     const token = await sign(claims());
     for (const more of [{}, { password: 'unused' }])
@@ -156,7 +156,7 @@ describe('A token (attack 37)', () => {
   });
 
   // [attack 37]
-  it('is refused when anything about it is wrong', async () => {
+  it('is rejected if any part of it is invalid', async () => {
     const jwt = await open();
     const good = claims();
     const secret = createHmac('sha256', pem)
@@ -187,7 +187,7 @@ describe('A token (attack 37)', () => {
     }
   });
 
-  it('is checked with keys that fit what it may be signed with, or not at all', async () => {
+  it('is verified only with keys that match its allowed algorithms', async () => {
     const secretFile = await newFile('secret', 'x'.repeat(32));
     for (const fields of [
       { algorithms: [] },
@@ -208,7 +208,7 @@ describe('A token (attack 37)', () => {
     expect(await shared.authenticate(credentials({ password }))).toEqual(accepted('ann'));
   });
 
-  it('is checked with a secret however it was saved, and with a JWKS in a file', async () => {
+  it('is verified with a secret however it was saved, and with a JWKS file', async () => {
     const secret = '0123456789abcdef'.repeat(2);
     const signed = (key: string) => new SignJWT(claims()).setProtectedHeader({ alg: 'HS256' }).sign(Buffer.from(key));
     const check = async (content: string | Buffer, algorithm: string, password: string) => {
@@ -225,7 +225,7 @@ describe('A token (attack 37)', () => {
     expect(await check(JSON.stringify(keys[0]), 'ES256', await sign(claims()))).toBe('refused');
   });
 
-  it('is checked with the keys of its issuer, and refused when they cannot be had', async () => {
+  it('is verified with the keys of its issuer, and rejected if they are unavailable', async () => {
     const keys = JSON.stringify({ keys: [{ ...(await exportJWK(publicKey)), kid: 'k1', alg: 'ES256' }] });
     const served = await serve((_request, response) =>
       response.setHeader('content-type', 'application/json').end(keys),
@@ -241,7 +241,7 @@ describe('A token (attack 37)', () => {
     expect(await down.authenticate(credentials({ password }))).toEqual(refused); // attack 38
   });
 
-  it('is not called wrong while its issuer has a bad hour, or a new key', async () => {
+  it('is not reported as invalid during an outage or key rotation of its issuer', async () => {
     const jwkOf = async (kid: string, key = publicKey) => ({ ...(await exportJWK(key)), kid, alg: 'ES256' });
     const others = [await jwkOf('a', stranger.publicKey), await jwkOf('b')];
     const unavailable = expect.objectContaining({ kind: 'refused', reasonCode: ReasonCode.serverUnavailable });
@@ -276,7 +276,7 @@ describe('A token (attack 37)', () => {
   });
 
   // [attack 37]
-  it('ends the connection with it: 0xA0 [alone: hours pass]', async () => {
+  it('closes the connection when it expires: 0xA0 [alone: hours pass]', async () => {
     const keyFile = await newFile('key.pem', pem);
     await using broker = await TestBroker.start({
       meta: createMemoryMeta(),
@@ -291,7 +291,7 @@ describe('A token (attack 37)', () => {
   });
 });
 
-describe('A service over HTTP', () => {
+describe('An HTTP authentication service', () => {
   it('gets the user and password of its URL as a header', async () => {
     let authorization: string | undefined;
     await using served = await serve((request, response) => {
@@ -303,7 +303,7 @@ describe('A service over HTTP', () => {
     expect(authorization).toBe(`Basic ${btoa('mq:hunter2')}`);
   });
 
-  it('that refuses with a long page keeps no socket', async () => {
+  it('that denies with a long response body leaks no socket', async () => {
     const sockets = new Set<unknown>();
     await using served = await serve((request, response) => {
       sockets.add(request.socket);
@@ -317,7 +317,7 @@ describe('A service over HTTP', () => {
   });
 
   // [attack 39]
-  it('is asked what the client shows, and remembers nothing but "allow"', async () => {
+  it('receives the credentials of the client, and only "allow" is cached', async () => {
     const asked: unknown[] = [];
     const served = await serve(async (request, response) => {
       let text = '';
@@ -354,7 +354,7 @@ describe('A service over HTTP', () => {
   });
 
   // [attack 38]
-  it('that does not answer as agreed lets nobody in (attack 38)', async () => {
+  it('with an invalid response admits no client (attack 38)', async () => {
     const answers: readonly ((response: ServerResponse) => void)[] = [
       (response) => response.writeHead(500).end('{"result":"allow"}'),
       (response) => response.writeHead(302, { location: '/allow' }).end(),
@@ -377,7 +377,7 @@ describe('A service over HTTP', () => {
     expect(() => new HttpAuthenticator({ url: 'file:///etc/passwd' }, new ManualClock())).toThrow(/http or https/);
   });
 
-  it('that is away keeps no local user out, whatever the order, and refuses nobody for good', async () => {
+  it('that is unavailable blocks no local user, in any order, and causes no permanent refusal', async () => {
     let asked = 0;
     await using served = await serve((_request, response) => {
       asked++;
@@ -408,7 +408,7 @@ describe('A service over HTTP', () => {
   it.each([
     [401, 4],
     [403, 5],
-  ])('that says %i refuses with CONNACK %i, unless a later method knows the client', async (status, returnCode) => {
+  ])('that returns %i causes CONNACK %i, unless a later method accepts the client', async (status, returnCode) => {
     await using served = await serve((_request, response) => response.writeHead(status).end());
     const users = { ann: await hashPassword('secret', randomBytes(16)) };
     const auth = { http: { url: served.url }, users, order: ['http', 'password'] } as const;
@@ -422,7 +422,7 @@ describe('A service over HTTP', () => {
     }
   });
 
-  it('that does not answer in time lets nobody in', async () => {
+  it('that times out admits no client', async () => {
     const clock = new ManualClock();
     const served = await serve(() => clock.advance(5001)); // the question is there, and stays without an answer
     const http = new HttpAuthenticator({ url: served.url }, clock);
@@ -437,7 +437,7 @@ describe('A client certificate', () => {
     peer: { ...remote, certificate: { commonName, alternativeNames, fingerprint: 'AB' } },
   });
 
-  it('is a user name, where it has one', () => {
+  it('provides the user name, if it contains one', () => {
     const byCommonName = new CertificateAuthenticator('common_name');
     expect(byCommonName.authenticate(shown('sensor-7'))).toEqual(accepted('sensor-7'));
     expect(byCommonName.authenticate({ ...shown('sensor-7'), username: 'sensor-7' })).toEqual(accepted('sensor-7'));
@@ -454,7 +454,7 @@ describe('A client certificate', () => {
 });
 
 describe('Users in the metadata', () => {
-  it('come and go while the broker runs', async () => {
+  it('can be added and removed while the broker runs', async () => {
     const meta = createMemoryMeta();
     await using broker = await TestBroker.start({ meta });
     const store = new AccessStore(meta);
@@ -481,7 +481,7 @@ describe('Users in the metadata', () => {
     }
   });
 
-  it('whose record cannot be read are let in by no password', async () => {
+  it('with an unreadable record cannot log in with any password', async () => {
     const meta = createMemoryMeta();
     await meta.put('mqtt/default/users/ann', Buffer.from('{"hash":""}'));
     await using broker = await TestBroker.start({ meta });
@@ -494,7 +494,7 @@ describe('Access rules', () => {
   const qos1 = { qos: 1 } as const;
 
   // [attack 15]
-  it('of the configuration hold for PUBLISH, SUBSCRIBE and wills (attack 15)', async () => {
+  it('in the configuration apply to PUBLISH, SUBSCRIBE and wills (attack 15)', async () => {
     const rules = ['allow all devices/${clientid}/#', 'deny subscribe secret/#', 'allow subscribe #'];
     const acl = { rules, subscriptions: 'whole' } as const;
     await using broker = await TestBroker.start({ meta: createMemoryMeta(), auth: { acl } });
@@ -515,7 +515,7 @@ describe('Access rules', () => {
     expect(refusal.reasonCode).toBe(ReasonCode.notAuthorized);
   });
 
-  it('say in the log whom they denied what, a few times of many', async () => {
+  it('log a sample of their denials, with client and action', async () => {
     const seen: object[] = [];
     const info = (fields: object | string) => void seen.push(Object(fields));
     await using broker = await TestBroker.start({
@@ -536,7 +536,7 @@ describe('Access rules', () => {
   });
 
   // [attack 16]
-  it('in the metadata are in force at once, also for what is subscribed and stored (attack 16)', async () => {
+  it('in the metadata apply immediately, also to existing subscriptions and stored messages (attack 16)', async () => {
     const meta = createMemoryMeta();
     await using broker = await TestBroker.start({ meta });
     const store = new AccessStore(meta);
@@ -579,7 +579,7 @@ describe('Access rules', () => {
   });
 
   // [attack 41]
-  it('and ways to log in that are not as they should be stop the start (attack 41)', async () => {
+  it('and authentication methods that are invalid fail startup (attack 41)', async () => {
     for (const auth of [
       { acl: { rules: ['allow'] } },
       { users: { ann: 'secret' } },

@@ -3,7 +3,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { AccessStore } from '../src/index.js';
 import { TestBroker } from '../src/testing/index.js';
 
-it('names the clients that other rules would stop, or let in', async () => {
+it('lists the clients that new rules would deny or allow', async () => {
   const meta = createMemoryMeta();
   await using at = await TestBroker.start({ meta });
   const rules = ['deny publish client=sensor secret/#', 'deny subscribe client=guest #', 'allow all #'];

@@ -54,7 +54,7 @@ const nextMessage = async (client: MqttClient): Promise<string> => {
 const told = <Answer>(call: (done: (answer: Answer) => void) => void) => new Promise<Answer>(call);
 
 describe('A server of node:net with aedes.handle', () => {
-  it('serves clients, and tells of them in the order of aedes', async () => {
+  it('serves clients, and emits their events in the order of aedes', async () => {
     const aedes = await start({ id: 'here' });
     const events: string[] = [];
     for (const event of ['client', 'clientReady', 'clientDisconnect'] as const)
@@ -122,7 +122,7 @@ describe('The handlers', () => {
     expect(banned).toMatchObject({ code: 5 });
   });
 
-  it('authorizePublish changes a message, or ends the connection of its client', async () => {
+  it('authorizePublish modifies a message, or closes the connection of its client', async () => {
     const aedes = await start();
     aedes.authorizePublish = (_client, packet, done) => {
       if (packet.topic === 'no') return done(new Error('wrong topic'));
@@ -139,7 +139,7 @@ describe('The handlers', () => {
     expect([id, error.message, aedes.connectedClients]).toEqual(['ann', 'wrong topic', 0]);
   });
 
-  it('authorizePublish is asked for a will when it is due', async () => {
+  it('authorizePublish is called for a will when it is due', async () => {
     const aedes = await start({
       authorizePublish: (_client, { topic }, done) => done(topic === 'no' ? new Error('no') : null),
     });
@@ -199,7 +199,7 @@ describe('The handlers', () => {
     expect([await shown, { ...aedes.clients['ann']?.subscriptions }]).toEqual([expected, expected]);
   });
 
-  it('authorizeSubscribe names another topic, or grants nothing', async () => {
+  it('authorizeSubscribe changes the topic, or denies the subscription', async () => {
     const aedes = await start();
     aedes.authorizeSubscribe = (client, subscription, done) => {
       if (subscription.topic === 'mine') subscription.topic = `of/${client.id}`;
@@ -215,7 +215,7 @@ describe('The handlers', () => {
     expect(await nextMessage(client)).toBe('of/ann hello');
   });
 
-  it('authorizeForward changes or keeps back what one client gets', async () => {
+  it('authorizeForward modifies or suppresses a message for one client', async () => {
     const aedes = await start();
     aedes.authorizeForward = ({ id }, packet) => {
       if (packet.topic === 'secret') return null;
@@ -229,7 +229,7 @@ describe('The handlers', () => {
     expect(await nextMessage(client)).toBe('news hello for ann');
   });
 
-  it('published holds back the next message of its client until it calls back', async () => {
+  it('published blocks the next message of its client until it calls back', async () => {
     const aedes = await start();
     const seen: string[] = [];
     const waiting: (() => void)[] = [];
@@ -253,7 +253,7 @@ describe('The handlers', () => {
     waiting[1]?.();
   });
 
-  it('are followed by clientError where the broker ends a connection for what the client does', async () => {
+  it('are followed by clientError when the broker closes a connection for a client fault', async () => {
     const aedes = await start();
     const client = await connect(aedes, { clientId: 'ann' });
     const failed = once(aedes, 'clientError');
@@ -262,7 +262,7 @@ describe('The handlers', () => {
     expect([id, error.message]).toEqual(['ann', expect.stringContaining('wildcard')]);
   });
 
-  it('that throws refuses, and harms nobody else', async () => {
+  it('that throw deny the request, and affect no other client', async () => {
     const aedes = await start({
       authorizePublish: () => {
         throw new TypeError('a fault of the program');
@@ -312,7 +312,7 @@ describe('A client object', () => {
     });
   });
 
-  it('drops what waits for it with emptyOutgoingQueue()', async () => {
+  it('drops its queued messages with emptyOutgoingQueue()', async () => {
     const aedes = await start();
     const stays = { clientId: 'ann', clean: false };
     const before = await connect(aedes, stays);
@@ -332,8 +332,8 @@ describe('A client object', () => {
   });
 });
 
-describe('The program itself', () => {
-  it('publishes, and subscribes to messages and to what aedes announces', async () => {
+describe('The application', () => {
+  it('publishes, and subscribes to messages and to aedes announcements', async () => {
     const aedes = await start({ id: 'here', heartbeatInterval: 1 });
     const seen: string[] = [];
     const deliver = ({ topic, payload }: { topic: string; payload: string | Buffer }, done: () => void) => {
@@ -358,7 +358,7 @@ describe('The program itself', () => {
     expect(Object.keys(aedes.brokers)).toEqual(['here']);
   });
 
-  it('is told once of options that have no effect here', async () => {
+  it('is warned once about options that have no effect', async () => {
     const lines: string[] = [];
     const warn = (line: string) => void lines.push(line);
     await start({ persistence: {}, mq: {}, concurrency: 5, logger: { warn } });
@@ -366,7 +366,7 @@ describe('The program itself', () => {
     expect(lines.join()).toMatch(/without effect: persistence \(.*directory.*\), mq \(.*\), concurrency/);
   });
 
-  it('closes the broker once, and takes no client before listen() and after close()', async () => {
+  it('closes the broker once, and accepts no client before listen() or after close()', async () => {
     const aedes = new Aedes({ logger: {} });
     const [, early] = duplexPair();
     expect([aedes.closed, aedes.handle(early).closed, early.destroyed]).toEqual([true, true, true]);
@@ -382,7 +382,7 @@ describe('The program itself', () => {
   });
 });
 
-describe('What aedes has not', () => {
+describe('Features beyond aedes', () => {
   it('messages and sessions on disk', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'aedes-'));
     try {
@@ -401,7 +401,7 @@ describe('What aedes has not', () => {
     }
   });
 
-  it('a cluster: several programs on one storage are one broker', async () => {
+  it('a cluster: several processes on one storage act as one broker', async () => {
     const clock = systemClock;
     const meta = createMemoryMeta({ clock });
     const shards = new MemoryShards();
@@ -447,7 +447,7 @@ describe('What aedes has not', () => {
     expect(((await again)[2] as IPublishPacket).properties).toEqual(properties);
   });
 
-  it('listeners, users and access rules of the broker, beside the handlers', async () => {
+  it('listeners, users and access rules of the broker, in addition to the handlers', async () => {
     const aedes = await start({ port: 0, auth: { acl: { rules: ['deny subscribe secret', 'allow all #'] } } });
     const { connectAsync } = await import('mqtt');
     const client = await connectAsync(`mqtt://127.0.0.1:${aedes.broker.addresses[0]?.port}`, { clientId: 'ann' });

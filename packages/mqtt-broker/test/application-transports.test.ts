@@ -29,7 +29,7 @@ beforeEach(async () => {
 afterEach(() => broker.close());
 
 describe('attachWebSocket()', () => {
-  it('serves MQTT on the port of a web application, which keeps all else', async () => {
+  it('serves MQTT on the port of a web application, which handles all other requests', async () => {
     const server = createServer((_request, response) => response.end('a page'));
     const detach = broker.attachWebSocket(server, { path: '/live' });
     const port = await portOf(server);
@@ -57,7 +57,7 @@ describe('attachWebSocket()', () => {
     await new Promise((resolve) => server.close(resolve));
   });
 
-  it('answers for all its paths where nobody else does, and once', async () => {
+  it('responds once on all its paths if no other handler does', async () => {
     const server = createServer();
     for (const path of ['/mqtt', '/ws']) broker.attachWebSocket(server, { path });
     const port = await portOf(server);
@@ -71,7 +71,7 @@ describe('attachWebSocket()', () => {
     await new Promise((resolve) => server.close(resolve));
   });
 
-  it('does not take who comes through a proxy for somebody on this machine', async () => {
+  it('does not treat a proxied client as local', async () => {
     const server = createServer();
     broker.attachWebSocket(server);
     const url = `ws://127.0.0.1:${await portOf(server)}/mqtt`;
@@ -82,7 +82,7 @@ describe('attachWebSocket()', () => {
     await new Promise((resolve) => server.close(resolve));
   });
 
-  it('says what it takes', () => {
+  it('reports which arguments it accepts', () => {
     const express = Object.assign(() => {}, { on: () => {} });
     for (const wrong of [express, {}, undefined])
       expect(() => broker.attachWebSocket(wrong as never)).toThrow(/app\.server in Fastify/);
@@ -97,7 +97,7 @@ describe('acceptStream()', () => {
     await new Promise((resolve) => server.close(resolve));
   });
 
-  it('serves any stream, and trusts none that is not said to come from here', async () => {
+  it('serves any stream, and treats it as remote unless it is declared local', async () => {
     const connect = (peer?: { readonly scope: 'loopback' }) => {
       const [ours, theirs] = duplexPair();
       broker.acceptStream(theirs, peer);
@@ -112,7 +112,7 @@ describe('acceptStream()', () => {
     expect(String(error)).toMatch(/[Nn]ot authorized/);
   });
 
-  it('lets go of a stream that never says that it has closed', async () => {
+  it('releases a stream that never emits close', async () => {
     const silent = new Duplex({ emitClose: false, read: () => {}, write: (_chunk, _encoding, done) => done() });
     broker.acceptStream(silent);
     expect(broker.connectionCount).toBe(1);
@@ -120,7 +120,7 @@ describe('acceptStream()', () => {
     expect(broker.connectionCount).toBe(0);
   });
 
-  it('lets go of a stream that has closed before', async () => {
+  it('releases a stream that is already closed', async () => {
     const [, gone] = duplexPair();
     await once(gone.destroy(), 'close');
     broker.acceptStream(gone);
@@ -129,7 +129,7 @@ describe('acceptStream()', () => {
   });
 });
 
-it('MQTT.js speaks to the test broker without a port', async () => {
+it('MQTT.js connects to the test broker without a port', async () => {
   await using tested = await TestBroker.start({});
   const client = new mqtt.MqttClient(() => tested.openStream(), once0);
   await nextEvent(client, 'connect');

@@ -51,21 +51,24 @@ describe('4, 5, 6 and 54: properties', () => {
     ['a subscription identifier of a client', '0b01', ReasonCode.protocolError],
     ['a session expiry interval', '1100000001', ReasonCode.malformedPacket],
     ['a will delay', '1800000001', ReasonCode.malformedPacket],
-  ])('%s poisons nobody: the packet is refused, and nothing of it is kept or forwarded', async (_, hex, reasonCode) => {
-    await using broker = await start();
-    const watcher = await broker.connect();
-    await watcher.subscribe('#');
-    const client = await broker.connect();
-    const packet = publishWith(hex);
-    packet[0] = 0x31; // retained: it would poison those who come later
-    client.send(packet);
-    await sentAway(broker, client, reasonCode);
-    expect(seenBy(watcher)).toEqual([]);
-    expect(broker.broker.stats.retainedMessages).toBe(0);
-  });
+  ])(
+    '%s affects no other client: the packet is rejected, and neither stored nor forwarded',
+    async (_, hex, reasonCode) => {
+      await using broker = await start();
+      const watcher = await broker.connect();
+      await watcher.subscribe('#');
+      const client = await broker.connect();
+      const packet = publishWith(hex);
+      packet[0] = 0x31; // retained: it would poison those who come later
+      client.send(packet);
+      await sentAway(broker, client, reasonCode);
+      expect(seenBy(watcher)).toEqual([]);
+      expect(broker.broker.stats.retainedMessages).toBe(0);
+    },
+  );
 
   // [attack 7]
-  it('7: as many as fit a packet are refused by their number, however they are cut', async () => {
+  it('7: a packet full of properties is rejected by their count, however it is split', async () => {
     await using broker = await start();
     const userProperties = Array.from({ length: 5000 }, (_, i): [string, string] => [`n${i}`, 'v']);
     const packet = encodeConnect({
@@ -88,7 +91,7 @@ describe('4, 5, 6 and 54: properties', () => {
 
 describe('8, 9 and 19: topic names', () => {
   // [attack 8]
-  it('that are empty, or have more levels than allowed, go nowhere', async () => {
+  it('that are empty or have too many levels are not delivered', async () => {
     await using broker = await start({ engine: { topicLevelsMax: 20 } });
     for (const [topicName, reasonCode] of [
       ['', ReasonCode.protocolError],
@@ -116,7 +119,7 @@ describe('8, 9 and 19: topic names', () => {
     '$queue/t',
     '$exclusive/t',
     '$replay/earliest/t',
-  ])('%s is nothing a client publishes to', async (topicName) => {
+  ])('clients cannot publish to %s', async (topicName) => {
     await using broker = await start();
     const watcher = await broker.connect();
     await watcher.subscribe(['#', '$SYS/#']);
@@ -136,7 +139,7 @@ describe('8, 9 and 19: topic names', () => {
     '$exclusive/$replay/earliest/t',
     '$+',
     '$#',
-  ])('%s is nothing a client subscribes to', async (filter) => {
+  ])('clients cannot subscribe to %s', async (filter) => {
     await using broker = await start();
     const client = await broker.connect();
     const [code] = (await client.subscribe(filter)).reasonCodes;
@@ -148,7 +151,7 @@ describe('12 to 14: filters against access rules', () => {
   const acl = { rules: ['deny subscribe secret/#', 'allow subscribe open/#', 'allow publish #'] };
 
   // [attack 12] [attack 13]
-  it('judge the real filter, each by itself, and nothing refused is kept', async () => {
+  it('check each effective filter separately, and store no denied filter', async () => {
     await using broker = await start({ auth: { acl } });
     const client = await broker.connect(stays('c'));
     const asked = [
@@ -169,9 +172,9 @@ describe('12 to 14: filters against access rules', () => {
   });
 });
 
-describe('16 and 17: rights that are revoked', () => {
+describe('16 and 17: revoked permissions', () => {
   // [attack 17]
-  it('end with the next PUBLISH; a half-flow of QoS 2 goes on, and publishes nothing anew', async () => {
+  it('apply from the next PUBLISH; a pending QoS 2 handshake completes without republishing', async () => {
     let allowed = true;
     const verdict = () => (allowed ? ('allow' as const) : ('deny' as const));
     await using broker = await start({ hooks: { authorizer: { mayPublish: verdict, maySubscribe: () => 'allow' } } });
@@ -183,7 +186,8 @@ describe('16 and 17: rights that are revoked', () => {
     const watcher = await broker.connect();
     await watcher.subscribe('t');
     const back = await broker.connect(stays('writer'));
-    back.send(Buffer.from([0x62, 2, packetId >> 8, packetId & 0xff])); // the half-flow goes on, and publishes nothing anew
+    // the QoS 2 handshake continues, and nothing is republished
+    back.send(Buffer.from([0x62, 2, packetId >> 8, packetId & 0xff]));
     expect((await back.receive('pubcomp')).packetId).toBe(packetId);
     back.publish({ topicName: 't', qos: 2, packetId, payload: 'again' });
     expect((await back.receive('pubrec')).reasonCode).toBe(ReasonCode.notAuthorized);
@@ -192,7 +196,7 @@ describe('16 and 17: rights that are revoked', () => {
   });
 });
 
-describe('15: a will whose rights have gone', () => {
+describe('15: a will whose permission was revoked', () => {
   // [attack 15]
   it('is not published when it is due', async () => {
     const meta = createMemoryMeta();
@@ -216,21 +220,24 @@ describe('15: a will whose rights have gone', () => {
 
 describe('20 and 52: control characters', () => {
   // [attack 20] [attack 52]
-  it.each(['a\r\nSUB x', 'a\u001b[31m', 'a\u0007', 'a\u007f'])('%j is no client id, topic or filter', async (text) => {
-    const lines: string[] = [];
-    const keep = (...parts: unknown[]) => lines.push(JSON.stringify(parts));
-    const logger = { debug: keep, info: keep, warn: keep, error: keep, child: () => logger };
-    await using broker = await start({ logger: logger as never }); // as many levels as the broker uses
-    const client = broker.open();
-    expect((await client.connect({ clientId: text })).reasonCode).toBe(ReasonCode.malformedPacket);
-    const member = await broker.connect();
-    member.publish({ topicName: text });
-    await sentAway(broker, member, ReasonCode.malformedPacket);
-    expect(lines.filter((line) => line.includes(JSON.stringify(text).slice(1, -1)))).toEqual([]);
-  });
+  it.each(['a\r\nSUB x', 'a\u001b[31m', 'a\u0007', 'a\u007f'])(
+    '%j is not a valid client id, topic or filter',
+    async (text) => {
+      const lines: string[] = [];
+      const keep = (...parts: unknown[]) => lines.push(JSON.stringify(parts));
+      const logger = { debug: keep, info: keep, warn: keep, error: keep, child: () => logger };
+      await using broker = await start({ logger: logger as never }); // as many levels as the broker uses
+      const client = broker.open();
+      expect((await client.connect({ clientId: text })).reasonCode).toBe(ReasonCode.malformedPacket);
+      const member = await broker.connect();
+      member.publish({ topicName: text });
+      await sentAway(broker, member, ReasonCode.malformedPacket);
+      expect(lines.filter((line) => line.includes(JSON.stringify(text).slice(1, -1)))).toEqual([]);
+    },
+  );
 });
 
-describe('23: names of JavaScript', () => {
+describe('23: JavaScript property names', () => {
   // [attack 23]
   it.each(['__proto__', 'constructor', 'hasOwnProperty', 'toString', 'prototype'])(
     '%s is a name like any other',
@@ -258,7 +265,7 @@ describe('23: names of JavaScript', () => {
   );
 });
 
-describe('24 to 26: acknowledgements out of place', () => {
+describe('24 to 26: unexpected acknowledgements', () => {
   // [attack 24]
   it('a flood of one QoS 2 packet id is one message, and one release', async () => {
     await using broker = await start();
@@ -275,7 +282,7 @@ describe('24 to 26: acknowledgements out of place', () => {
   });
 
   // [attack 26]
-  it('packet ids nobody has given are not known, in every direction, and free nothing', async () => {
+  it('unassigned packet ids are unknown in both directions, and release nothing', async () => {
     await using broker = await start();
     const client = await broker.connect({ properties: { receiveMaximum: 1 } });
     await client.subscribe(['one', 'two'], { qos: 2 });
@@ -295,7 +302,7 @@ describe('24 to 26: acknowledgements out of place', () => {
     expect(client.pending.filter(({ type }) => type === 'publish')).toHaveLength(1);
   });
 
-  it('a message that is not on its way yet is not received: its packet id can be guessed', async () => {
+  it('a message that is not sent yet cannot be acknowledged with a guessed packet id', async () => {
     await using broker = await start();
     await broker.broker.publish({ topicName: 't', payload: 'x', qos: 2, retain: true });
     const client = await broker.connect(stays('hasty'));
@@ -325,9 +332,9 @@ describe('24 to 26: acknowledgements out of place', () => {
   });
 });
 
-describe('30 and 51: sessions and times without end', () => {
+describe('30 and 51: unbounded sessions and intervals', () => {
   // [attack 30]
-  it('a session has at most the expiry that is configured, and leaves nothing behind', async () => {
+  it('a session expires after at most the configured interval, and leaves no state', async () => {
     await using broker = await start({ engine: { sessionExpirySecondsMax: 600 } });
     for (let i = 0; i < 50; i++) {
       const properties = { sessionExpiryInterval: 0xffff_ffff };
@@ -342,7 +349,7 @@ describe('30 and 51: sessions and times without end', () => {
   });
 
   // [attack 51]
-  it('intervals beyond what a timer of Node can hold are kept [alone: hours pass]', async () => {
+  it('intervals beyond the range of a Node timer are honored [alone: hours pass]', async () => {
     await using broker = await start({ engine: { sessionExpirySecondsMax: 0xffff_ffff } });
     const properties = { willDelayInterval: 0xffff_fffe };
     const will = { topicName: 'w', payload: Buffer.from('x'), qos: 1, retain: false, properties } as const;
@@ -358,7 +365,7 @@ describe('30 and 51: sessions and times without end', () => {
   });
 });
 
-describe('32 and 33: work that one packet makes', () => {
+describe('32 and 33: work caused by one packet', () => {
   // [attack 32]
   it('a client that subscribes to # over and over gets one feed at a time', async () => {
     await using broker = await start();
@@ -375,7 +382,7 @@ describe('32 and 33: work that one packet makes', () => {
   });
 
   // [attack 33]
-  it('filters of many levels and wildcards cost what they match, and their number has a bound', async () => {
+  it('deep wildcard filters cost only as much as they match, and their number is bounded', async () => {
     await using broker = await start({ engine: { subscriptionsMax: 200 } });
     const client = await broker.connect();
     const filters = Array.from({ length: 300 }, (_, i) => `${'+/'.repeat(i % 60)}a/${i}/#`);
@@ -390,9 +397,9 @@ describe('32 and 33: work that one packet makes', () => {
   });
 });
 
-describe('34: nothing is left of what was refused', () => {
+describe('34: rejected packets leave no state', () => {
   // [attack 34]
-  it('after thousands of packets that were', async () => {
+  it('after thousands of them', async () => {
     await using broker = await start({ auth: { acl: { rules: ['allow all open/#'] } } });
     const will = {
       topicName: 'closed',

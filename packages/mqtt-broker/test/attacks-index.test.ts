@@ -88,7 +88,7 @@ function testFiles(): string[] {
   );
 }
 
-it('every attack has a test, or a reason why there is nothing to try', () => {
+it('every attack has a test, or a reason why it does not apply', () => {
   const tried = new Set(
     testFiles()
       .filter((file) => file !== fileURLToPath(import.meta.url))

@@ -34,14 +34,14 @@ describe('1 and 2: large packets before CONNECT is accepted', () => {
     ['a CONNECT above 64 KiB', '1081800400'],
     ['a PUBLISH first, whatever its length', '30'],
     ['a SUBSCRIBE first', '82ffffff7f'],
-  ])('%s is refused at its fixed header', async (_, hex) => {
+  ])('%s is rejected at its fixed header', async (_, hex) => {
     await using broker = await start();
     const link = broker.openLink();
     link.send(Buffer.from(hex, 'hex'));
     await link.closed;
   });
 
-  it('a packet above the limit is refused at its fixed header with 0x95', async () => {
+  it('a packet above the limit is rejected at its fixed header with 0x95', async () => {
     await using broker = await start({ limits: { packetBytesMax: 4096 } });
     const client = await broker.connect();
     client.send(Buffer.from([0x30, 0x80, 0x40]));
@@ -49,7 +49,7 @@ describe('1 and 2: large packets before CONNECT is accepted', () => {
   });
 
   // [attack 1]
-  it('what follows CONNECT while it is decided is held in bounds', async () => {
+  it('data that follows a pending CONNECT is buffered within a limit', async () => {
     await using broker = await start({
       hooks: { authenticators: [{ authenticate: () => new Promise(() => {}) }] },
       limits: { admissionTimeoutMs: 60_000 },
@@ -78,19 +78,22 @@ describe('3: lengths', () => {
   });
 
   // [attack 3]
-  it.each(Array.from({ length: 15 }, (_, i) => i + 1))('packet type %i of length 0 harms nobody', async (type) => {
-    await using broker = await start();
-    for (const flags of [0, 2]) {
-      const client = await broker.connect({ version: 4 });
-      client.send(Buffer.from([(type << 4) | flags, 0]));
-      await broker.idle();
-    }
-    const good = await broker.connect();
-    good.ping();
-    await good.receive('pingresp');
-  });
+  it.each(Array.from({ length: 15 }, (_, i) => i + 1))(
+    'packet type %i with length 0 affects no other client',
+    async (type) => {
+      await using broker = await start();
+      for (const flags of [0, 2]) {
+        const client = await broker.connect({ version: 4 });
+        client.send(Buffer.from([(type << 4) | flags, 0]));
+        await broker.idle();
+      }
+      const good = await broker.connect();
+      good.ping();
+      await good.receive('pingresp');
+    },
+  );
 
-  it('a CONNECT byte by byte is served', async () => {
+  it('a CONNECT that arrives byte by byte is served', async () => {
     await using broker = await start();
     const client = broker.open({ version: 4 });
     for (const byte of encodeConnect(CONNECT)) client.send(Buffer.from([byte]));
@@ -98,7 +101,7 @@ describe('3: lengths', () => {
   });
 });
 
-describe('10: text that is not', () => {
+describe('10: invalid UTF-8 strings', () => {
   // [attack 10]
   it.each([
     ['U+0000', [0x00]],
@@ -118,7 +121,7 @@ describe('10: text that is not', () => {
   });
 });
 
-describe('27: packets of a server', () => {
+describe('27: server-only packets', () => {
   // [attack 27]
   it.each([0x20, 0x90, 0xb0, 0xd0, 0x00])('first byte 0x%x from a client is malformed', async (first) => {
     await using broker = await start();
@@ -143,7 +146,7 @@ describe('28: maxima', () => {
   );
 
   // [attack 24]
-  it('more QoS 2 packets than the server allowed are 0x93 [MQTT-3.3.4-9]', async () => {
+  it("exceeding the server's QoS 2 packet limit causes 0x93 [MQTT-3.3.4-9]", async () => {
     await using broker = await start({ engine: { receiveMaximum: 3 } });
     const client = await broker.connect();
     for (let i = 0; i < 4; i++) client.publish({ topicName: 't', qos: 2 });
@@ -153,7 +156,7 @@ describe('28: maxima', () => {
   });
 
   // [attack 28]
-  it('a client that takes packets of 20 bytes gets none larger [MQTT-3.1.2-24]', async () => {
+  it('a client with a maximum packet size of 20 bytes gets no larger packet [MQTT-3.1.2-24]', async () => {
     await using broker = await start();
     const client = await broker.connect({ properties: { maximumPacketSize: 40 } });
     await client.subscribe('t');
@@ -165,7 +168,7 @@ describe('28: maxima', () => {
 
 describe('31: a client that does not read', () => {
   // [attack 31]
-  it('is closed when too much waits for it, and slows nobody', async () => {
+  it('is disconnected when too much is queued for it, and slows no other client', async () => {
     await using broker = await start({ limits: { outboxHighWaterBytes: 64 * 1024, outboxBytesMax: 128 * 1024 } });
     const frozen = await broker.connect();
     await frozen.subscribe('t');
@@ -200,7 +203,7 @@ describe('35: user names and passwords', () => {
   });
 
   // [attack 35] [attack 36]
-  it('an empty password, and none, are wrong passwords', async () => {
+  it('an empty or missing password is a wrong password', async () => {
     await using broker = await start({ auth: { users: { ann: HASH_OF_SECRET } } });
     expect((await broker.open().connect({ username: 'ann', password: 'secret' })).reasonCode).toBe(0);
     for (const password of [{ password: '' }, {}, { password: 'SECRET' }, { password: 'secret ' }]) {
@@ -240,7 +243,7 @@ describe('29 and 55: many connections', () => {
 
   // [attack 55]
   it.each(['tcp', 'ws'] as const)(
-    'beyond the limit are closed at once on %s, and make room when they go',
+    'beyond the limit are closed immediately on %s, and closed ones free their slots',
     async (kind) => {
       await using broker = await open({
         listeners: [{ kind, host: '127.0.0.1', port: 0 }],
@@ -266,7 +269,7 @@ describe('29 and 55: many connections', () => {
   );
 
   // [attack 29]
-  it('a hundred sockets that say nothing are gone after the connect timeout', async () => {
+  it('a hundred idle sockets are closed after the connect timeout', async () => {
     await using broker = await open({
       listeners: [{ kind: 'tcp', host: '127.0.0.1', port: 0 }],
       limits: { connectTimeoutMs: 200 },

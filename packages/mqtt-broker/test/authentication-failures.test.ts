@@ -42,7 +42,7 @@ it('A configured user takes precedence over a stored one of the same name, with 
   expect((await client.receive('connack')).reasonCode).toBe(ReasonCode.notAuthorized);
 });
 
-it('A session expires whose CONNECT times out just after it was attached', async () => {
+it('A session expires if its CONNECT times out just after it was attached', async () => {
   await using broker = await TestBroker.start();
   const fields = { clientId: 'c', cleanStart: false, properties: { sessionExpiryInterval: 10 } };
   const client = broker.open();

@@ -79,7 +79,7 @@ describe('A ban', () => {
     expect((await connect('c', { address: '192.0.2.7' })).reasonCode).toBe(0);
   });
 
-  it('counts the name that was proved, not only the one in CONNECT', async () => {
+  it('applies to the authenticated name, not only to the name in CONNECT', async () => {
     const authenticate = () => ({ kind: 'accepted', username: 'eve' }) as const;
     await using started = await start({ hooks: { authenticators: [{ authenticate }] } });
     const { store, broker, connect } = started;
@@ -88,7 +88,7 @@ describe('A ban', () => {
     expect((await connect('c', { username: 'token' })).reasonCode).toBe(ReasonCode.banned);
   });
 
-  it('sends those away who are here: 0x98, and a closed socket in MQTT 3', async () => {
+  it('disconnects connected clients: 0x98, and a closed socket in MQTT 3', async () => {
     await using started = await start();
     const { store, broker, connect } = started;
     const [bad, old, good] = [await connect('bad'), await connect('old', { version: 4 }), await connect('good')];
@@ -100,7 +100,7 @@ describe('A ban', () => {
     expect(good.isOpen).toBe(true);
   });
 
-  it('ends with its time, and is then removed from the metadata', async () => {
+  it('expires, and is then removed from the metadata', async () => {
     await using started = await start();
     const { store, broker, connect, meta } = started;
     await store.add(ban('client', 'bad', broker.clock.wallTime() + 60_000));
@@ -117,7 +117,7 @@ describe('A ban', () => {
     expect(kvs.map(({ lease }) => typeof lease)).toEqual(['string', 'string']); // the lease takes it away
   });
 
-  it('holds for its time on every node, however its clock differs from the one of who wrote it', async () => {
+  it('lasts for its duration on every node, regardless of clock skew to its writer', async () => {
     for (const aheadMs of [600_000, 0, -600_000]) {
       await using started = await start();
       const { meta, broker, connect } = started;
@@ -136,7 +136,7 @@ describe('A ban', () => {
     }
   });
 
-  it('that a broker finds at its start does not begin anew, and holds no longer than one that begins', async () => {
+  it('that a broker loads at startup keeps its end time, and lasts no longer than its duration', async () => {
     await using started = await start();
     const { store, meta, broker, connect } = started;
     await store.add(ban('client', 'bad', broker.clock.wallTime() + 60_000));
@@ -153,7 +153,7 @@ describe('A ban', () => {
     expect((await connect('worse')).reasonCode).toBe(0);
   });
 
-  it('is read by nodes of earlier versions, and theirs here: both have its end', async () => {
+  it('is compatible with earlier versions in both directions, including its end time', async () => {
     await using started = await start();
     const { store, meta, broker, connect } = started;
     const until = broker.clock.wallTime() + 60_000;
@@ -167,7 +167,7 @@ describe('A ban', () => {
     expect((await connect('old')).reasonCode).toBe(0);
   });
 
-  it('outlives the broker', async () => {
+  it('survives a restart', async () => {
     await using started = await start();
     const { store, broker, connect } = started;
     await store.add(ban('client', 'bad'));
@@ -175,7 +175,7 @@ describe('A ban', () => {
     expect((await connect('bad')).reasonCode).toBe(ReasonCode.banned);
   });
 
-  it('that cannot be read bans for good; one that names nobody is said aloud', async () => {
+  it('that is unreadable is permanent; a ban with an invalid subject is logged', async () => {
     await using started = await start();
     const { meta, broker, connect, lines } = started;
     await meta.put('mqtt/default/bans/client/bad', Buffer.from('{"until":'));
@@ -185,7 +185,7 @@ describe('A ban', () => {
     expect(lines).toContain('a ban in the metadata has an invalid subject; ignored');
   });
 
-  it('that could find nobody, or is over, is not taken', async () => {
+  it('that can match no client, or has expired, is rejected', async () => {
     const clock = new ManualClock();
     const store = new BanStore(createMemoryMeta({ clock }), clock);
     for (const wrong of [
@@ -233,7 +233,7 @@ describe('A client that flaps', () => {
     expect((await connect('slow')).reasonCode).toBe(0);
   });
 
-  it('can be found and freed by an operator, however many there are at once, and once the metadata answers', async () => {
+  it('can be listed and unbanned by an operator, however many there are, once the metadata responds', async () => {
     await using started = await start({ flapping: { ...flapping, disconnectsMax: 1 } });
     const { broker, connect, meta, store, lines } = started;
     const ids = Array.from({ length: 40 }, (_, i) => `c${i}`).sort();
@@ -256,7 +256,7 @@ describe('A client that flaps', () => {
     expect((await connect('c39')).reasonCode).toBe(0);
   });
 
-  it('is free again when the time is over', async () => {
+  it('is admitted again when the ban expires', async () => {
     await using started = await start({ flapping: { ...flapping, disconnectsMax: 1 } });
     const { broker, connect } = started;
     for (let i = 0; i < 2; i++) {
@@ -269,7 +269,7 @@ describe('A client that flaps', () => {
   });
 
   // [attack 22]
-  it('is two clients with one id that throw each other out (attack 22): both stay out', async () => {
+  it('may be two clients with one id that take over from each other (attack 22): both are banned', async () => {
     await using started = await start({ flapping });
     const { broker, connect } = started;
     for (let i = 0; i < 4; i++) await connect('same');
@@ -279,7 +279,7 @@ describe('A client that flaps', () => {
     expect((await connect('same')).reasonCode).toBe(ReasonCode.banned);
   });
 
-  it('is nobody who was not let in: a stranger cannot have a client banned', async () => {
+  it('is counted only when admitted, so an unauthenticated client cannot get another one banned', async () => {
     const auth = { anonymous: 'nowhere' } as const;
     await using started = await start({ flapping, auth });
     const { connect, store } = started;
@@ -287,7 +287,7 @@ describe('A client that flaps', () => {
     expect(await store.list()).toEqual([]);
   });
 
-  it('is nobody by default', async () => {
+  it('is not banned by default', async () => {
     await using started = await start();
     const { connect, broker } = started;
     for (let i = 0; i < 30; i++) {

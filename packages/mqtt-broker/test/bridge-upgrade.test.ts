@@ -9,7 +9,7 @@ it.each([
   ['renamed', 0, ['two s/#', 'other t/#']],
   ['renamed', 2, ['two s/#', 'other t/#']],
   ['removed', 0, ['other t/#']],
-])("a bridge's replay of an earlier version stays with its %s stream, from offset %i", async (_, from, streams) => {
+])("a bridge's replay from an earlier version stays with its %s stream, from offset %i", async (_, from, streams) => {
   const meta = createMemoryMeta();
   const engine = { streams: ['one s/#', 'other t/#'] };
   await using broker = await TestBroker.start({ meta, engine });

@@ -13,7 +13,7 @@ describe.each([3, 4, 5] as const)('A bridge that speaks MQTT version %i', (versi
   const bridge = version !== 5; // MQTT 5 has options for what the flag says, and no flag
 
   it.each([{}, { auth: { acl: { rules: ['allow all sensors/#'] } } }])(
-    'says in its own topic whether it is connected, whatever the rules allow besides: %j',
+    'publishes its connection state to its own topic, regardless of other rules: %j',
     async (options) => {
       await using broker = await TestBroker.start({ meta: createMemoryMeta(), ...options });
       const client = await broker.connect({ version, bridge, clientId: 'home', will: stateWill });
@@ -27,7 +27,7 @@ describe.each([3, 4, 5] as const)('A bridge that speaks MQTT version %i', (versi
     },
   );
 
-  it('leaves its state for who subscribes later, also after a restart of the broker', async () => {
+  it('retains its state for later subscribers, also across a broker restart', async () => {
     await using broker = await TestBroker.start({ meta: createMemoryMeta() });
     const client = await broker.connect({ version, bridge, clientId: 'home' });
     client.publish({ topicName: STATE, payload: '1', qos: 1, retain: true });
@@ -39,7 +39,7 @@ describe.each([3, 4, 5] as const)('A bridge that speaks MQTT version %i', (versi
   });
 });
 
-it('A bridge takes away or replaces what a program has shown as its state', async () => {
+it('A bridge removes or replaces the state that the application has published for it', async () => {
   await using broker = await TestBroker.start({ meta: createMemoryMeta() });
   const client = await broker.connect({ clientId: 'home' });
   const retained: number[] = [];
@@ -76,8 +76,8 @@ it('A client with the bridge flag connects without its will if its state topic i
   expect(other.reasonCode).not.toBe(0);
 });
 
-describe('The flag of a bridge', () => {
-  it('stands for No Local and Retain As Published', async () => {
+describe('The bridge flag', () => {
+  it('implies No Local and Retain As Published', async () => {
     await using broker = await TestBroker.start({ meta: createMemoryMeta() });
     const client = await broker.connect({ version: 4, bridge: true });
     await client.subscribe('#', { qos: 1 });
@@ -92,7 +92,7 @@ describe('The flag of a bridge', () => {
     ]);
   });
 
-  it('leaves shared subscriptions what they are', async () => {
+  it('does not change shared subscriptions', async () => {
     await using broker = await TestBroker.start({ meta: createMemoryMeta() });
     const client = await broker.connect({ version: 4, bridge: true });
     expect((await client.subscribe(['$share/g/a', '$queue/b'])).reasonCodes).toEqual([0, 0]);
@@ -104,7 +104,7 @@ describe('The flag of a bridge', () => {
 describe('Topics that begin with $ and are not the broker’s', () => {
   const TOPIC = '$aws/things/pump/shadow/update';
 
-  it('work like any topic, but for wildcards at the first level [MQTT-4.7.2-1]', async () => {
+  it('work like any topic, except for wildcards at the first level [MQTT-4.7.2-1]', async () => {
     await using broker = await TestBroker.start({ meta: createMemoryMeta() });
     const [all, exact, below] = [await broker.connect(), await broker.connect(), await broker.connect()];
     await all.subscribe(['#', '+/things/#']);
@@ -125,7 +125,7 @@ describe('Topics that begin with $ and are not the broker’s', () => {
     [['allow all #'], 0x87],
     [['allow all $aws/#'], 0],
     [['deny all aws/#', 'allow all $aws/#'], 0],
-  ])('are open as the rules say: %j', async (rules, reasonCode) => {
+  ])('follow the access rules: %j', async (rules, reasonCode) => {
     await using broker = await TestBroker.start({ meta: createMemoryMeta(), auth: { acl: { rules } } });
     const device = await broker.connect();
     expect((await device.subscribe('$aws/things/#', { noLocal: true })).reasonCodes).toEqual([reasonCode]);
@@ -149,7 +149,7 @@ describe('$queue/<filter>', () => {
     expect(Math.min(...counts)).toBeGreaterThan(0);
   });
 
-  it('ends as it was written', async () => {
+  it('is unsubscribed with the same spelling', async () => {
     await using broker = await TestBroker.start({ meta: createMemoryMeta() });
     const worker = await broker.connect();
     await worker.subscribe('$queue/jobs');

@@ -16,7 +16,7 @@ const collect: () => void = runInNewContext('gc');
 const remote = { address: '192.0.2.7', port: 4711, scope: 'remote' } as const;
 
 describe('aedes events', () => {
-  it('tell of a client that comes and goes, in the order its users know', async () => {
+  it('report connect and disconnect in the order of aedes', async () => {
     await using broker = await start();
     const events: string[] = [];
     const { aedes } = broker.broker;
@@ -46,7 +46,7 @@ describe('aedes events', () => {
     expect(aedes.connectedClients).toBe(0);
   });
 
-  it('name clients that are properties of every object', async () => {
+  it('support client ids that are Object.prototype properties', async () => {
     await using broker = await start();
     for (const clientId of ['__proto__', 'constructor', 'hasOwnProperty', 'toString']) {
       const client = await broker.connect({ clientId });
@@ -58,8 +58,8 @@ describe('aedes events', () => {
   });
 });
 
-describe('The registry of aedes', () => {
-  it('has every client, also while no listener hears of any', async () => {
+describe('The aedes client registry', () => {
+  it('contains every client, even without event listeners', async () => {
     await using broker = await start();
     const { aedes } = broker.broker;
     const registry = aedes.clients as Record<string, Client>;
@@ -82,7 +82,7 @@ describe('The registry of aedes', () => {
 });
 
 describe('broker.aedes, first used while clients are connected', () => {
-  it('knows them, and applies handlers to them', async () => {
+  it('lists them, and applies handlers to them', async () => {
     await using broker = await start();
     const ann = await broker.connect({ clientId: 'ann', cleanStart: false });
     await ann.subscribe('t/#', { qos: 1 });
@@ -145,7 +145,7 @@ describe('client.close() of aedes', () => {
 });
 
 describe('aedes.publish() and subscribe()', () => {
-  it('go through the engine, and $SYS of aedes goes nowhere', async () => {
+  it('go through the engine, and the $SYS messages of aedes are discarded', async () => {
     await using broker = await start();
     const { aedes } = broker.broker;
     const client = await broker.connect();
@@ -194,7 +194,7 @@ describe('preConnect', () => {
     await client.closed;
   });
 
-  it('that never answers is a refusal when the time is up', async () => {
+  it('that never calls back refuses the client after the timeout', async () => {
     await using broker = await start({
       hooks: { aedes: { preConnect: () => {} } },
       limits: { admissionTimeoutMs: 1000 },
@@ -208,7 +208,7 @@ describe('preConnect', () => {
 });
 
 describe('The authenticate and authorize hooks of aedes', () => {
-  it('decide as their users know them', async () => {
+  it('behave as in aedes', async () => {
     await using broker = await start({
       auth: { anonymous: 'nowhere' },
       hooks: {
@@ -236,7 +236,7 @@ describe('The authenticate and authorize hooks of aedes', () => {
     expect((await ann.receive('publish')).payload.toString()).toBe('mine');
   });
 
-  it('let nobody pass where they are async functions that reject', async () => {
+  it('deny if they are async functions that reject', async () => {
     const noDatabase = () => Promise.reject(new Error('no database'));
     await using closed = await start({ hooks: { aedes: { authenticate: noDatabase } } });
     await expect(closed.open().connect()).rejects.toThrow(/closed/);
@@ -272,7 +272,7 @@ describe('Anonymous clients', () => {
     child: () => logger,
   };
 
-  it('come from this machine only, and the refusal names the command that would let them in', async () => {
+  it('are accepted only from this machine, and the refusal names the command that would admit them', async () => {
     await using broker = await start({ logger });
     await broker.connect();
     for (const [version, code] of [
@@ -296,7 +296,7 @@ describe('Anonymous clients', () => {
     expect(lines.length).toBeLessThan(25); // a flood of refusals is no flood of lines
   });
 
-  it('hear of users only, and of the commands of the program around, where nobody may be anonymous', async () => {
+  it("are refused with only the application's command to add a user, if anonymous access is off", async () => {
     lines.length = 0;
     const advice = { addUser: 'users add NAME', allowAnonymous: 'open the door' };
     await using broker = await start({ logger, auth: { anonymous: 'nowhere', advice } });
@@ -306,14 +306,14 @@ describe('Anonymous clients', () => {
     );
   });
 
-  it('come from everywhere where the configuration says so', async () => {
+  it('are accepted from any address if that is configured', async () => {
     await using broker = await start({ auth: { anonymous: 'everywhere' } });
     expect((await broker.open({ peer: remote }).connect()).reasonCode).toBe(0);
   });
 });
 
 describe('Authenticators', () => {
-  it('prove who a client is; a name they do not know is refused', async () => {
+  it('establish the identity of a client; an unknown name is refused', async () => {
     const seen: (string | undefined)[] = [];
     const authorizer: Authorizer = {
       mayPublish: ({ username }) => {
@@ -353,13 +353,13 @@ describe('Authenticators', () => {
     }
   });
 
-  it.each([4, 5] as const)('never say success where they refuse a client of version %i', async (version) => {
+  it.each([4, 5] as const)('never return a success code when they refuse a client of version %i', async (version) => {
     const authenticate = () => ({ kind: 'refused', reasonCode: ReasonCode.success, why: 'no' }) as const;
     await using broker = await start({ hooks: { authenticators: [{ authenticate }] } });
     expect((await broker.open({ version }).connect()).reasonCode).not.toBe(0);
   });
 
-  it('that throw refuse', async () => {
+  it('that throw refuse the client', async () => {
     await using broker = await start({
       hooks: {
         authenticators: [
@@ -376,7 +376,7 @@ describe('Authenticators', () => {
 });
 
 describe('The authorizer', () => {
-  it('is asked for every PUBLISH and filter; order holds while it thinks', async () => {
+  it('is called for every PUBLISH and filter, and order is preserved while it is pending', async () => {
     const authorizer: Authorizer = {
       mayPublish: async (_client, topicName) => {
         const turns = topicName.endsWith('1') ? 5 : 1; // the first takes longest
@@ -409,7 +409,7 @@ describe('The authorizer', () => {
     expect(topics).toEqual(['yes/1', 'yes/2', 'yes/3']);
   });
 
-  it('leaves the message with the client when it throws, rejects or is late', async () => {
+  it('leaves the message unacknowledged when it throws, rejects or times out', async () => {
     const answers: Record<string, () => 'allow' | Promise<'allow'>> = {
       throws: () => {
         throw new TypeError('bug');
@@ -434,7 +434,7 @@ describe('The authorizer', () => {
     }
   });
 
-  it('never lets a client publish to what is the broker’s own', async () => {
+  it('never lets a client publish to the broker’s reserved topics', async () => {
     await using broker = await start({
       hooks: { authorizer: { mayPublish: () => 'allow', maySubscribe: () => 'allow' } },
     });
@@ -445,7 +445,7 @@ describe('The authorizer', () => {
     expect((await client.receive('puback')).reasonCode).toBe(ReasonCode.notAuthorized);
   });
 
-  it('is asked for a will at CONNECT', async () => {
+  it('is called for a will at CONNECT', async () => {
     await using broker = await start();
     const client = broker.open();
     const will = {

@@ -11,7 +11,7 @@ const tls = { cert: Buffer.from(cert), key: Buffer.from(key), ca: Buffer.from(au
 it.each([
   ['plain text', undefined],
   ['TLS', tls],
-])('who is connected and never hangs up does not hold up the end: %s', async (_, credentials) => {
+])('a peer that never closes its connection does not block shutdown: %s', async (_, credentials) => {
   const port = await BrokerPort.open({ host: '127.0.0.1', port: 0, tls: credentials });
   port.onTransport((transport) => {
     transport.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });

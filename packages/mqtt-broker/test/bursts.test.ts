@@ -65,7 +65,7 @@ describe('QoS 0 for a congested client', () => {
   });
 });
 
-it('Messages that the pace has deferred are sent before DISCONNECT at a shutdown', async () => {
+it('Messages deferred by pacing are sent before DISCONNECT at shutdown', async () => {
   await using at = await start({});
   at.reader.link.thaw();
   await at.send(30, 1);

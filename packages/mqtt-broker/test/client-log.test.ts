@@ -22,8 +22,8 @@ async function start(options: Partial<TestBrokerOptions> = {}) {
   return { broker, lines, [Symbol.asyncDispose]: () => broker.close() };
 }
 
-describe('The log says', () => {
-  it('who connected, and who left', async () => {
+describe('The log reports', () => {
+  it('connects and disconnects', async () => {
     await using at = await start();
     const client = await at.broker.connect({ version: 4, clientId: 'pump', username: 'bob' });
     client.disconnect();
@@ -35,7 +35,7 @@ describe('The log says', () => {
     ]);
   });
 
-  it('that a connection was lost, or was silent', async () => {
+  it('that a connection was lost or timed out', async () => {
     await using at = await start();
     const lost = await at.broker.connect({ clientId: 'lost' });
     const silent = await at.broker.connect({ clientId: 'silent', keepAlive: 10 });
@@ -48,7 +48,7 @@ describe('The log says', () => {
     ]);
   });
 
-  it.each(['end', 'cut'] as const)('that what a client sent before its %s takes too long', async (end) => {
+  it.each(['end', 'cut'] as const)('that packets a client sent before its %s take too long', async (end) => {
     await using at = await start({ limits: { messagesPerSecond: 1 } });
     const client = await at.broker.connect({ clientId: 'pump', keepAlive: 10 });
     const publish = Buffer.from('30050001610031', 'hex'); // of 1 to a
@@ -63,7 +63,7 @@ describe('The log says', () => {
     expect(at.broker.broker.connectionCount).toBe(0);
   });
 
-  it('that a rule for a user name does not hold, because nobody can check the name', async () => {
+  it('that a per-user rule does not apply because the name is unverified', async () => {
     await using at = await start({ auth: { acl: { rules: ['allow all user=ann plant/#'] } } });
     const client = await at.broker.connect({ clientId: 'pump', username: 'ann', password: 'x' });
     expect((await client.subscribe('plant/#')).reasonCodes).toEqual([ReasonCode.notAuthorized]);
@@ -73,7 +73,7 @@ describe('The log says', () => {
     expect(at.lines.at(-1)).toMatchObject({ clientId: 'pump', text });
   });
 
-  it('who took over whose client id, in one line', async () => {
+  it('a takeover with both clients, in one line', async () => {
     await using at = await start();
     const peers = [1, 2].map((n) => ({ address: `192.0.2.${n}`, port: n, scope: 'loopback' }) as const);
     for (const peer of peers) await at.broker.open({ peer }).connect({ clientId: 'twin' });
@@ -88,7 +88,7 @@ describe('The log says', () => {
     ]);
   });
 
-  it('for which fault of the protocol a client was closed, also before it had a name', async () => {
+  it('the protocol error that closed a connection, even before the client had an id', async () => {
     await using at = await start();
     const client = await at.broker.connect({ clientId: 'pump' });
     client.publish({ topicName: 'a/+' });
@@ -100,7 +100,7 @@ describe('The log says', () => {
     ]);
   });
 
-  it('which topic is faulty, and whose will, with the text escaped and bounded', async () => {
+  it('an invalid topic, also of a will, with the text escaped and truncated', async () => {
     await using at = await start();
     (await at.broker.connect({ clientId: 'gateway' })).publish({ topicName: `lamp #2/\u202e${'x'.repeat(5000)}` });
     (await at.broker.connect({ clientId: 'camera' })).publish({ topicName: 'a\tb\u009b' });
@@ -116,7 +116,7 @@ describe('The log says', () => {
     });
   });
 
-  it('nothing of what follows DISCONNECT', async () => {
+  it('nothing about packets after DISCONNECT', async () => {
     await using at = await start();
     const client = await at.broker.connect();
     client.send(Buffer.from([0xe0, 0, 0xff, 0xff]));
@@ -124,7 +124,7 @@ describe('The log says', () => {
     expect(at.lines.slice(1).map(({ text }) => text)).toEqual(['a client left: it disconnected']);
   });
 
-  it('why something was denied', async () => {
+  it('why a request was denied', async () => {
     const auth = { acl: { rules: ['deny publish secret/#', 'allow publish open'] } };
     await using at = await start({ auth });
     const client = await at.broker.connect();
@@ -137,31 +137,28 @@ describe('The log says', () => {
     ]);
   });
 
-  it.each([3, 4, 5] as const)(
-    'whether a delay or a rewrite rule is why a topic is none: version %i',
-    async (version) => {
-      await using at = await start({ rewrite: ['both a -> ${username}/a', 'publish soon -> $delayed/soon/a'] });
-      const topics = ['$delayed/soon/a', 'a', 'soon', '$delayed/5/a'];
-      for (const qos of [0, 1] as const)
-        for (const topicName of topics) (await at.broker.connect({ version })).publish({ topicName, qos });
-      void (await at.broker.connect({ version })).subscribe('a');
-      await at.broker.idle();
-      const delayed =
-        'a message was refused: a delayed topic must be $delayed/<seconds>/<topic>, within the maximum delay';
-      const rewritten = 'a message was refused: the rewrite rule produces no valid topic name for this client';
-      const texts = [delayed, rewritten, rewritten, rewritten];
-      const said = at.lines.filter(({ action }) => action !== undefined);
-      expect(said.map(({ text, topic }) => [topic, text])).toEqual([
-        ...[...topics, ...topics].map((topic, i) => [topic, texts[i % 4]]),
-        ['a', 'a subscription was refused: the rewrite rule produces no valid topic filter for this client'],
-      ]);
-      const closed = at.lines.filter(({ text }) => text.startsWith('a client was closed')).map(({ text }) => text);
-      const why = 'a client was closed: the topic name is not valid, too long, or has too many levels';
-      expect(closed).toEqual(version === 5 ? [] : [why, why, why, why]); // PUBACK of MQTT 3 has no codes
-    },
-  );
+  it.each([3, 4, 5] as const)('whether a delay or a rewrite rule made a topic invalid: version %i', async (version) => {
+    await using at = await start({ rewrite: ['both a -> ${username}/a', 'publish soon -> $delayed/soon/a'] });
+    const topics = ['$delayed/soon/a', 'a', 'soon', '$delayed/5/a'];
+    for (const qos of [0, 1] as const)
+      for (const topicName of topics) (await at.broker.connect({ version })).publish({ topicName, qos });
+    void (await at.broker.connect({ version })).subscribe('a');
+    await at.broker.idle();
+    const delayed =
+      'a message was refused: a delayed topic must be $delayed/<seconds>/<topic>, within the maximum delay';
+    const rewritten = 'a message was refused: the rewrite rule produces no valid topic name for this client';
+    const texts = [delayed, rewritten, rewritten, rewritten];
+    const said = at.lines.filter(({ action }) => action !== undefined);
+    expect(said.map(({ text, topic }) => [topic, text])).toEqual([
+      ...[...topics, ...topics].map((topic, i) => [topic, texts[i % 4]]),
+      ['a', 'a subscription was refused: the rewrite rule produces no valid topic filter for this client'],
+    ]);
+    const closed = at.lines.filter(({ text }) => text.startsWith('a client was closed')).map(({ text }) => text);
+    const why = 'a client was closed: the topic name is not valid, too long, or has too many levels';
+    expect(closed).toEqual(version === 5 ? [] : [why, why, why, why]); // PUBACK of MQTT 3 has no codes
+  });
 
-  it('why a will has no topic', async () => {
+  it('why a will topic is invalid', async () => {
     await using at = await start({ rewrite: ['publish a -> ${username}/a'] });
     for (const topicName of ['$delayed/soon/a', 'a']) {
       const will = { topicName, payload: Buffer.alloc(0), qos: 0, retain: false, properties: undefined } as const;
@@ -173,7 +170,7 @@ describe('The log says', () => {
     ]);
   });
 
-  it('a hundred of each in ten seconds, and how many were left out', async () => {
+  it('a hundred events of each kind in ten seconds, and how many were suppressed', async () => {
     await using at = await start();
     for (let n = 0; n < 150; n++) (await at.broker.connect()).disconnect();
     await at.broker.idle();
@@ -185,7 +182,7 @@ describe('The log says', () => {
     ]);
   });
 
-  it('long names in short', async () => {
+  it('long names truncated', async () => {
     await using at = await start();
     await at.broker.connect({ clientId: 'x'.repeat(60_000) });
     expect(String(at.lines[0]?.['clientId'])).toMatch(/^x{160}… \(60000 characters\)$/);
@@ -193,7 +190,7 @@ describe('The log says', () => {
 });
 
 // [MQTT-3.1.4-1]
-it('A malformed CONNECT of MQTT 3 is closed without an answer [MQTT311-3.1.4-1]; MQTT 5 is told', async () => {
+it('A malformed CONNECT of MQTT 3 is closed without a response [MQTT311-3.1.4-1]; MQTT 5 gets a reason', async () => {
   await using at = await start();
   const [old, new5] = [at.broker.open({ version: 4 }), at.broker.open({ version: 5 })];
   old.send(Buffer.from('100f00044d5154540402003c0001780000', 'hex')); // two bytes behind its client id
@@ -204,7 +201,7 @@ it('A malformed CONNECT of MQTT 3 is closed without an answer [MQTT311-3.1.4-1];
 });
 
 // [MQTT-4.3.3-4]
-it('A PUBREC that refuses what is not in flight is not answered', async () => {
+it('A negative PUBREC for a packet that is not in flight gets no response', async () => {
   await using at = await start();
   const client = await at.broker.connect();
   client.ack(5, 7, ReasonCode.unspecifiedError); // PUBREC
@@ -213,7 +210,7 @@ it('A PUBREC that refuses what is not in flight is not answered', async () => {
   expect(client.take()).toEqual([{ type: 'pingresp' }]);
 });
 
-it('A client of MQTT 3 cannot know the receive maximum: it is served, and the log names it', async () => {
+it('An MQTT 3 client cannot know the receive maximum, so it is served and logged', async () => {
   await using at = await start({ engine: { receiveMaximum: 2 } });
   const client = await at.broker.connect({ version: 4, clientId: 'old' });
   for (let n = 0; n < 5; n++) client.publish({ topicName: 't', qos: 2 });

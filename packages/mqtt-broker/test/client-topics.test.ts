@@ -29,7 +29,7 @@ describe('A rewrite rule', () => {
     ['publish a -> ${username}/${clientid}/a', 'a', 'ann/c1/a'],
     ['both a/+ -> b/${1}', 'a/é✓', 'b/é✓'],
     ['subscribe a -> b', 'a', 'a'],
-  ])('%s makes %s %s', (rule, from, to) => {
+  ])('%s rewrites %s to %s', (rule, from, to) => {
     expect(TopicRewrite.of([rule])?.topicName(from, ann)).toBe(to);
   });
 
@@ -42,24 +42,24 @@ describe('A rewrite rule', () => {
     ['subscribe old/# -> new/${1}', '$exclusive/old/x', '$exclusive/new/x'],
     ['subscribe old/# -> new/${1}', '#', '#'],
     ['publish old/# -> new/${1}', 'old/a', 'old/a'],
-  ])('%s makes the filter %s %s', (rule, from, to) => {
+  ])('%s rewrites the filter %s to %s', (rule, from, to) => {
     expect(TopicRewrite.of([rule])?.topicFilter(from, ann)).toBe(to);
   });
 
-  it.each(['old', 'old/'])('refuses %s where nothing is left of it', (topic) => {
+  it.each(['old', 'old/'])('rejects %s if the result is empty', (topic) => {
     const rules = TopicRewrite.of(['both old/# -> ${1}']);
     expect(rules?.topicName('old/a', ann)).toBe('a');
     expect(rules?.topicName(topic, ann)).toBeUndefined();
     expect(rules?.topicFilter(topic, ann)).toBeUndefined();
   });
 
-  it('is the only one: the first that fits decides, and nothing is rewritten twice', () => {
+  it('applies alone: the first match wins, and nothing is rewritten twice', () => {
     const rules = TopicRewrite.of(['publish a/b -> first', 'publish a/+ -> second', 'publish first -> third']);
     expect(rules?.topicName('a/b', ann)).toBe('first');
     expect(rules?.topicName('a/c', ann)).toBe('second');
   });
 
-  it.each(['a/b', 'a+', '#', '', '$x'])('refuses a client id %j that is no plain level', (clientId) => {
+  it.each(['a/b', 'a+', '#', '', '$x'])('rejects a client id %j that is not a plain topic level', (clientId) => {
     const rules = TopicRewrite.of(['both a -> ${clientid}/a']);
     expect(rules?.topicName('a', { clientId, username: undefined })).toBeUndefined();
     expect(rules?.topicFilter('a', { clientId, username: undefined })).toBeUndefined();
@@ -75,12 +75,12 @@ describe('A rewrite rule', () => {
     'publish a/# -> b/#',
     'publish a -> ${password}',
     'publish $share/g/a -> b',
-  ])('%j is refused at the start', (rule) => {
+  ])('%j is rejected at startup', (rule) => {
     expect(() => resolveBrokerOptions({ rewrite: [rule] })).toThrow(/rewrite rule/);
   });
 
   // [attack 33]
-  it('takes time in proportion to the topic (attack 33)', () => {
+  it('takes time linear in the topic length (attack 33)', () => {
     const rules = TopicRewrite.of(['publish +/+/+/+/+/+/+/+/# -> x/${9}']);
     const topic = 'a/'.repeat(30_000);
     expect(rules?.topicName(topic, ann)).toHaveLength(topic.length - 14);
@@ -109,7 +109,7 @@ describe('Rewritten topics', () => {
   });
 
   // [attack 18]
-  it('are what access rules judge, not what the client wrote (attack 18)', async () => {
+  it('are checked by access rules instead of the original topics (attack 18)', async () => {
     const acl = { rules: ['deny all new/secret/#', 'allow all new/#', 'allow all elsewhere/#'] };
     await using broker = await start({ rewrite, auth: { acl } });
     const device = await broker.connect();
@@ -127,7 +127,7 @@ describe('Rewritten topics', () => {
     expect(seenBy(device)).toEqual(['new/2 ']); // of old/# what may be read
   });
 
-  it('are used with topic aliases: the alias stands for what the client wrote', async () => {
+  it('work with topic aliases, which refer to the original topic', async () => {
     await using broker = await start({ rewrite });
     const watcher = await broker.connect();
     await watcher.subscribe('new/#');
@@ -138,7 +138,7 @@ describe('Rewritten topics', () => {
     expect(seenBy(watcher)).toEqual(['new/1 1', 'new/1 2']);
   });
 
-  it('that do not come out of a name are refused: 0x90 and 0x8F', async () => {
+  it('that are invalid are rejected: 0x90 and 0x8F', async () => {
     await using broker = await start({ rewrite: ['both a -> ${clientid}/a'] });
     const odd = await broker.connect({ clientId: 'x/+' });
     odd.publish({ topicName: 'a', qos: 1 });
@@ -148,7 +148,7 @@ describe('Rewritten topics', () => {
 });
 
 describe('An automatic subscription', () => {
-  it('is made for every client, with its options, and without a SUBACK', async () => {
+  it('is created for every client, with its options, and without a SUBACK', async () => {
     await using broker = await start({
       autoSubscribe: [
         { topicFilter: 'inbox/${clientid}', qos: 1 },
@@ -173,7 +173,7 @@ describe('An automatic subscription', () => {
     expect(mine).toMatchObject({ retain: true });
   });
 
-  it('asks for permission and obeys limits like a SUBSCRIBE', async () => {
+  it('is subject to permissions and limits like a SUBSCRIBE', async () => {
     const auth = { acl: { rules: ['allow subscribe ok/#', 'allow publish #'] } };
     const autoSubscribe = ['no', 'ok/1', 'ok/2'].map((topicFilter) => ({ topicFilter }));
     await using broker = await start({ auth, autoSubscribe, engine: { subscriptionsMax: 1 } });
@@ -187,7 +187,7 @@ describe('An automatic subscription', () => {
 
   // [attack 11]
   it.each(['a/b', '+', '#', '$SYS'])(
-    'is left out for a client id %j: it is taken literally (attack 11)',
+    'is skipped for a client id %j, which is treated as a literal (attack 11)',
     async (clientId) => {
       await using broker = await start({ autoSubscribe: [{ topicFilter: '${clientid}/x' }, { topicFilter: 'y' }] });
       const client = await broker.connect({ clientId });
@@ -198,7 +198,7 @@ describe('An automatic subscription', () => {
     },
   );
 
-  it('is made for a resumed session as well, and is kept with it', async () => {
+  it('is also created for a resumed session, and is persisted with it', async () => {
     await using broker = await start({ autoSubscribe: [{ topicFilter: 'a', qos: 1, retainHandling: 1 }] });
     const stays = { clientId: 'c', cleanStart: false, properties: { sessionExpiryInterval: 600 } };
     const first = await broker.connect(stays);
@@ -221,7 +221,7 @@ describe('An automatic subscription', () => {
     expect(seenBy(third)).toEqual(['a 1']); // new to the filter again: retained
   });
 
-  it('is written in a line of the configuration', () => {
+  it('can be configured in one line', () => {
     expect(parseAutoSubscription('qos=1 nl rap rh=2 a/${clientid}')).toEqual({
       topicFilter: 'a/${clientid}',
       qos: 1,
@@ -240,7 +240,7 @@ describe('An automatic subscription', () => {
 });
 
 describe('$exclusive/', () => {
-  it('needs permission for the filter behind it', async () => {
+  it('needs permission for the filter after the prefix', async () => {
     await using broker = await start({ auth: { acl: { rules: ['allow subscribe ok/#'] } } });
     const client = await broker.connect();
     expect(

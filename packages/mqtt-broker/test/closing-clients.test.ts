@@ -31,7 +31,7 @@ async function leave(broker: TestBroker, client: TestClient, how: 'end' | 'cut')
 const payloadsOf = (client: TestClient) =>
   client.take().flatMap((packet) => (packet.type === 'publish' ? [packet.payload.toString()] : []));
 
-describe('A client that has closed, and is still served,', () => {
+describe('A closed client whose last packets are still being processed', () => {
   it.each([
     [0, 'cut', {}],
     [1, 'cut', {}],
@@ -50,7 +50,7 @@ describe('A client that has closed, and is still served,', () => {
     expect(payloadsOf(here)).toEqual(jobs);
   });
 
-  it('has no queue, which would hold its publishers back and take memory from others', async () => {
+  it('has no queue, which would block its publishers and use memory that others need', async () => {
     await using broker = await start();
     const gone = await broker.connect({ clientId: 'gone', properties: { receiveMaximum: 1 } });
     await broker.connect({ clientId: 'here' });
@@ -64,31 +64,34 @@ describe('A client that has closed, and is still served,', () => {
   });
 });
 
-describe('A connection that its client has left before it was let in', () => {
-  it.each(['here', 'away'] as const)('takes no session from the next one, whose client is %s', async (client) => {
-    let answer = () => {};
-    const first = new Promise<void>((resolve) => {
-      answer = resolve;
-    });
-    const waits = [first];
-    const authenticate = async () => {
-      await waits.shift();
-      return { kind: 'accepted', username: 'device' } as const;
-    };
-    const hooks = { authenticators: [{ authenticate }] };
-    await using broker = await TestBroker.start({ meta: createMemoryMeta(), hooks });
-    const device = { clientId: 'device', username: 'device', properties: DAY };
-    const left = broker.open();
-    left.send(Buffer.concat([encodeConnect({ ...CONNECT, ...device }), PUBLISH]));
-    await broker.idle();
-    left.link.cut();
-    const next = await broker.connect({ ...device, cleanStart: false });
-    await next.subscribe('news', { qos: 1 });
-    if (client === 'away') next.link.cut();
-    await broker.idle();
-    answer();
-    await broker.idle();
-    expect(next.isOpen).toBe(client === 'here');
-    expect(broker.broker.stats).toMatchObject({ sessions: 1, subscriptions: 1 });
-  });
+describe('A connection that its client closed before it was accepted', () => {
+  it.each(['here', 'away'] as const)(
+    'does not take the session from the next connection, whose client is %s',
+    async (client) => {
+      let answer = () => {};
+      const first = new Promise<void>((resolve) => {
+        answer = resolve;
+      });
+      const waits = [first];
+      const authenticate = async () => {
+        await waits.shift();
+        return { kind: 'accepted', username: 'device' } as const;
+      };
+      const hooks = { authenticators: [{ authenticate }] };
+      await using broker = await TestBroker.start({ meta: createMemoryMeta(), hooks });
+      const device = { clientId: 'device', username: 'device', properties: DAY };
+      const left = broker.open();
+      left.send(Buffer.concat([encodeConnect({ ...CONNECT, ...device }), PUBLISH]));
+      await broker.idle();
+      left.link.cut();
+      const next = await broker.connect({ ...device, cleanStart: false });
+      await next.subscribe('news', { qos: 1 });
+      if (client === 'away') next.link.cut();
+      await broker.idle();
+      answer();
+      await broker.idle();
+      expect(next.isOpen).toBe(client === 'here');
+      expect(broker.broker.stats).toMatchObject({ sessions: 1, subscriptions: 1 });
+    },
+  );
 });

@@ -28,7 +28,7 @@ async function subscriber(life: Life, kind: 'live' | 'kept'): Promise<ScriptedCl
   return client;
 }
 
-it('is accepted by each broker and published once, in the order of the times', async () => {
+it('is accepted by any broker and published once, in order of due time', async () => {
   const readers = await Promise.all([subscriber(a, 'live'), subscriber(b, 'live'), subscriber(c, 'kept')]);
   for (const [i, life] of [a, b, c].entries()) {
     const publisher = await cluster.connect(life, { clientId: `p${i}` });
@@ -47,7 +47,7 @@ it('is accepted by each broker and published once, in the order of the times', a
 });
 
 it.each(['before they are due', 'when the first of them has come'])(
-  'comes once when the broker that publishes them dies %s',
+  'is delivered once when the publishing broker crashes %s',
   async (when) => {
     const watcher = await cluster.connect(b, {
       clientId: 'watcher',
@@ -68,7 +68,7 @@ it.each(['before they are due', 'when the first of them has come'])(
   },
 );
 
-it('of the time when one broker at a time served are published, too', async () => {
+it('stored in single-broker mode is published too', async () => {
   const alone = new Cluster({}, 'one');
   const one = await alone.start(1);
   const reader = await alone.connect(one, durable('reader'));
@@ -86,7 +86,7 @@ it('of the time when one broker at a time served are published, too', async () =
   await alone.close();
 });
 
-it('that is sent again at another broker is the same message, also when it was published meanwhile', async () => {
+it('that is resent to another broker is deduplicated, even if it was published meanwhile', async () => {
   const reader = await subscriber(c, 'kept');
   const first = await cluster.connect(b, durable('p', { acks: 'manual' }));
   const packetId = first.publish('t/x', 'x', { qos: 2, terms: in5s });
@@ -99,7 +99,7 @@ it('that is sent again at another broker is the same message, also when it was p
   expect([reader.payloads, again.log[0]]).toEqual([['x'], `pubrec ${packetId} 0x00`]);
 });
 
-it('whose packet nobody has noted is the same message all the same: its broker has died before it answered, and another one has published it', async () => {
+it('is deduplicated even if its broker crashed before it recorded the packet or responded, and a peer has published it', async () => {
   const readers = [await subscriber(a, 'live'), await subscriber(c, 'kept')];
   const first = await cluster.connect(b, durable('p', { acks: 'manual' }));
   const append = b.storage.append.bind(b.storage);
@@ -119,7 +119,7 @@ it('whose packet nobody has noted is the same message all the same: its broker h
   expect(await marks()).toBe(0);
 });
 
-it('whose broker cannot find out whether it was stored is the same message when it comes again', async () => {
+it('is deduplicated when resent after its broker could not determine whether it was stored', async () => {
   const readers = [await subscriber(a, 'live'), await subscriber(c, 'kept')];
   const first = await cluster.connect(b, durable('p', { acks: 'manual' }));
   const { append, describeShard } = b.storage;
@@ -142,7 +142,7 @@ it('whose broker cannot find out whether it was stored is the same message when 
   expect([again.log[0], ...readers.map(({ payloads }) => payloads)]).toEqual([`pubrec ${packetId} 0x00`, ['x'], ['x']]);
 });
 
-it('of which nobody knows whether it was stored is not called lost, and so many are remembered as may wait', async () => {
+it('with an unknown append outcome is not reported as lost, and such messages are tracked up to the queue limit', async () => {
   await cluster.close();
   [cluster, a, b, c] = await threeBrokers({ delayedMessagesMax: 2 });
   const { append } = b.storage;

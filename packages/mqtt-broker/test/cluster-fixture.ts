@@ -157,7 +157,7 @@ export class Cluster {
     for (const transport of transports) transport.destroy();
   }
 
-  /** As a machine that stands still: it takes connections, and says nothing. */
+  /** Simulates a hung machine, which accepts connections and never responds. */
   freeze(life: Life): void {
     this.#frozen.add(life.node);
     this.kill(life);

@@ -7,7 +7,7 @@ import { durable } from './engine-fixture.js';
 import { type ReceivedPacket, ScriptedClient } from './scripted-client.js';
 
 let cluster: Cluster;
-/** The oldest: it hands out. */
+/** The oldest broker, which dispatches for share groups. */
 let a: Life;
 let b: Life;
 let c: Life;
@@ -159,7 +159,7 @@ describe('When a node dies', () => {
     expect(reader.payloads).toEqual(numbers(0, 3));
     await cluster.during(reader.drop());
     const publisher = await publish(c, numbers(3, 6));
-    cluster.kill(a); // it handed out
+    cluster.kill(a); // it was the dispatcher
     for (const payload of numbers(6, 9)) publisher.publish('jobs/1', payload);
     await cluster.pass(3_000);
     const again = await cluster.connect(c, durable('reader'));

@@ -1,5 +1,5 @@
-// A broker that is behind with reading what others have stored: what it hands out late is for those who subscribed
-// before it was published.
+// A broker lags in reading messages that its peers stored. It must dispatch them only to subscriptions that existed
+// when they were published.
 
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { type Cluster, type Life, threeBrokers } from './cluster-fixture.js';
@@ -71,7 +71,7 @@ it('An older subscription gets what was published before a newer one', async () 
 });
 
 it('A share group gets nothing that was acknowledged before it had a member', async () => {
-  holdReads(a); // the oldest hands out the messages of groups
+  holdReads(a); // the oldest broker dispatches for share groups
   await publish('t', 'before');
   const device = await cluster.connect(b, durable('dev'));
   await expectOnlyWhatFollows(device, '$share/g/t');

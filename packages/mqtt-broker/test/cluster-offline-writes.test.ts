@@ -1,4 +1,4 @@
-// When the metadata hears that a client is away, where several brokers serve.
+// When a broker in a cluster writes to the metadata that a client is offline.
 
 import { expect, it } from '@jest/globals';
 import type { CallOptions, Operation, Transaction } from '@robustmq/meta-raft/client';

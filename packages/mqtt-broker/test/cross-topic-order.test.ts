@@ -114,7 +114,7 @@ it(
       for (const device of devices) if (device.life === undefined) await device.connect(any());
       for (const device of devices) device.publish(TOGETHER);
       if (round % ROUNDS_TO_A_KILL === 0) {
-        const life = any(); // with what was sent just now under way
+        const life = any(); // the last messages are still in flight
         cluster.kill(life);
         for (const one of [host, ...devices]) if (one.life === life) one.broken();
         lives[lives.indexOf(life)] = await cluster.start(life.node);

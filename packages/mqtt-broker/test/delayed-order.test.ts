@@ -9,7 +9,7 @@ const APPEND_MS = 10;
 let storage: 'fast' | 'slow' = 'fast';
 
 afterEach(() => {
-  storage = 'fast'; // when the engine closes, which is next, the clock stands still
+  storage = 'fast'; // the engine closes next, and the clock does not advance then
 });
 const fixture = useEngine();
 

@@ -1,4 +1,4 @@
-// Clients that leave while the metadata service is away, and stay away.
+// Clients that disconnect during a metadata outage and stay offline.
 
 import { expect, it } from '@jest/globals';
 import { durable, settle, useEngine, will } from './engine-fixture.js';

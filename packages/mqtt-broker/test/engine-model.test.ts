@@ -396,7 +396,7 @@ async function run(seed: number): Promise<World> {
     world.actors.push(new Actor(world, { clientId, filters: [{ filter: '$share/g/shared', qos: 1 }], topics: [] }));
   for (const actor of world.actors) {
     await actor.connect();
-    // a session in which nothing has happened may begin anew after a kill
+    // an unused session may be lost in a crash
     if (actor.filters.length === 0) actor.client?.subscribe('nobody');
   }
   await world.settle(20);

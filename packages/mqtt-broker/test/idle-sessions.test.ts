@@ -63,8 +63,7 @@ describe('a durable session for which nothing comes', () => {
     expect(back.payloads).toEqual(['at last']);
   });
 
-  // Where in the append of a message the search reads its shard, decides whether it sees one that is not handed out
-  // yet.
+  // Depending on when the scan reads the shard during an append, it may see a message that is not dispatched yet.
   it.each([0, 1, 2, 3])('gets what is published while a start looks for what waits, %i turns apart', async (turns) => {
     const away = await run.connect(durable('away'));
     away.subscribe('mine/#');

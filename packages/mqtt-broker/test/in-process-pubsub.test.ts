@@ -92,7 +92,7 @@ it('Messages have defaults, and payloads may be text or bytes', async () => {
 });
 
 describe('After close()', () => {
-  /** A closed broker with a session that is away. */
+  /** Returns a closed broker with an offline session. */
   async function closedBroker(options: TestBrokerOptions = {}) {
     const lines: unknown[] = [];
     const logger = { ...nullLogger, warn: (line: unknown) => lines.push(line) };

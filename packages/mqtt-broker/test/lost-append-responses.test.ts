@@ -470,7 +470,7 @@ describe('A retained QoS 2 message that is repeated after a restart', () => {
     const releaseFirst = broker.holdAppends();
     other.publish({ topicName: 'another', payload: 'x', qos: 1, retain: true });
     await broker.idle();
-    again.publish({ ...on, dup: true }); // waits for what is under way
+    again.publish({ ...on, dup: true }); // waits for the pending append
     await broker.idle();
     const releaseNewer = broker.holdAppends();
     other.publish({ topicName: 't', payload: newer, qos: 1, retain: true });

@@ -1,4 +1,4 @@
-// What a client that was away reads when it comes back: its own messages, in the order in which they were published.
+// A client that was offline reads only its own messages when it reconnects, in publish order.
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';

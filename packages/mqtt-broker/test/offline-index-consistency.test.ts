@@ -1,6 +1,5 @@
-// The places noted for a client that is away are those that a scan of the log finds for it, whatever was subscribed,
-// published, trimmed and restarted meanwhile.
-// [alone: many random histories, which take too long with three brokers]
+// The offsets indexed for an offline client equal those that a log scan finds, after any sequence of subscriptions,
+// publishes, trims and restarts. [alone: many random histories, which take too long with three brokers]
 
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';

@@ -28,7 +28,7 @@ it('A client that never acknowledges one message is disconnected before too many
   await broker.idle();
   await takeAll(first, '0');
   expect(first.isOpen).toBe(false);
-  expect(taken.length).toBeLessThanOrEqual(256 + 4); // with what was under way
+  expect(taken.length).toBeLessThanOrEqual(256 + 4); // plus the messages in flight
   const again = await broker.connect(sleeper);
   await broker.idle();
   await takeAll(again);

@@ -148,7 +148,7 @@ describe.each(['one', 'many'] as const)(
         const outcome = await Promise.race([opened, settle().then(() => 'killed' as const)]);
         const now = await shards();
         expect(now).toContain(FIRST);
-        expect(before).toEqual(expect.arrayContaining([...now])); // none is made anew
+        expect(before).toEqual(expect.arrayContaining([...now])); // none is recreated
         if (outcome !== 'killed') break;
       }
       life = await cluster.start(1);

@@ -41,7 +41,7 @@ describe('A message that a client may not read any more', () => {
     await reader.subscribe(['secret/#', 'open/#'], { qos: 1 });
     for (const topicName of ['secret/1', 'secret/2', 'open/1']) await at.publish(topicName);
     await at.revoke();
-    reader.puback((await reader.receive('publish')).packetId); // secret/1 was under way
+    reader.puback((await reader.receive('publish')).packetId); // secret/1 was in flight
     await at.broker.idle();
     expect(seenBy(reader)).toEqual(['open/1']);
     expect(at.broker.broker.stats.queuedBytes).toBe(0);

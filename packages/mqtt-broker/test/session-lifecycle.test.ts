@@ -471,7 +471,7 @@ describe('Receive Maximum', () => {
     const second = await broker.connect(durable('x', { receiveMaximum: 2 }));
     await broker.idle();
     const unacknowledged = () => second.pending.filter(({ type }) => type === 'publish').length;
-    expect(unacknowledged()).toBe(0); // two handshakes are under way
+    expect(unacknowledged()).toBe(0); // two handshakes are in progress
     for (const packet of [...second.pending])
       if (packet.type === 'pubrel') second.ack(PacketType.pubcomp, packet.packetId);
     await broker.idle();

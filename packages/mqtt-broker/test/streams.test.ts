@@ -387,7 +387,7 @@ describe('A stream and sessions', () => {
     await settle();
     expect(reader.payloads).toEqual(['a']);
 
-    fixture.storage.describeShard = fail; // where it would begin anew
+    fixture.storage.describeShard = fail; // looks up the new start offset
     reader.subscribe('$replay/earliest/sensors/#');
     await settle();
     fixture.storage.describeShard = describeShard;

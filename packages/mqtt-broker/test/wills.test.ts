@@ -261,7 +261,7 @@ describe('A will that is to wait', () => {
     await settle();
     await watcher.drop();
     const client = await run.connect(engineClient('d', { will: will('late', { willDelayInterval: 60 }) }));
-    const left = client.drop(); // under way while the engine closes
+    const left = client.drop(); // in progress while the engine closes
     await run.engine.close();
     await left;
     await run.start(ENGINE_OPTIONS);

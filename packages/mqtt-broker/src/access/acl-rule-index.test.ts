@@ -22,7 +22,7 @@ const isFor = (
   client: { readonly clientId: string; readonly username: string | undefined },
 ) => (clientId ?? client.clientId) === client.clientId && (username === undefined || username === client.username);
 
-it('asks the same rules in the same order as if it went through all, and no others where they cannot matter', () => {
+it('returns the applicable rules in the order of a full scan, and omits rules that cannot match', () => {
   fc.assert(
     fc.property(
       fc.array(lines, { maxLength: 30 }),
@@ -45,7 +45,7 @@ it('asks the same rules in the same order as if it went through all, and no othe
   );
 });
 
-it('asks one of ten thousand', () => {
+it('evaluates only one of ten thousand rules', () => {
   const rules = Array.from({ length: 10_000 }, (_, i) => [
     `allow all user=u${i} plant/#`,
     `allow all plant/line/${i}/#`,

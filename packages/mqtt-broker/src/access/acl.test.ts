@@ -39,7 +39,7 @@ describe('user=""', () => {
 });
 
 describe('Acl', () => {
-  it('lets the first rule decide that concerns a request', () => {
+  it('decides by the first rule that matches a request', () => {
     const rules = acl(['deny publish plant/alarm', 'allow all plant/#', 'allow subscribe user=ann status/+']);
     const ann = client('a', 'ann');
     expect(rules.mayPublish(ann, 'plant/alarm')).toBe('deny');
@@ -53,7 +53,7 @@ describe('Acl', () => {
   });
 
   // [attack 41]
-  it('denies what no rule names once there is a rule, and allows everything without one (attack 41)', () => {
+  it('denies by default once there is a rule, and allows everything without rules (attack 41)', () => {
     expect(acl([]).mayPublish(client('a'), 'x')).toBe('allow');
     expect(acl([], 'deny').mayPublish(client('a'), 'x')).toBe('deny');
     expect(acl(['allow all y']).mayPublish(client('a'), 'x')).toBe('deny');
@@ -61,7 +61,7 @@ describe('Acl', () => {
   });
 
   // [attack 14]
-  it('allows a subscription by what covers it, and denies it by what it would touch', () => {
+  it('allows a subscription by a rule that covers it, and denies it by a rule that overlaps it', () => {
     const rules = acl(['deny subscribe secret/#', 'allow subscribe a/+', 'allow subscribe #'], 'deny');
     for (const filter of ['#', 'secret', 'secret/1', '+/1', '+', 'secret/+/x']) {
       expect(rules.maySubscribe(client('a'), filter)).toBe('deny');
@@ -73,7 +73,7 @@ describe('Acl', () => {
       expect(narrow.maySubscribe(client('a'), filter)).toBe('deny');
   });
 
-  it('grants a subscription of which a part may be read, and lets no more be read', () => {
+  it('grants a partly readable subscription, and delivers only the readable topics', () => {
     const rules = acl([
       'deny subscribe plant/secret/#',
       'allow subscribe user=ann plant/#',
@@ -114,7 +114,7 @@ describe('Acl', () => {
     ]);
   });
 
-  it('reads names with blanks in quotes, and tells them from topics with blanks', () => {
+  it('parses quoted names with spaces, and distinguishes them from topics with spaces', () => {
     const room = client('living room', 'living room');
     for (const rule of [
       'deny all user="living room" secret/#',
@@ -134,7 +134,7 @@ describe('Acl', () => {
     expect(acl(['allow all user=ann "living room"']).mayPublish(client('x', 'ann'), 'living room')).toBe('allow');
   });
 
-  it('says why a rule for a name does not hold that nobody could check', () => {
+  it('explains that a per-user rule does not apply to an unverified name', () => {
     const cause = new DenialCause(acl(['allow all user=ann plant/#']));
     const asked = { action: 'subscribe', topic: 'plant/#' } as const;
     expect(cause.of({ ...client('a'), claimedName: 'ann' }, asked)).toMatch(
@@ -147,7 +147,7 @@ describe('Acl', () => {
     expect(forToken.of({ ...client('a'), claimedName: token }, asked)).toMatch(/allows it for a token,/);
   });
 
-  it('says that a slash in a name is why a rule with a placeholder does not apply', () => {
+  it('explains that a rule with a placeholder does not apply to a name with a slash', () => {
     const rules = acl(['deny all inbox/${clientid}', 'allow all ${username}/#', 'allow all inbox/#']);
     const device = client('a/b', 'plant/a59450');
     expect(rules.whyDenied(device, 'subscribe', 'plant/a59450/#')).toMatch(
@@ -174,12 +174,12 @@ describe('Acl', () => {
     ['deny subscribe $replay/earliest/secret/#', /cannot be read/],
     ['deny subscribe $queue/secret/#', /omit \$queue\//],
     ['allow all devices/%c/#', /\$\{clientid\}/],
-  ])('refuses what looks like a slip, and says how it is written: %s', (line, why) => {
+  ])('rejects a likely typo, and shows the correct syntax: %s', (line, why) => {
     expect(() => parseAclRule(line)).toThrow(why);
   });
 
   // [attack 11] [attack 40]
-  it('takes what a client calls itself as text, never as a pattern (attacks 40 and 41)', () => {
+  it('treats client ids and user names as literals, never as patterns (attacks 40 and 41)', () => {
     const rules = acl(['allow all devices/${clientid}/#', 'allow publish users/${username}/in']);
     expect(rules.maySubscribe(client('d1', 'ann'), 'devices/d1/#')).toBe('allow');
     expect(rules.mayPublish(client('d1', 'ann'), 'devices/d1/state')).toBe('allow');
@@ -196,7 +196,7 @@ describe('Acl', () => {
     expect(rules.mayPublish(client('d1'), 'users/undefined/in')).toBe('deny');
   });
 
-  it('lets nobody slip past a denial by an odd name', () => {
+  it('does not let an unusual name bypass a deny rule', () => {
     const rules = acl(['deny all inbox/${username}/private', 'allow all #']);
     expect(rules.mayPublish(client('a', 'ann'), 'inbox/ann/private')).toBe('deny');
     expect(rules.mayPublish(client('a', 'ann'), 'inbox/bob/private')).toBe('allow');
@@ -205,7 +205,7 @@ describe('Acl', () => {
     }
   });
 
-  it('answers by new rules at once', () => {
+  it('applies new rules immediately', () => {
     const rules = acl([]);
     const ann = client('a', 'ann');
     expect(rules.mayPublish(ann, 'x')).toBe('allow');
@@ -227,12 +227,12 @@ describe('Acl', () => {
     'allow all $share/g/x',
     'allow all client=a user=b x',
     'allow all user= x',
-  ])('refuses %j as a rule', (line) => {
+  ])('rejects %j as a rule', (line) => {
     expect(() => parseAclRule(line)).toThrow(/access rule/);
   });
 });
 
-it('asks no fewer rules than there are about a topic, whatever its first level', () => {
+it('evaluates every rule that matches a topic, whatever its first level', () => {
   const filter = fc
     .array(fc.constantFrom('a', 'b', '+', ''), { minLength: 1, maxLength: 3 })
     .map((levels) => levels.join('/'))
@@ -252,7 +252,7 @@ it('asks no fewer rules than there are about a topic, whatever its first level',
   );
 });
 
-it('overlaps() says whether two filters meet in a topic', () => {
+it('overlaps() returns whether any topic matches both filters', () => {
   const level = fc.constantFrom('a', 'b', '+', '', '$x');
   const filter = fc
     .tuple(fc.array(level, { minLength: 1, maxLength: 3 }), fc.boolean())

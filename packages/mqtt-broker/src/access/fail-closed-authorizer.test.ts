@@ -12,8 +12,8 @@ const CLIENT: ClientIdentity = {
 };
 const REQUEST = { topicFilter: 'a/b', qos: 0 } as SubscriptionRequest; // what permission looks at
 
-describe('permission from an authorizer that fails', () => {
-  it('decides nothing each time, and writes no more than twenty lines in ten seconds', async () => {
+describe('permission checks with a failing authorizer', () => {
+  it('are undecided each time, and log at most twenty lines in ten seconds', async () => {
     const lines: string[] = [];
     const say = (_fields: object, message: string) => lines.push(message);
     const logger = { debug: say, info: say, warn: say, error: say };
@@ -36,28 +36,25 @@ describe('permission from an authorizer that fails', () => {
     ]);
   });
 
-  it.each([true, undefined, 'yes', { allow: true }, 'a thenable of yes'])(
-    'denies at %j, and says so',
-    async (answer) => {
-      const lines: string[] = [];
-      const say = (_fields: object, message: string) => lines.push(message);
-      const logger = { debug: say, info: say, warn: say, error: say };
-      const given =
-        answer === 'a thenable of yes' ? { then: (settle: (verdict: string) => void) => settle('yes') } : answer;
-      const unknown = () => given as never; // what a program without types may answer
-      const authorizer = both(
-        { mayPublish: () => 'allow', maySubscribe: unknown },
-        { mayPublish: unknown, maySubscribe: unknown },
-      );
-      const permission = new Permission({
-        authorizer,
-        clock: new ManualClock(),
-        logger: logger as never,
-        timeoutMs: 1000,
-      });
-      expect(await permission.maySubscribe(CLIENT, REQUEST)).toBe('deny');
-      expect(await permission.mayPublish(CLIENT, { topicName: 'a/b' } as PublishPacket)).toBe('deny'); // what permission looks at
-      expect(lines).toEqual(Array(2).fill('the authorizer failed: access denied'));
-    },
-  );
+  it.each([true, undefined, 'yes', { allow: true }, 'a thenable of yes'])('deny on %j, and log it', async (answer) => {
+    const lines: string[] = [];
+    const say = (_fields: object, message: string) => lines.push(message);
+    const logger = { debug: say, info: say, warn: say, error: say };
+    const given =
+      answer === 'a thenable of yes' ? { then: (settle: (verdict: string) => void) => settle('yes') } : answer;
+    const unknown = () => given as never; // what a program without types may answer
+    const authorizer = both(
+      { mayPublish: () => 'allow', maySubscribe: unknown },
+      { mayPublish: unknown, maySubscribe: unknown },
+    );
+    const permission = new Permission({
+      authorizer,
+      clock: new ManualClock(),
+      logger: logger as never,
+      timeoutMs: 1000,
+    });
+    expect(await permission.maySubscribe(CLIENT, REQUEST)).toBe('deny');
+    expect(await permission.mayPublish(CLIENT, { topicName: 'a/b' } as PublishPacket)).toBe('deny'); // what permission looks at
+    expect(lines).toEqual(Array(2).fill('the authorizer failed: access denied'));
+  });
 });

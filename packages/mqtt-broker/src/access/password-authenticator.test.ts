@@ -13,8 +13,8 @@ const credentials = (username: string | undefined, password: string): Credential
   version: 5,
 });
 
-describe('PasswordUsers', () => {
-  it('accepts what hashPassword() made, and nothing else', async () => {
+describe('PasswordAuthenticator', () => {
+  it('accepts only the password that was given to hashPassword()', async () => {
     const users = new PasswordAuthenticator([
       configuredUsers({ ann: await hashPassword('secret', Buffer.alloc(16, 7)) }),
     ]);
@@ -27,7 +27,7 @@ describe('PasswordUsers', () => {
     expect(await users.authenticate(credentials(undefined, ''))).toEqual({ kind: 'unknown' });
   });
 
-  it('says "server busy" to a flood, and serves those that wait', async () => {
+  it('responds with "server busy" to a flood, and serves the queued logins', async () => {
     const users = new PasswordAuthenticator([
       configuredUsers({ ann: 'scrypt$2$1$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA' }),
     ]);
@@ -45,12 +45,12 @@ describe('PasswordUsers', () => {
     'scrypt$3$8$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAA',
     'scrypt$16777216$8$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAA',
     'scrypt$1024$8$1$$AAAAAAAAAAAAAAAAAAAAAAAA',
-  ])('refuses %j as a hash', (hash) => {
+  ])('rejects %j as a hash', (hash) => {
     expect(() => configuredUsers({ ann: hash })).toThrow(/user "ann"/);
   });
 });
 
-describe('PasswordUsers, of a password that was right before', () => {
+describe('PasswordAuthenticator with a cached password', () => {
   /** Quickly derived, so that a test can afford a flood. */
   const hashOf = (password: string, salt = Buffer.alloc(16, 7)): PasswordHash => {
     const [cost, blockSize, parallelization] = [2, 1, 1];
@@ -72,12 +72,12 @@ describe('PasswordUsers, of a password that was right before', () => {
     return { hashes, login, loginAll };
   }
 
-  it('lets a whole fleet in at once', async () => {
+  it('admits a whole fleet at once', async () => {
     const { loginAll } = await withAnn();
     expect((await loginAll(1000, 'secret')).filter(({ kind }) => kind !== 'accepted')).toEqual([]);
   });
 
-  it('lets nobody in with it whose hash was changed, or who is gone', async () => {
+  it('rejects it after the hash was changed or the user was removed', async () => {
     const { hashes, login } = await withAnn();
     hashes.set('ann', hashOf('changed'));
     expect(await login('ann', 'secret')).toMatchObject({ reasonCode: ReasonCode.badUserNameOrPassword });
@@ -86,14 +86,14 @@ describe('PasswordUsers, of a password that was right before', () => {
     expect(await login('ann', 'changed')).toEqual({ kind: 'unknown' });
   });
 
-  it('derives a wrong one, as for everybody', async () => {
+  it('still hashes a wrong password', async () => {
     const { loginAll } = await withAnn();
     const codes = (await loginAll(300, 'wrong')).map((result) => result.kind === 'refused' && result.reasonCode);
     expect(codes.filter((code) => code === ReasonCode.badUserNameOrPassword)).toHaveLength(130);
     expect(codes.filter((code) => code === ReasonCode.serverBusy)).toHaveLength(170);
   });
 
-  it('allows one guess that there is no derivation for, and forgets', async () => {
+  it('allows one wrong guess while the hash queue is full, and then evicts the cache entry', async () => {
     const { login } = await withAnn();
     const flood = Promise.all(Array.from({ length: 258 }, () => login('bob', 'wrong')));
     expect(await login('ann', 'secret')).toMatchObject({ kind: 'accepted' });
@@ -103,7 +103,7 @@ describe('PasswordUsers, of a password that was right before', () => {
     expect(await login('ann', 'secret')).toMatchObject({ kind: 'accepted' });
   });
 
-  it('derives it all the same while the source has use for it', async () => {
+  it('still hashes it while the user source needs the password', async () => {
     const verified: string[] = [];
     const needs = new Set(['ann']);
     const { login } = await withAnn({
@@ -118,12 +118,12 @@ describe('PasswordUsers, of a password that was right before', () => {
   });
 });
 
-describe('PasswordUsers, of a file that mosquitto_passwd wrote', () => {
+describe('PasswordAuthenticator with a file written by mosquitto_passwd', () => {
   const salt = Buffer.alloc(12, 7);
   const hashOf = (password: string) =>
     `$7$101$${salt.toString('base64')}$${pbkdf2Sync(password, salt, 101, 64, 'sha512').toString('base64')}`;
 
-  it('lets a whole fleet in at once, each with a password of its own', async () => {
+  it('admits a whole fleet at once, each client with its own password', async () => {
     const devices = Array.from({ length: 400 }, (_, i) => `device ${i}`);
     const users = new PasswordAuthenticator([
       configuredUsers(Object.fromEntries(devices.map((one) => [one, hashOf(one)]))),
@@ -132,7 +132,7 @@ describe('PasswordUsers, of a file that mosquitto_passwd wrote', () => {
     expect(logins.filter(({ kind }) => kind !== 'accepted')).toEqual([]);
   });
 
-  it('lets nobody guess faster than any other', async () => {
+  it('allows no faster guessing than with other hashes', async () => {
     const quick = 'scrypt$2$1$1$c2FsdHNhbHRzYWx0$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA';
     const users = new PasswordAuthenticator([configuredUsers({ ann: hashOf('secret'), bob: quick })]);
     const login = (username: string, password: string) => users.authenticate(credentials(username, password));

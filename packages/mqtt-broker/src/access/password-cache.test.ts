@@ -4,7 +4,7 @@ import { DUMMY_HASH } from './password-hash.js';
 
 const password = Buffer.from('secret');
 
-it('ProvenPasswords keeps so many, and lets the oldest go', () => {
+it('PasswordCache is bounded, and evicts the oldest entry', () => {
   const proven = new PasswordCache(2);
   const known = () => ['ann', 'bob', 'eve'].filter((username) => proven.has(username, password, DUMMY_HASH));
   proven.add('ann', password, DUMMY_HASH);
@@ -15,7 +15,7 @@ it('ProvenPasswords keeps so many, and lets the oldest go', () => {
   expect(known()).toEqual(['ann', 'eve']);
 });
 
-it('ProvenPasswords knows one password with one stored hash', () => {
+it('PasswordCache matches only the same password with the same stored hash', () => {
   const proven = new PasswordCache();
   proven.add('ann', password, DUMMY_HASH);
   expect(proven.has('ann', Buffer.from('secres'), DUMMY_HASH)).toBe(false);

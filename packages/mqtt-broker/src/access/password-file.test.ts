@@ -8,11 +8,11 @@ it('ignores white space around names and hashes', () => {
   expect(namesIn(`  a:${HASH}\nb :${HASH}\nc d:\t${HASH}\r\n  # e:${HASH}\n`)).toEqual(['a', 'b', 'c d']);
 });
 
-it('reads files that were joined, with byte-order marks or without a final line end', () => {
+it('reads concatenated files, with byte-order marks or without a final newline', () => {
   expect(namesIn(`a:${HASH}\n\ufeffb:${HASH}\ufeffc:${HASH}d:${HASH}\n`)).toEqual(['a', 'b', 'c', 'd']);
 });
 
-it('takes names with colons, such as MAC addresses', () => {
+it('accepts names with colons, such as MAC addresses', () => {
   expect(namesIn(`aa:bb:0c:${HASH}\n`)).toEqual(['aa:bb:0c']);
 });
 

@@ -5,7 +5,7 @@ import { hashPassword } from './password-hash.js';
 import { PasswordHashQueue } from './password-hash-queue.js';
 import { AccessStore } from './user-and-acl-store.js';
 
-it('runs two jobs at a time, lets queues take turns, and refuses only at the full queue', async () => {
+it('runs two jobs at a time, alternates between queues, and rejects only jobs for the full queue', async () => {
   const [flooded, other] = [new PasswordHashQueue(4), new PasswordHashQueue(4)];
   const started: string[] = [];
   let [running, most] = [0, 0];
@@ -23,7 +23,7 @@ it('runs two jobs at a time, lets queues take turns, and refuses only at the ful
   expect([started.join(''), most]).toEqual(['abcXdef', 2]);
 });
 
-it('gives the turn of a job that fails to the next one', async () => {
+it('starts the next job when a job fails', async () => {
   const queue = new PasswordHashQueue(4);
   const fail = () => {
     throw new RangeError('no memory');

@@ -31,7 +31,7 @@ const COSTLY_MS_MAX = 600_000;
 
 describe('A password hash', () => {
   it.each([...FOREIGN, COSTLY])(
-    'of %s lets in who knows the password',
+    'from %s accepts the right password',
     async (_name, password, text) => {
       const hash = parsePasswordHash(text) ?? fail();
       expect(await verifyPassword(Buffer.from(password), hash)).toBe('equal');
@@ -41,12 +41,12 @@ describe('A password hash', () => {
     COSTLY_MS_MAX,
   );
 
-  it.each(FOREIGN)('of %s lets in nobody else', async (_name, password, text) => {
+  it.each(FOREIGN)('from %s rejects other passwords', async (_name, password, text) => {
     const hash = parsePasswordHash(text) ?? fail();
     expect(await verifyPassword(Buffer.from(`${password}x`), hash)).toBe('different');
   });
 
-  it('with Argon2 is computed here where the OpenSSL of Node has none', async () => {
+  it('with Argon2 uses the fallback if the OpenSSL of Node lacks Argon2', async () => {
     const before = Object.getOwnPropertyDescriptor(crypto, 'argon2');
     const code = 'ERR_CRYPTO_ARGON2_NOT_SUPPORTED';
     const argon2 = () => {
@@ -62,7 +62,7 @@ describe('A password hash', () => {
     }
   });
 
-  it('of ours costs what OWASP calls the least', async () => {
+  it('from RobustMQ has the minimum cost that OWASP recommends', async () => {
     const text = await hashPassword('pass', SALT);
     expect(text).toMatch(/^scrypt\$16384\$8\$5\$/);
     expect(isOutdated(parsePasswordHash(text) ?? fail())).toBe(false);
@@ -86,11 +86,11 @@ describe('A password hash', () => {
     ['less memory than its lanes need', `$argon2id$v=19$m=8,t=1,p=2$${salt}$${key}`],
     ['64 GiB for each check', `$argon2id$v=19$m=67108864,t=1,p=1$${salt}$${key}`],
     ['bcrypt', '$2y$10$abcdefghijklmnopqrstuuE6qKwMxRlmXGZ0Zc7rP0aYv1o0mUO7C'],
-  ])('with %s is refused', (_name, text) => {
+  ])('with %s is rejected', (_name, text) => {
     expect(parsePasswordHash(text)).toBeUndefined();
   });
 
-  it('of any text is refused, or read for what it is', () => {
+  it('of arbitrary text is either rejected or parsed correctly', () => {
     const part = fc.oneof(
       fc.constantFrom('scrypt', '', '6', '7', 'argon2id', 'v=19', 'm=64,t=1,p=1', '16384', '8', '1', salt, key),
       fc.string(),

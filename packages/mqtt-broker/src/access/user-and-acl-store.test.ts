@@ -20,7 +20,7 @@ class SlowClock extends ManualClock {
   }
 }
 
-it('Many new access rules are read in portions, and of a change only what is new', async () => {
+it('A large set of access rules is parsed in time slices, and a change parses only the new rules', async () => {
   const meta = createMemoryMeta();
   const store = new AccessStore(meta);
   const lines = Array.from({ length: 1000 }, (_, i) => `allow all site/${i}/#`);
@@ -64,7 +64,7 @@ it('An ambiguous rule that is already stored stays in force, and does not block 
   expect(await store.ruleWarnings([])).toEqual([expect.stringContaining(`"${rule}" is ambiguous`)]);
 });
 
-it('A change of rules is warned of the rules that it shadows, and of those that shadow it', async () => {
+it('A rule change warns about rules that it shadows and rules that shadow it', async () => {
   const store = new AccessStore(createMemoryMeta());
   await store.setRules('20', ['deny all door/#', 'allow all x', 'allow all x']);
   const warnings = await store.ruleWarnings(['allow all a/#'], {
@@ -87,7 +87,7 @@ it('A user keeps the role when the password changes, until another role is given
   expect([await store.roleOf('ann'), await store.roleOf('eve')]).toEqual([undefined, undefined]);
 });
 
-it('Only the password of the user fits', async () => {
+it("Only the user's own password is accepted", async () => {
   const store = new AccessStore(createMemoryMeta());
   await store.setUser('ann', 'right');
   expect(await Promise.all([store.isPassword('ann', 'right'), store.isPassword('ann', 'wrong')])).toEqual([
@@ -98,7 +98,7 @@ it('Only the password of the user fits', async () => {
   expect(await store.isPassword('eve', '')).toBe(false);
 });
 
-it('A change of role does not bring back a user who is removed meanwhile', async () => {
+it('A role change does not recreate a user who is removed concurrently', async () => {
   const meta = createMemoryMeta();
   await meta.put('mqtt/default/users/ann', Buffer.from('{"scram":"none"}'));
   const store = new AccessStore(meta);

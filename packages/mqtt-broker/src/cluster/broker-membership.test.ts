@@ -57,8 +57,8 @@ beforeEach(async () => {
 });
 afterEach(() => first.leave());
 
-describe('a broker that has ended', () => {
-  it('is not on the list any more where its free place is heard of later', async () => {
+describe('a stopped broker', () => {
+  it('is removed from the list even if the deletion of its slot arrives late', async () => {
     const ended = await join(2);
     const { until, open } = gate();
     const other = await join(3, { prefix: BROKER_KEYS.brokers, until });
@@ -71,7 +71,7 @@ describe('a broker that has ended', () => {
     await other.leave();
   });
 
-  it('was lost when the first of the others has said so, also where another one goes on before it hears of that', async () => {
+  it('keeps the loss time that the first peer recorded, even if another peer fences it before seeing that record', async () => {
     const { epoch } = await join(2);
     const { until, open } = gate();
     const other = await join(3, { prefix: BROKER_KEYS.epochs, until });
@@ -92,7 +92,7 @@ describe('a broker that has ended', () => {
     await other.leave();
   });
 
-  it('serves no more where it hears first that its life is over, and then of its place', async () => {
+  it('stops serving if the end of its instance arrives before the change of its slot', async () => {
     const { until, open } = gate();
     let heard: string[] = [];
     const ended = await join(
@@ -111,7 +111,7 @@ describe('a broker that has ended', () => {
     await ended.leave();
   });
 
-  it('stays forgotten where that is heard of later', async () => {
+  it('stays forgotten if its watch events arrive late', async () => {
     const ended = await join(2);
     const { until, open } = gate();
     const other = await join(3, { prefix: BROKER_KEYS.epochs, until });
@@ -127,7 +127,7 @@ describe('a broker that has ended', () => {
   });
 });
 
-it('writes once what has changed while an earlier write was under way', async () => {
+it('writes once for changes made while an earlier write was in flight', async () => {
   const key = BROKER_KEYS.brokers + 1;
   const before = (await meta.get(key))?.version ?? 0;
   for (let looks = 0; looks < 100; looks++) first.report(new Map([[2, 'silent']]));
@@ -135,7 +135,7 @@ it('writes once what has changed while an earlier write was under way', async ()
   expect((await meta.get(key))?.version).toBe(before + 1);
 });
 
-it('keeps its place where the answers to its renewals are lost', async () => {
+it('keeps its membership if the responses to its lease renewals are lost', async () => {
   const client = meta.connect();
   const { keepLeaseAlive } = client;
   client.keepLeaseAlive = async (...lease) => {
@@ -149,7 +149,7 @@ it('keeps its place where the answers to its renewals are lost', async () => {
   await second.leave();
 });
 
-it('Of three brokers the one leaves that two do not hear, whoever says so first', async () => {
+it('Of three brokers, the one that two cannot reach leaves, regardless of which reports first', async () => {
   const [second, third] = [await join(2), await join(3)];
   const silent = new Map([[first.epoch, 'silent' as const]]);
   const look = async (...who: readonly BrokerMembership[]) => {

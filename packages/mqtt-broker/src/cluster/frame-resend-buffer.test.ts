@@ -8,7 +8,7 @@ import { FrameResendBuffer } from './frame-resend-buffer.js';
 setFlagsFromString('--expose-gc');
 const collect: () => void = runInNewContext('gc');
 
-it('what is confirmed is given back while others wait', async () => {
+it('acknowledged frames are released while others are pending', async () => {
   const unconfirmed = new FrameResendBuffer(new Backlog(backlogKinds(new ManualClock()).brokers, NO_LIMITS));
   const frames = Array.from({ length: 4 }, (_, n) => {
     const frame = Buffer.alloc(10_000, n);

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { BrokerFrameReader, encodeFrame, FrameType, HELLO_BYTES_MAX } from './inter-broker-wire-format.js';
 
-it('Frames come out whole, wherever the stream was cut', () => {
+it('Frames are decoded intact, wherever the stream is split', () => {
   const contents = ['', 'a', 'b'.repeat(300), 'last'];
   const stream = Buffer.concat(contents.map((text) => encodeFrame(FrameType.message, Buffer.from(text))));
   for (let chunkBytes = 1; chunkBytes <= stream.length; chunkBytes++) {
@@ -16,7 +16,7 @@ it('Frames come out whole, wherever the stream was cut', () => {
   }
 });
 
-it('A frame that is too long for what is known of the other broker is refused by its first bytes', () => {
+it('A frame that exceeds the size limit for the peer is rejected by its header', () => {
   const reader = new BrokerFrameReader();
   const head = encodeFrame(FrameType.hello, Buffer.alloc(HELLO_BYTES_MAX)).subarray(0, 5);
   expect(() => [...reader.read(head)]).toThrow(/a peer frame of 1025 bytes/);

@@ -4,7 +4,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { KillableMeta } from '../testing/crash-simulating-stores.js';
 import { LowWatermarks } from './log-trim-watermarks.js';
 
-it('a floor that was raised without an answer is lowered for a session that comes', async () => {
+it('a low watermark that was raised without a response is lowered for an incoming session', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const own = new KillableMeta(meta);
   const others = { fencedMeta: () => own, epoch: 7, listed: [], isSettled: true };
@@ -20,7 +20,7 @@ it('a floor that was raised without an answer is lowered for a session that come
   expect(await stands()).toBe('[50,50]'); // the next trim
 });
 
-it('a session that is being taken over when a trimming begins keeps its place in the log', async () => {
+it('a session that is being adopted when a trim starts keeps its position in the log', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const others = { fencedMeta: () => meta, epoch: 7, listed: [], isSettled: true };
   const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', others });
@@ -35,7 +35,7 @@ it('a session that is being taken over when a trimming begins keeps its place in
   expect(await stands()).toBe('[95]');
 });
 
-it('a trimming that begins while a session waits to be taken over leaves the floor at its place', async () => {
+it('a trim that starts while a session awaits adoption leaves the low watermark at its cursor', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const others = { fencedMeta: () => meta, epoch: 7, listed: [], isSettled: true };
   const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', others });
@@ -46,7 +46,7 @@ it('a trimming that begins while a session waits to be taken over leaves the flo
   expect((await meta.get('mqtt/default/floors/7'))?.value.toString()).toBe('[20]');
 });
 
-it('a fleet that is taken over lowers the floor with two writes, however many sessions it has', async () => {
+it('adopting a fleet lowers the low watermark with two writes, regardless of the number of sessions', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const own = new KillableMeta(meta);
   const others = { fencedMeta: () => own, epoch: 7, listed: [], isSettled: true };

@@ -15,14 +15,14 @@ it.each([
   { qos: 1, at: undefined, producerId: 'will/of-one' },
   { qos: 1, at: { shard: 3, offset: 2 ** 40 }, producerId: undefined },
   { qos: 1, at: { shard: 3, offset: 2 ** 40 }, producerId: 'will/of-one' },
-] as const)('A message is read as it was sent: $qos, $at, $producerId', ({ qos, at, producerId }) => {
+] as const)('A message round-trips: $qos, $at, $producerId', ({ qos, at, producerId }) => {
   const frames = [...new BrokerFrameReader().read(encodeMessageFrame(messageOf(qos), { at, producerId }))];
   const read = frames.filter(isMessageFrame).map(decodeMessageFrame);
   expect(read).toEqual([{ at, producerId, stored: expect.any(Buffer) }]);
   expect(read.map(({ stored }) => new StoredMessage(stored).payload.toString())).toEqual(['m']);
 });
 
-it('A place that is cut short is refused', () => {
+it('A truncated position is rejected', () => {
   const frame = { type: FrameType.stored, content: Buffer.alloc(11) };
   expect(() => decodeMessageFrame(frame)).toThrow(expect.objectContaining({ code: 'PROTOCOL_ERROR' }));
 });

@@ -33,7 +33,7 @@ function start() {
 const textOf = (content: Buffer) => `${content.subarray(0, 5)} and ${content.length - 4} bytes`;
 const frameOf = (payload: Buffer) => encodeFrame(FrameType.stored, Buffer.from('head'), payload);
 
-it('A small payload does not wait for a large one, and each frame gets its own', async () => {
+it('A small payload is not blocked by a large one, and each frame gets its own payload', async () => {
   const { payloads, sent, arrive, came } = start();
   const [large, small] = [Buffer.alloc(9 * MIB, 'l'), Buffer.alloc(2 * MIB, 's')];
   const there: string[] = [];
@@ -49,7 +49,7 @@ it('A small payload does not wait for a large one, and each frame gets its own',
   expect(payloads.withoutPayload(frameOf(small))).toBeUndefined(); // already consumed
 });
 
-it('A payload that is there waits for its message as long as its publisher waits for a slower broker', async () => {
+it('A received payload waits for its message as long as its publisher waits for a slower broker', async () => {
   const [fast, slow] = [start(), start()];
   const payload = Buffer.alloc(3 * MIB);
   const all = [fast, slow].map(({ payloads }) => payloads.send(payload)?.there);
@@ -76,7 +76,7 @@ it('A publisher waits twenty seconds for a slow network, and a payload thirty fo
   expect(clock.pendingTimers).toBe(0);
 });
 
-it('Nobody waits for a broker that is silent, or for more payloads than there is room for', async () => {
+it('A publisher does not wait for an unresponsive broker, or for payloads beyond the capacity', async () => {
   const { clock, payloads } = start();
   const payload = Buffer.alloc(200 * MIB);
   const there = payloads.send(payload)?.there;
@@ -89,7 +89,7 @@ it('Nobody waits for a broker that is silent, or for more payloads than there is
   await again;
 });
 
-it('A frame behind a payload that has not come is refused', () => {
+it('A frame whose payload has not arrived is rejected', () => {
   const frame = { type: FrameType.behind, content: Buffer.from([0, 0, 0, 1, FrameType.stored]) };
   expect(() => new ArrivingPayloads().complete(frame)).toThrow(expect.objectContaining({ code: 'PROTOCOL_ERROR' }));
 });

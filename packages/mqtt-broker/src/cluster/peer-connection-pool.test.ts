@@ -24,7 +24,7 @@ function peersOf(
   });
 }
 
-it('a broker that is joining has a minute, and is silent 15 s after it serves', async () => {
+it('a broker times out after a minute while it joins, and after 15 s once it serves', async () => {
   const clock = new ManualClock();
   let found: ReadonlyMap<number, Unreachability> = new Map();
   const peers = peersOf(clock, (unheard) => {
@@ -45,7 +45,7 @@ it('a broker that is joining has a minute, and is silent 15 s after it serves', 
   peers.close();
 });
 
-it('a broker whose others have all left may be cut off from them; one that never had any is not', () => {
+it('a broker whose peers have all left may be partitioned; a broker that never had peers is not', () => {
   const peers = peersOf(new ManualClock());
   peers.follow([]);
   expect(peers.isIsolated).toBe(false);

@@ -132,7 +132,7 @@ it('frames arrive once and in order, however often the connection breaks', async
   expect(younger.unconfirmedBytes).toBe(0);
 });
 
-it('two brokers stay together when a frame behind the greeting is not understood', async () => {
+it('two brokers stay connected when a frame after the handshake is not understood', async () => {
   let frames = 0;
   const onFrame = () => {
     if (++frames === 1) throw new TypeError('failure injected by a test');
@@ -146,7 +146,7 @@ it('two brokers stay together when a frame behind the greeting is not understood
   expect([older.isHeard, younger.isHeard, frames]).toEqual([true, true, 2]);
 });
 
-it('two brokers with nothing to say hear each other with three writes each half second', async () => {
+it('two idle brokers exchange heartbeats with three writes every half second', async () => {
   const { older, younger, writes } = pair();
   await settle();
   const before = writes();
@@ -159,7 +159,7 @@ it('two brokers with nothing to say hear each other with three writes each half 
   expect(writes() - before).toBe(20 * 3);
 });
 
-it('nobody waits longer than two seconds for a broker that is silent, and what was sent follows', async () => {
+it('a sender waits at most two seconds for an unresponsive broker, and the frames are delivered later', async () => {
   const { younger, received, cut, network } = pair();
   await settle();
   expect(younger.isHeard).toBe(true);
@@ -178,7 +178,7 @@ it('nobody waits longer than two seconds for a broker that is silent, and what w
   expect([received, patient]).toEqual([['m', 'f'], 'goes on']);
 });
 
-it('what waits for a silent broker is not gone through for each message', async () => {
+it('the queue for an unresponsive broker is not scanned for each message', async () => {
   const { younger, cut, network } = pair();
   await settle();
   network('closed');
@@ -191,7 +191,7 @@ it('what waits for a silent broker is not gone through for each message', async 
   passes.mockRestore();
 });
 
-it('a broker hears that others serve clients better than the other one, or that an earlier version says nothing', async () => {
+it('a broker learns whether its peer is impaired', async () => {
   let state: 'sound' | 'impaired' = 'impaired';
   const { older, younger } = pair({ isImpaired: () => state === 'impaired' });
   await settle();
@@ -202,7 +202,7 @@ it('a broker hears that others serve clients better than the other one, or that 
   expect([younger.isImpaired, older.isImpaired]).toEqual([false, false]);
 });
 
-it('a link that passes data one way only is none, for both sides, and what was sent follows', async () => {
+it('a one-way connection counts as down on both sides, and the frames are delivered later', async () => {
   const { older, younger, received, network } = pair();
   await settle();
   network('one way');
@@ -221,7 +221,7 @@ it('a link that passes data one way only is none, for both sides, and what was s
   expect([older.isHeard, younger.isHeard, received]).toEqual([true, true, ['m']]);
 });
 
-it('QoS 0 that a silence has held up is dropped, and what must not be lost is not', async () => {
+it('QoS 0 messages delayed by an outage are dropped, and reliable frames are not', async () => {
   const arrived: string[] = [];
   const { older, network } = pair({}, { onFrame: ({ content }) => arrived.push(content.toString()) });
   const send = (text: string) => older.sendFleeting(encodeFrame(FrameType.message, Buffer.from(text)));
@@ -250,7 +250,7 @@ it('QoS 0 that a silence has held up is dropped, and what must not be lost is no
   expect(arrived).toEqual(['before', 'filter', 'after']);
 });
 
-it('messages beyond what may wait are dropped, and counted', async () => {
+it('messages beyond the queue limit are dropped and counted', async () => {
   const { younger, dropped } = pair();
   const frame = encodeFrame(FrameType.stored, Buffer.alloc(3_995)); // 4,000 with the header
   let settled = 0;
@@ -258,7 +258,7 @@ it('messages beyond what may wait are dropped, and counted', async () => {
   expect([dropped.length, younger.unconfirmedBytes]).toEqual([2, 12_000]);
 });
 
-it('a message that is larger than what may wait goes to another broker like any other', async () => {
+it('a message larger than the queue limit is sent to the peer like any other', async () => {
   const { younger, received, dropped } = pair();
   await settle();
   younger.sendMessage(encodeFrame(FrameType.stored, Buffer.alloc(50_000, 'x')), () => {});
@@ -266,7 +266,7 @@ it('a message that is larger than what may wait goes to another broker like any 
   expect([received.map(({ length }) => length), dropped]).toEqual([[50_000], []]);
 });
 
-it('a message that is larger than what may wait takes no room from others, and a second one has none', async () => {
+it('a message larger than the queue limit uses no capacity of other messages, but a second one does not fit', async () => {
   const { younger, dropped } = pair();
   await settle();
   const outcomes: string[] = [];
@@ -280,7 +280,7 @@ it('a message that is larger than what may wait takes no room from others, and a
   expect([dropped.length, younger.unconfirmedBytes]).toEqual([2, 12_000]);
 });
 
-it('QoS 0 is not dropped because of a large message that is confirmed', async () => {
+it('QoS 0 is not dropped because of a large message that requires acknowledgement', async () => {
   const { younger, received, dropped } = pair();
   for (let i = 0; i < 4; i++) {
     await settle();
@@ -292,7 +292,7 @@ it('QoS 0 is not dropped because of a large message that is confirmed', async ()
   expect([received.at(-1), dropped]).toEqual(['reading', []]);
 });
 
-it('a large message of QoS 0 takes no room from others, which have as much as ever', async () => {
+it('a large QoS 0 message does not reduce the capacity for other messages', async () => {
   const { younger, received, dropped } = pair();
   for (let i = 0; i < 4; i++) {
     await settle();
@@ -304,7 +304,7 @@ it('a large message of QoS 0 takes no room from others, which have as much as ev
   expect([received.length, dropped]).toEqual([5, [2, 2, 2]]);
 });
 
-it('a large message of QoS 0 does not make room for others for ever while the network takes less than comes', async () => {
+it('a large QoS 0 message does not raise the limit permanently while the network is overloaded', async () => {
   const { older, dropped, network, passPiece } = pair();
   await settle();
   network('slow');
@@ -326,7 +326,7 @@ it('a burst at QoS 0 is queued up to the configured bound', async () => {
   expect(dropped).toHaveLength(2);
 });
 
-it('QoS 0 is not dropped because of what is sent again after a break', async () => {
+it('QoS 0 is not dropped because of frames that are resent after a reconnect', async () => {
   const { older, dropped, network, cut, passPiece, unsentBytes } = pair();
   for (let i = 0; i < 4; i++) {
     await settle();
@@ -353,7 +353,7 @@ it('QoS 0 is not dropped because of what is sent again after a break', async () 
   expect(dropped).toEqual([]);
 });
 
-it('a connection stays while a large message takes long to pass', async () => {
+it('a connection stays open during the slow transfer of a large message', async () => {
   const arrived: number[] = [];
   const { older, passPiece, network } = pair({}, { onFrame: ({ content }) => arrived.push(content.length) });
   await settle();
@@ -377,7 +377,7 @@ function heldPublisher() {
   return { publisher, held };
 }
 
-describe('A publisher that sends more than another broker takes', () => {
+describe('A publisher that sends faster than a peer receives', () => {
   const start = async () => {
     const peers = pair();
     for (let i = 0; i < 4; i++) {
@@ -393,7 +393,7 @@ describe('A publisher that sends more than another broker takes', () => {
     return { ...peers, held, publish };
   };
 
-  it('waits until half of that is there, and nothing is dropped', async () => {
+  it('waits until half of the backlog has arrived, and nothing is dropped', async () => {
     const { network, publish, held, dropped } = await start();
     network('held up');
     for (let n = 0; n < 3; n++) publish();
@@ -409,7 +409,7 @@ describe('A publisher that sends more than another broker takes', () => {
     expect([held, dropped]).toEqual([['waits', 'goes on'], []]);
   });
 
-  it('waits also where answers to beats take long behind all that is sent, as long as more of that is there', async () => {
+  it('keeps waiting while the backlog delays heartbeat responses, as long as data is arriving', async () => {
     const { older, passPiece, network } = pair({ unconfirmedBytesMax: 40 * PIECE_BYTES });
     await settle();
     const { publisher, held } = heldPublisher();
@@ -431,7 +431,7 @@ describe('A publisher that sends more than another broker takes', () => {
     expect(held).toEqual(['waits', 'goes on']);
   });
 
-  it('waits also while one large message takes long to pass, and nothing is dropped', async () => {
+  it('keeps waiting during the slow transfer of a large message, and nothing is dropped', async () => {
     const { older, passPiece, network, dropped } = pair();
     await settle();
     const { publisher, held } = heldPublisher();
@@ -457,7 +457,7 @@ describe('A publisher that sends more than another broker takes', () => {
     expect(held).toEqual(['waits', 'goes on']);
   });
 
-  it('waits no longer for one that is not heard', async () => {
+  it('stops waiting for an unreachable peer', async () => {
     const { network, publish, held } = await start();
     network('held up');
     for (let n = 0; n < 4; n++) publish();
@@ -470,7 +470,7 @@ describe('A publisher that sends more than another broker takes', () => {
   });
 });
 
-describe('A greeting', () => {
+describe('A handshake', () => {
   const depsOf = (epoch: number, more: { cluster?: string; secret?: string } = {}): HandshakeDeps => ({
     clock,
     self: { cluster: more.cluster ?? 'c', node: epoch, epoch },
@@ -489,7 +489,7 @@ describe('A greeting', () => {
     return [greeted, await answered];
   };
 
-  it('says on both sides why two brokers do not belong together', async () => {
+  it('logs on both sides why two brokers are incompatible', async () => {
     expect(await meet(depsOf(2), depsOf(1))).toEqual(['node 1', 'node 2']);
     const [here, there] = await meet(depsOf(2, { secret: 'y' }), depsOf(1));
     expect([here, there]).toEqual([expect.stringContaining('grpc.secret'), expect.stringContaining('grpc.secret')]);
@@ -502,7 +502,7 @@ describe('A greeting', () => {
     );
   });
 
-  it('of an earlier version is refused, and both sides say so', async () => {
+  it('of an earlier version is rejected, and both sides log it', async () => {
     const [here, there] = transportPair(setImmediate);
     const write = here.write.bind(here);
     here.write = (bytes) =>
@@ -513,7 +513,7 @@ describe('A greeting', () => {
     await answered;
   });
 
-  it('of a stranger is short, and ends soon', async () => {
+  it('of an unknown peer is limited in size and time', async () => {
     const [here, there] = transportPair(setImmediate);
     const answered = acceptHandshake(there, () => 0, depsOf(1));
     here.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
@@ -526,7 +526,7 @@ describe('A greeting', () => {
   });
 });
 
-it('a clock that is not that of the other broker is told once, and again when both agree', async () => {
+it('clock skew between two brokers is logged once, and again when it ends', async () => {
   const lines: string[] = [];
   const say = (fields: object | string, text?: string) => void lines.push(`${JSON.stringify(fields)} ${text}`);
   let wrongMs = 0;
@@ -550,7 +550,7 @@ it('a clock that is not that of the other broker is told once, and again when bo
   ]);
 });
 
-it('a name that is not known here is said once, with what to do, also of a younger one that comes by itself', async () => {
+it('an unresolvable peer name is logged once with advice, even for a younger peer that connects by itself', async () => {
   const said: unknown[] = [];
   const logger = { ...nullLogger, warn: (...line: readonly unknown[]) => void said.push(line) };
   const dial = async () => {

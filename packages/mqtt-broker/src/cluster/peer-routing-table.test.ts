@@ -17,7 +17,7 @@ function slowClock(): Clock {
   return clock;
 }
 
-it('knows who wants a topic, and forgets who has gone', async () => {
+it('tracks which peers subscribe to a topic, and removes peers that have left', async () => {
   const table = new PeerRoutingTable();
   const [one, other] = [peer('one'), peer('other')];
   for (const each of [one, other]) table.admit(each);
@@ -37,7 +37,7 @@ it('knows who wants a topic, and forgets who has gone', async () => {
   expect([table.match('a/b'), table.size]).toEqual([undefined, 0]);
 });
 
-it('knows what a broker wants whatever number of others has ended before their sessions were taken', async () => {
+it('tracks the filters of a peer, however many other peers stopped before their sessions were adopted', async () => {
   const table = new PeerRoutingTable();
   const lives = Array.from({ length: 100 }, (_, n) => peer(String(n)));
   for (const life of lives) {
@@ -52,7 +52,7 @@ it('knows what a broker wants whatever number of others has ended before their s
   expect(table.size).toBe(0);
 });
 
-it('forgets a broker in portions, and keeps what others tell meanwhile', async () => {
+it('removes a peer in time slices, and keeps concurrent updates from other peers', async () => {
   const table = new PeerRoutingTable();
   const [gone, other, next, last] = [peer('gone'), peer('other'), peer('next'), peer('last')];
   for (const each of [gone, other]) table.admit(each);
@@ -72,7 +72,7 @@ it('forgets a broker in portions, and keeps what others tell meanwhile', async (
   expect(table.size).toBe(1);
 });
 
-it('a filter is told with its first subscription and taken back with its last; who subscribes waits until all have it', async () => {
+it('a filter is announced with its first subscription and withdrawn with its last; a subscriber waits until all peers have it', async () => {
   const sent: string[] = [];
   const settle: (() => void)[] = [];
   const told = new FilterAnnouncer(() => [

@@ -8,7 +8,7 @@ const peerThat = (isHeard: boolean) => {
 };
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-test('Who asks waits for all that are asked, and for none that falls silent', async () => {
+test('The barrier waits for all queried peers, except those that stop responding', async () => {
   const questions = new RetainedWriteBarrier();
   const [one, other] = [peerThat(true), peerThat(true)];
   const peers = [one, other] as unknown as readonly [PeerConnection, PeerConnection];

@@ -35,7 +35,7 @@ const reply = ({ heard }: (typeof peers)[number], fields: object) =>
 
 afterEach(() => questions.close());
 
-it('A CONNECT that a later one has overtaken waits for nobody else: that one may wait for it', async () => {
+it('A superseded CONNECT stops waiting, because the newer CONNECT may be waiting for it', async () => {
   const asked = ask();
   reply(peers[0], { is: 'later' });
   await expect(asked).rejects.toMatchObject({ code: 'SESSION_ELSEWHERE' });
@@ -44,7 +44,7 @@ it('A CONNECT that a later one has overtaken waits for nobody else: that one may
   expect(peers[1].heard.at(-1)).toEqual({ id, taken: false, epoch: 0 });
 });
 
-it('A session that cannot be read is given back, and its CONNECT waits no longer', async () => {
+it('An unreadable session is returned to its peer, and its CONNECT stops waiting', async () => {
   const asked = ask();
   reply(peers[0], { is: 'none' });
   expect(() => reply(peers[1], { is: 'session', session: { record: 'of a later version' } })).toThrow();
@@ -52,7 +52,7 @@ it('A session that cannot be read is given back, and its CONNECT waits no longer
   expect(await asked).toMatchObject({ session: undefined, isComplete: false, without: [2] });
 });
 
-it('A session that another broker has ended began below the next one of its client', async () => {
+it('The next session of a client is ordered after the session that a peer has ended', async () => {
   const asked = ask();
   const highest = tickets.highest + 5_000; // from a clock that runs ahead
   reply(peers[0], { is: 'none', highest });
@@ -61,7 +61,7 @@ it('A session that another broker has ended began below the next one of its clie
   expect(tickets.highest).toBe(highest);
 });
 
-it('A late request for a session does not take it from a connection that came later', () => {
+it('A late request for a session does not take it from a newer connection', () => {
   const given: string[] = [];
   const holder = new SessionTakeover({
     ...{ clock: new ManualClock(), epoch: 1, peers: () => [], tickets: { highest: 0 }, ends: () => [] },
@@ -80,7 +80,7 @@ it('A late request for a session does not take it from a connection that came la
   holder.close();
 });
 
-it.each(['taken', 'returned'] as const)('tells both peers that offer a session when it is %s', async (outcome) => {
+it.each(['taken', 'returned'] as const)('notifies both peers that offer a session when it is %s', async (outcome) => {
   const asked = ask();
   for (const from of peers) {
     const offline = { username: undefined, offlineSinceMs: undefined, will: undefined };

@@ -24,6 +24,6 @@ const moved: TransferredSession = {
   contents: [[1, 4_294_967_295]],
 };
 
-it('a session that goes to another broker is there as it was here', () => {
+it('a session is unchanged by the transfer to another broker', () => {
   expect(unpackSession('c', JSON.parse(JSON.stringify(packSession(moved))))).toEqual(moved);
 });

@@ -11,7 +11,7 @@ it.each([
   ['is joining', listed([7, 'serving'], [8, 'joining']), [30], []],
   ['has published no low watermark', listed([7, 'serving'], [8, 'serving']), undefined, []],
   ['has a lower watermark', listed([7, 'serving'], [8, 'serving']), [30], [30]],
-])('the log is not trimmed beyond another broker that %s', async (_, brokers, floor, expected) => {
+])('the log is not trimmed past a peer that %s', async (_, brokers, floor, expected) => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const others = { fencedMeta: () => meta, epoch: 7, listed: brokers, isSettled: true };
   if (floor) await meta.put('mqtt/default/floors/8', Buffer.from(JSON.stringify(floor)));

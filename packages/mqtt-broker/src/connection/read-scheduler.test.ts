@@ -53,8 +53,8 @@ function start() {
   return { clock, turn, reader };
 }
 
-describe('ReadTurn', () => {
-  it('lets a connection go on for a turn, and then in the next', async () => {
+describe('ReadScheduler', () => {
+  it('lets a connection read for one iteration, and continues in the next', async () => {
     const at = start();
     const reader = at.reader(0.001);
     reader.onScheduled();
@@ -66,7 +66,7 @@ describe('ReadTurn', () => {
     expect(reader.read).toBeGreaterThan(read);
   });
 
-  it('gives each of many a part of a turn, whatever their packets cost', async () => {
+  it('gives each of many connections a share of an iteration, whatever their packets cost', async () => {
     const at = start();
     const cheap = Array.from({ length: 20 }, () => at.reader(0.001));
     const dear = Array.from({ length: 20 }, () => at.reader(0.5));
@@ -83,7 +83,7 @@ describe('ReadTurn', () => {
     expect(Math.max(...times.slice(1))).toBeLessThan(12 * Math.min(...times.slice(1))); // the first had the first turn
   });
 
-  it('asks nothing of who sends little while others wait in line', () => {
+  it('does not delay a client that sends little while others are queued', () => {
     const at = start();
     for (let readers = 0; readers < 10; readers++) at.reader(0.01).onScheduled();
     const { waiting } = at.turn;
@@ -93,7 +93,7 @@ describe('ReadTurn', () => {
     expect(at.turn.waiting).toBe(waiting);
   });
 
-  it('counts packets where no time passes', () => {
+  it('counts packets if the clock does not advance', () => {
     const at = start();
     const reader = at.reader(0);
     reader.onScheduled();

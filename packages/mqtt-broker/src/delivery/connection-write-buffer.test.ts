@@ -67,7 +67,7 @@ const frameOf = (text: string) => ({ source: Buffer.from(text), start: 0, headBy
 const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('Outbox', () => {
-  it('goes on after a small write that was late, where the node had no memory left', async () => {
+  it('continues after a small write was deferred because the node was out of memory', async () => {
     let taken = () => {};
     const socket = new Duplex({
       read() {},
@@ -96,7 +96,7 @@ describe('Outbox', () => {
     expect(outbox.congested).toBe(false);
   });
 
-  it('writes once per turn, whatever was gathered in it', async () => {
+  it('writes once per event-loop iteration, however much was buffered', async () => {
     const { outbox, transport } = setUp();
     for (let i = 0; i < 100; i++) outbox.write(Buffer.from(`packet ${i} `));
     expect(transport.writes).toHaveLength(0);
@@ -107,7 +107,7 @@ describe('Outbox', () => {
     expect(transport.writes).toHaveLength(1);
   });
 
-  it('copies small packets, so that their buffers may be used again', async () => {
+  it('copies small packets, so that their buffers can be reused', async () => {
     const { outbox, transport } = setUp();
     const scratch = Buffer.from('first');
     outbox.writeRange(scratch, 0, 5);
@@ -116,7 +116,7 @@ describe('Outbox', () => {
     expect(transport.bytes.toString()).toBe('first');
   });
 
-  it('writes large packets from where they lie, between the small ones', async () => {
+  it('writes large packets without copying, in order with the small ones', async () => {
     const { outbox, transport } = setUp();
     const large = Buffer.alloc(BY_REFERENCE_BYTES, 'L');
     outbox.write(Buffer.from('a'));
@@ -128,7 +128,7 @@ describe('Outbox', () => {
     expect(transport.bytes).toEqual(Buffer.concat([Buffer.from('a'), large, Buffer.from('b')]));
   });
 
-  it('puts the packet id of the client into a frame that many share', async () => {
+  it("puts the client's packet id into a shared frame", async () => {
     const { outbox, transport } = setUp();
     const message = { topicName: 'a/b', payload: Buffer.from('x') };
     const frame = encodePublishFrame(message, { version: 4, qos: 1, retain: false });
@@ -151,7 +151,7 @@ describe('Outbox', () => {
     expect(transport.writes[0]?.some((chunk) => chunk.buffer === payload.buffer)).toBe(true);
   });
 
-  it('gives all receivers of a large packet one and the same buffer behind their packet id', async () => {
+  it('gives all receivers of a large packet the same buffer after their packet id', async () => {
     const { outbox, transport } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
     const message = { topicName: 't', payload: Buffer.alloc(1100, 'p') };
     const frame = encodePublishFrame(message, { version: 4, qos: 1, retain: false });
@@ -164,7 +164,7 @@ describe('Outbox', () => {
     expect(shared).toEqual(message.payload);
   });
 
-  it('hands over early what would grow too large within one turn', () => {
+  it('flushes early if the buffer would grow too large within one iteration', () => {
     const { outbox, transport } = setUp();
     const packet = Buffer.alloc(3000);
     for (let i = 0; i < 100; i++) outbox.write(packet);
@@ -172,7 +172,7 @@ describe('Outbox', () => {
     expect(outbox.pendingBytes).toBeLessThan(300_000);
   });
 
-  it('is congested above the high-water mark until everything has left', async () => {
+  it('is congested above the high-water mark until it has drained', async () => {
     const { outbox, transport, owner } = setUp();
     transport.stuck = 'yes';
     outbox.write(Buffer.alloc(1001));
@@ -186,7 +186,7 @@ describe('Outbox', () => {
     expect(owner.events).toEqual(['congested', 'writable']);
   });
 
-  it('gives a client up that leaves more than the limit unread', async () => {
+  it('disconnects a client whose unread data exceeds the limit', async () => {
     const { outbox, transport, owner } = setUp();
     transport.stuck = 'yes';
     for (let i = 0; i < 2; i++) outbox.write(Buffer.alloc(3000));
@@ -194,7 +194,7 @@ describe('Outbox', () => {
     expect(owner.events).toEqual(['congested', 'overflow 6000']);
   });
 
-  it('gives nobody up for one message that is larger than the limit', async () => {
+  it('does not disconnect a client for a single message larger than the limit', async () => {
     const { outbox, transport, owner } = setUp();
     transport.stuck = 'yes';
     outbox.write(Buffer.alloc(6000));
@@ -204,7 +204,7 @@ describe('Outbox', () => {
     expect(owner.events).toEqual(['congested']);
   });
 
-  it('holds for a client that does not read what it needs, not the chunks it came in, and gives all of it back', async () => {
+  it('retains only the needed bytes for a client that does not read, not their source chunks, and releases them all', async () => {
     const { outbox, transport, turn } = setUp({ highWaterBytes: 1e6, bytesMax: 1e7, ...NO_BURST });
     transport.stuck = 'yes';
     outbox.write(Buffer.from('taken by the socket;'));
@@ -231,7 +231,7 @@ describe('Outbox', () => {
     expect(turn.waiting.bytes).toBe(0);
   });
 
-  it('counts what a socket holds of a payload it has not taken whole', async () => {
+  it('counts the part of a payload that the socket has not written yet', async () => {
     const { outbox, transport, turn } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
     transport.stuck = 'yes';
     outbox.write(Buffer.alloc(60_000));
@@ -242,7 +242,7 @@ describe('Outbox', () => {
     expect(turn.waiting.bytes).toBe(0);
   });
 
-  it('keeps the order whenever the socket takes something', async () => {
+  it('preserves the order across partial writes', async () => {
     const step = fc.record({
       size: fc.oneof(fc.integer({ min: 1, max: 9000 }), fc.integer({ min: 100_000, max: 200_000 })),
       stuck: fc.constantFrom('yes', 'no', 'no'),
@@ -277,7 +277,7 @@ describe('Outbox', () => {
     );
   });
 
-  it('gathers nothing after close', async () => {
+  it('buffers nothing after close', async () => {
     const { outbox, transport, turn } = setUp();
     outbox.write(Buffer.from('dropped'));
     outbox.close();
@@ -307,7 +307,7 @@ describe('SharedBatch', () => {
     expect(new Set(transports.map(({ writes }) => writes[0]?.[0])).size).toBe(1);
   });
 
-  it('passes over members whose sockets are congested, and says so', async () => {
+  it('skips and reports members whose sockets are congested', async () => {
     const turn = new FlushScheduler(new ManualClock());
     const limits = { highWaterBytes: 10, bytesMax: 1e6, ...NO_BURST };
     const slow = new RecordingTransport();
@@ -332,7 +332,7 @@ describe('SharedBatch', () => {
     expect(slow.bytes.toString()).toBe('0123456789+again');
   });
 
-  it('passes over more members than a call takes arguments', () => {
+  it('skips more members than a function call accepts as arguments', () => {
     const slow = { clientId: 'c', closed: false, isDeferring: true, joinShared: () => {} };
     let dropped = 0;
     const options = {
@@ -344,7 +344,7 @@ describe('SharedBatch', () => {
     expect(dropped).toBe(400_000);
   });
 
-  it('keeps the order of each connection, however own and shared bytes alternate', async () => {
+  it('preserves the order on each connection, however its own and shared bytes interleave', async () => {
     const step = fc.oneof(
       fc.record({ kind: fc.constant('own' as const), to: fc.nat(2), size: fc.integer({ min: 1, max: 6000 }) }),
       fc.record({ kind: fc.constant('shared' as const), to: fc.nat(1), size: fc.integer({ min: 1, max: 9000 }) }),

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { copyFrame } from './copy-frame.js';
 
-it('copies every byte of a frame and no other, whatever buffer came before', () => {
+it('copies exactly the bytes of a frame, regardless of the previous buffer', () => {
   const place = fc.record({
     from: fc.nat(2),
     to: fc.nat(2),

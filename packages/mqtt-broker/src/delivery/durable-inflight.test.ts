@@ -12,7 +12,7 @@ it.each([
   ['completed', [], false],
   ['still in flight', [{ packetId: 1, at: { shard: 0, offset: 5 }, stage: 'sent' }], true],
 ] as const)(
-  'Below a committed place the messages that a client has are forgotten where the one before them is %s',
+  'Delivered messages below a committed cursor are forgotten, depending on the preceding message, which is %s',
   (_, deliveries, isRemembered) => {
     const done = [6, 10].map((offset) => ({ shard: 0, offset }));
     const inflight = new DurableInflight(deps, { deliveries, done });
@@ -21,7 +21,7 @@ it.each([
   },
 );
 
-it('a large payload holds nothing of its page while it waits for the session log, or is sent again', () => {
+it('a large payload does not retain its page while it waits for the session log or is resent', () => {
   const payload = Buffer.alloc(65_536).subarray(0, 5000);
   const frameOf = () => encodePublishFrame({ topicName: 't', payload }, { version: 5, qos: 2, retain: false });
   const unsent = frameOf();

@@ -21,7 +21,7 @@ class ManyPlaces extends FilterOffsets {
   }
 }
 
-it('Who has a filter is asked in portions what is needed, and who leaves meanwhile finds what comes later', async () => {
+it('Unneeded offsets are dropped in time slices, and offsets recorded meanwhile are kept', async () => {
   let asked = 0;
   let most = 0;
   class WidePlaces extends FilterOffsets {
@@ -49,7 +49,7 @@ it('Who has a filter is asked in portions what is needed, and who leaves meanwhi
   expect(wide.in(0)?.first?.from).toBeGreaterThan(50);
 });
 
-it('More places than fit are thinned out in portions', async () => {
+it('Offsets beyond the capacity are merged in time slices', async () => {
   let nowMs = 0;
   let before = 0;
   let most = 0;
@@ -71,7 +71,7 @@ it('More places than fit are thinned out in portions', async () => {
   expect(most).toBeLessThan(10);
 });
 
-it('Who has come before a search waits for that one, and not for the next, which is for those who have come since', () => {
+it('A reader created before a scan waits for that scan, and not for the next one', () => {
   const deps = { clock: systemClock, logger: nullLogger };
   const places = new OfflineIndex(deps, 1);
   const reader = places.of(() => []);

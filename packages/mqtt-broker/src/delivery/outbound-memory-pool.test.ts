@@ -20,8 +20,8 @@ function start(bytesMax: number) {
   return { clock, memory, givenUp, client };
 }
 
-describe('WaitingMemory', () => {
-  it('allows a client less, the more others have, and all together less than there is', () => {
+describe('OutboundMemoryPool', () => {
+  it('allows a client less as others use more, and keeps the total below the capacity', () => {
     const { memory, client } = start(64 * MIB);
     const before = memory.share;
     for (let clients = 0; clients < 1000; clients++) {
@@ -33,7 +33,7 @@ describe('WaitingMemory', () => {
     expect(memory.bytes).toBeGreaterThan(40 * MIB);
   });
 
-  it('leaves others their ordinary share after the bursts of clients that never read', () => {
+  it('leaves other clients their normal share after bursts to clients that never read', () => {
     const { memory, client } = start(64 * MIB);
     for (let clients = 0; clients < 50; clients++) {
       const one = client();
@@ -42,7 +42,7 @@ describe('WaitingMemory', () => {
     expect(memory.share).toBeGreaterThan(MIB / 4);
   });
 
-  it('counts what many wait for once', () => {
+  it('counts a buffer that is queued for many clients once', () => {
     const { memory, client } = start(64 * MIB);
     const large = Buffer.alloc(MIB);
     const all = Array.from({ length: 100 }, client);
@@ -52,7 +52,7 @@ describe('WaitingMemory', () => {
     expect(memory.bytes).toBe(0);
   });
 
-  it('keeps what many were sent in a turn once, however small', async () => {
+  it('stores data sent to many clients in one iteration once, however small', async () => {
     const { memory, client } = start(64 * MIB);
     const all = Array.from({ length: 100 }, client);
     const sent = [Buffer.alloc(5000, 'a'), Buffer.alloc(50_000, 'b')];
@@ -65,14 +65,14 @@ describe('WaitingMemory', () => {
     await nextTurn();
   });
 
-  it('gives up who has been behind for longest, and no more than it must', async () => {
+  it('disconnects the clients that have lagged longest, and no more than necessary', async () => {
     const { givenUp, client } = start(10 * MIB);
     for (let clients = 0; clients < 13; clients++) client().add(Buffer.alloc(MIB));
     await nextTurn();
     expect(givenUp).toEqual([0, 1, 2, 3, 4]);
   });
 
-  it('forgets memory that nobody uses', () => {
+  it('releases unused memory', () => {
     const { memory, clock, client } = start(64 * MIB);
     const all = Array.from({ length: 40 }, client);
     for (const one of all) one.add(Buffer.alloc(100_000));

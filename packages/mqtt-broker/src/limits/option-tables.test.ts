@@ -25,18 +25,18 @@ function defaultsInComments(): ReadonlyMap<string, string | number> {
   );
 }
 
-describe('the tables of options', () => {
-  it('name in each comment the default that is in force', () => {
+describe('the option tables', () => {
+  it('state the actual default in each comment', () => {
     const inForce = Object.entries<OptionFacts>(TABLES).map(([name, { standard }]) => [name, standard]);
     expect(Object.fromEntries(defaultsInComments())).toEqual(Object.fromEntries(inForce));
   });
 
-  it('have defaults that are legal', () => {
+  it('have valid defaults', () => {
     for (const table of [CONNECTION_OPTIONS, FLAPPING_OPTIONS, CHECK_OPTIONS, SESSION_OPTIONS])
       expect(Object.keys(resolveOptions(table, {}, ''))).toEqual(Object.keys(table));
   });
 
-  it('refuse a number out of range and a word that is no choice, with what is legal', () => {
+  it('reject an out-of-range number and an unknown choice, and list the valid values', () => {
     const limits = (given: object) => () => resolveOptions(CONNECTION_OPTIONS, given, 'limits.');
     expect(limits({ connectionsMax: 0 })).toThrow(
       'limits.connectionsMax is 0; a whole number from 1 to 10000000 is needed',

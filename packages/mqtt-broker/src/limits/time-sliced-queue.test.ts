@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import type { Clock } from '@robustmq/stdx/clock';
 import { TimeSlicedQueue } from './time-sliced-queue.js';
 
-it('does some at once and the rest in later turns, in the order they came', () => {
+it('runs some tasks immediately and the rest in later iterations, in order', () => {
   const turns: (() => void)[] = [];
   let nowMs = 0;
   const clock = { now: () => nowMs++, setImmediate: (fire: () => void) => turns.push(fire) }; // what it calls

@@ -19,7 +19,7 @@ class Recorder extends Deadline {
   }
 }
 
-describe('DeadlineWheel', () => {
+describe('TimerWheel', () => {
   it.each([1, 499, 500, 1500, 90_000, 98_302_500])('is due after %i ms, never early and at most a tick late', (ms) => {
     const clock = new ManualClock();
     const wheel = new TimerWheel(clock);
@@ -36,7 +36,7 @@ describe('DeadlineWheel', () => {
     expect(clock.pendingTimers).toBe(0); // an empty wheel does not turn
   });
 
-  it('looks again after the ticks the deadline asks for', () => {
+  it('checks again after the number of ticks that the deadline returns', () => {
     const clock = new ManualClock();
     const wheel = new TimerWheel(clock);
     const deadline = new Recorder(clock, (times) => (times < 3 ? 4 : 0));
@@ -45,7 +45,7 @@ describe('DeadlineWheel', () => {
     expect(deadline.due).toEqual([1000, 3000, 5000]);
   });
 
-  it('does not count the time in which the process stood still, and has sockets read before it judges', async () => {
+  it('does not count a process pause, and lets sockets be read before deadlines expire', async () => {
     let stoodStillMs = 0;
     class RealClock extends ManualClock {
       override now(): number {
@@ -70,7 +70,7 @@ describe('DeadlineWheel', () => {
     expect(later.due).toEqual([3_611_500]);
   });
 
-  it('forgets what was cancelled, and moves what is set again', () => {
+  it('removes a cancelled deadline, and moves a rescheduled one', () => {
     const clock = new ManualClock();
     const wheel = new TimerWheel(clock);
     const cancelled = new Recorder(clock);
@@ -86,7 +86,7 @@ describe('DeadlineWheel', () => {
     expect(moved.due).toEqual([300_000]);
   });
 
-  it('lets a deadline cancel its neighbours of the same slot', () => {
+  it('lets a deadline cancel others in the same slot', () => {
     const clock = new ManualClock();
     const wheel = new TimerWheel(clock);
     const last = new Recorder(clock);

@@ -3,7 +3,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, parseOffset } from '@robustmq/storage-adapter';
 import { findBatch } from './ambiguous-append-resolver.js';
 
-it('a record whose key was removed since was stored, where nobody else can have removed it', async () => {
+it('a record whose key was since removed counts as stored if no other writer can have removed it', async () => {
   const storage = new MemoryShardStorage({ clock: new ManualClock() });
   const id = await storage.createShard('delayed', { cleanup: 'compact' });
   const record = { key: '1-0', payload: Buffer.from('later') };
@@ -19,7 +19,7 @@ it('a record whose key was removed since was stored, where nobody else can have 
   expect(await findBatch({ storage, fence, successorOf }, [record], { ...range, to })).toMatchObject({ kind: 'found' });
 });
 
-it('an append that holds the same message several times is found where it begins', async () => {
+it('an append that contains the same message several times is found at its first offset', async () => {
   const storage = new MemoryShardStorage({ clock: new ManualClock() });
   const id = await storage.createShard('messages', { cleanup: 'delete' });
   const tick = { payload: Buffer.from('tick') };
@@ -32,7 +32,7 @@ it('an append that holds the same message several times is found where it begins
   expect(await findBatch({ storage, fence: undefined }, [tick, tick, tick], range)).toMatchObject({ kind: 'found' });
 });
 
-it('an append that holds two messages of one key is found by the last of them', async () => {
+it('an append with two messages of one key is found by the last one', async () => {
   const storage = new MemoryShardStorage({ clock: new ManualClock() });
   const id = await storage.createShard('retained', { cleanup: 'compact' });
   const records = ['first', 'second'].map((text) => ({ key: 't', payload: Buffer.from(text) }));

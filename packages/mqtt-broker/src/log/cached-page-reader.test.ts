@@ -6,7 +6,7 @@ import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { CachedPageReader } from './cached-page-reader.js';
 import { encodeStoredMessage } from './stored-message-codec.js';
 
-it.each([10, 5000])('a message of %i bytes that is kept holds nothing of the page it was read with', async (length) => {
+it.each([10, 5000])('a cached message of %i bytes does not retain the page that it was read from', async (length) => {
   const clock = new ManualClock();
   const fields = { topicName: 't', qos: 1, retain: false, properties: undefined, publisherId: 'p' } as const;
   const times = { publishedAtMs: 0, expiresAtMs: undefined };

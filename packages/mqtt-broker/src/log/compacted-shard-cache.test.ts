@@ -34,7 +34,7 @@ function put(shard: CompactedShardCache<string>, key: string, value: string): vo
   shard.append({ key, payload: Buffer.from(value) }, `${key}=${value}`);
 }
 
-it('has what others wrote before it was shared, also when its broker has written behind that', async () => {
+it('contains what peers wrote before the shard was shared, even if its own broker wrote later', async () => {
   const { clock, one, other } = await twoBrokers('when kept');
   put(other.shard, 'a', '1');
   await clock.advanceAndSettle(1);
@@ -49,21 +49,24 @@ it('has what others wrote before it was shared, also when its broker has written
 it.each<[OwnRecords, string[]]>([
   ['when kept', ['a=new', 'a=new is kept', 'b=1']],
   ['in turn', ['a=new is kept', 'a=old', 'b=1', 'a=new']],
-])('gets records of its broker %s, and no older one of a key behind a newer one', async (ownRecords, expected) => {
-  const { clock, one, other } = await twoBrokers(ownRecords);
-  let goOn = () => {};
-  one.storage.readsHeldOf = 'mirrored';
-  one.storage.readsWaitFor = new Promise((resolve) => {
-    goOn = resolve;
-  });
-  one.shard.share();
-  put(other.shard, 'a', 'old');
-  put(other.shard, 'b', '1');
-  await clock.advanceAndSettle(1);
-  put(one.shard, 'a', 'new');
-  await clock.advanceAndSettle(1);
-  goOn();
-  await one.shard.caughtUp();
-  expect(one.told).toEqual(expected);
-  one.shard.unshare();
-});
+])(
+  'gets records of its broker %s, and never an older record of a key after a newer one',
+  async (ownRecords, expected) => {
+    const { clock, one, other } = await twoBrokers(ownRecords);
+    let goOn = () => {};
+    one.storage.readsHeldOf = 'mirrored';
+    one.storage.readsWaitFor = new Promise((resolve) => {
+      goOn = resolve;
+    });
+    one.shard.share();
+    put(other.shard, 'a', 'old');
+    put(other.shard, 'b', '1');
+    await clock.advanceAndSettle(1);
+    put(one.shard, 'a', 'new');
+    await clock.advanceAndSettle(1);
+    goOn();
+    await one.shard.caughtUp();
+    expect(one.told).toEqual(expected);
+    one.shard.unshare();
+  },
+);

@@ -17,8 +17,8 @@ function offsetsOf(gaps: readonly number[]): number[] {
 
 const covers = (ranges: OffsetRanges, offset: number) => ranges.firstFrom(offset) === offset;
 
-describe('ranges of offsets', () => {
-  it('hold all that was added, in order and apart, in a bounded number of ranges', () => {
+describe('offset ranges', () => {
+  it('contain all added offsets, sorted and disjoint, in a bounded number of ranges', () => {
     fc.assert(
       fc.property(steps, (gaps) => {
         const ranges = new OffsetRanges();
@@ -37,7 +37,7 @@ describe('ranges of offsets', () => {
     );
   });
 
-  it('of places far from each other hold nothing else', () => {
+  it('of distant offsets contain no other offsets', () => {
     const ranges = new OffsetRanges();
     for (const offset of [5, 100, 1_000_000]) ranges.add(offset);
     expect([...ranges.values()]).toEqual([
@@ -49,7 +49,7 @@ describe('ranges of offsets', () => {
     expect(ranges.firstFrom(1_000_001)).toBeUndefined();
   });
 
-  it('lose what lies below an offset, and nothing behind it', () => {
+  it('drop everything below an offset, and nothing after it', () => {
     fc.assert(
       fc.property(steps, fc.nat(5_000_000), (gaps, below) => {
         const ranges = new OffsetRanges();
@@ -63,7 +63,7 @@ describe('ranges of offsets', () => {
     );
   });
 
-  it('take over what was found later, wherever it lies', () => {
+  it('merge ranges that were found later, at any position', () => {
     fc.assert(
       fc.property(steps, steps, (some, others) => {
         const [one, other] = [new OffsetRanges(), new OffsetRanges()];

@@ -5,8 +5,8 @@ import { DispatchedOffsets } from './dispatched-offsets.js';
 import type { MessagePage } from './message-page.js';
 import { OrderedLogDispatcher } from './ordered-log-dispatcher.js';
 
-describe('A log to which others append as well', () => {
-  it('hands out a message of this broker once when its answer comes while it is read', async () => {
+describe('A log with several writers', () => {
+  it('dispatches a local message once if its append response arrives while it is being read', async () => {
     const reads: ((page: MessagePage) => void)[] = [];
     const messages = { clock: systemClock, read: () => new Promise((resolve) => reads.push(resolve)) };
     const dispatched = new DispatchedOffsets([5]);

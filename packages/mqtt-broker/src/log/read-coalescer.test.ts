@@ -19,12 +19,12 @@ function log() {
 const one = (from: number) => ({ from, maxRecords: 1, consumer: 'test' });
 
 describe('Reads of one shard', () => {
-  it('are as large as somebody wants who is alone', async () => {
+  it('return only the requested range to a single reader', async () => {
     const { shared } = log();
     expect(await shared.read(one(7))).toMatchObject({ messages: [{ offset: 7 }], next: 8 });
   });
 
-  it('are shared by all who want something of a page, and give each what it asked for first', async () => {
+  it('are shared by all readers of a page, and each result starts at the requested offset', async () => {
     const { reads, shared } = log();
     const wanted = Array.from({ length: 1000 }, (_, n) => (n * 389) % 1000).filter((from) => from !== 500);
     const pages = await Promise.all(wanted.map((from) => shared.read(one(from))));
@@ -32,7 +32,7 @@ describe('Reads of one shard', () => {
     expect(reads.length).toBeLessThan(20);
   });
 
-  it('fail for whoever wants what cannot be read, and for nobody behind it', async () => {
+  it('fail only for the reader of an unreadable record, and not for readers of later offsets', async () => {
     const { shared } = log();
     const [damaged, behind] = await Promise.allSettled([shared.read(one(500)), shared.read(one(501))]);
     expect(damaged).toMatchObject({ status: 'rejected' });

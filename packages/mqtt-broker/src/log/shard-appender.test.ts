@@ -41,7 +41,7 @@ async function newAppender(failAfterRefused?: 'refused') {
   return { clock, answers: storage.answers, told, appender };
 }
 
-it('hands out in the order of calls, also when another broker had appended a record before', async () => {
+it('dispatches in call order, even if another broker appended a record earlier', async () => {
   const { clock, answers, told, appender } = await newAppender();
   appender.enqueue(0, record, 'first');
   appender.enqueueOnce(0, record, { publication: 'will', producer: { id: 'a', epoch: 1, sequence: 0 } });
@@ -58,7 +58,7 @@ it('hands out in the order of calls, also when another broker had appended a rec
   expect(appender.isBusy(0)).toBe(false);
 });
 
-it('gives storage nothing behind a refused record until its owner has heard of all refusals', async () => {
+it('appends nothing after a rejected record until its owner is notified of all rejections', async () => {
   const { clock, answers, told, appender } = await newAppender('refused');
   const send = (publication: string) => {
     appender.enqueue(0, record, publication);
@@ -84,7 +84,7 @@ it('gives storage nothing behind a refused record until its owner has heard of a
   expect(appender.isBusy(0)).toBe(false);
 });
 
-it('keeps the order of what is appended by who hears of a refusal', async () => {
+it('preserves the order of records that a rejection handler appends', async () => {
   const clock = new ManualClock();
   const storage = new SlowStorage({ clock });
   const id = await storage.createShard('messages', { cleanup: 'keep' });
@@ -122,7 +122,7 @@ it('keeps the order of what is appended by who hears of a refusal', async () => 
   expect(appender.isBusy(0)).toBe(false);
 });
 
-it('has settled when all has ended that was under way, also behind a refusal out of turn', async () => {
+it('settles when all pending appends have finished, even after an out-of-order rejection', async () => {
   const { clock, answers, appender } = await newAppender();
   for (const publication of ['first', 'refused']) {
     appender.enqueue(0, record, publication);
@@ -140,7 +140,7 @@ it('has settled when all has ended that was under way, also behind a refusal out
   expect(settled).toBe(2);
 });
 
-it('refuses records after 30 seconds behind an append whose outcome is unknown, and leaves that one open', async () => {
+it('rejects records that waited 30 seconds for an append with an unknown outcome, and leaves that append pending', async () => {
   const { clock, answers, told, appender } = await newAppender('refused');
   for (const publication of ['in doubt', 'in flight']) {
     appender.enqueue(0, record, publication);

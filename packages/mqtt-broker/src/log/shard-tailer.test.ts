@@ -4,7 +4,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, type ReadOptions, type ShardId, StorageError } from '@robustmq/storage-adapter';
 import { ShardTailer } from './shard-tailer.js';
 
-it('a shard that is to be followed again after its storage was closed is left alone', async () => {
+it('does not resume tailing a shard after its storage was closed', async () => {
   const clock = new ManualClock();
   const storage = new MemoryShardStorage({ clock });
   const id = await storage.createShard('retained', { cleanup: 'keep' });
@@ -31,7 +31,7 @@ class DamagedStorage extends MemoryShardStorage {
   }
 }
 
-it('what no disk has any more is reported, and what lies behind it is handed out', async () => {
+it('reports lost records, and dispatches the records after them', async () => {
   const clock = new ManualClock();
   const storage = new DamagedStorage({ clock });
   const id = await storage.createShard('retained', { cleanup: 'keep' });

@@ -62,7 +62,7 @@ const SAMPLE: Message = {
 
 describe('a stored message', () => {
   // [MQTT-3.3.2-17]
-  it('comes back as it was', () => {
+  it('round-trips', () => {
     fc.assert(
       fc.property(messages, origins, (message, origin) => {
         const stored = new StoredMessage(encodeStoredMessage(message, origin));
@@ -91,7 +91,7 @@ describe('a stored message', () => {
     expect(payload[999]).toBe(2);
   });
 
-  it('is refused when it is of another layout, or cut short in its head', () => {
+  it('is rejected if it has another layout or a truncated header', () => {
     const encoded = encodeStoredMessage(SAMPLE);
     const refused = (bytes: Buffer) => {
       try {
@@ -115,7 +115,7 @@ describe('a stored message', () => {
     }
   });
 
-  it('never does worse than refuse, whatever the bytes', () => {
+  it('is decoded or rejected cleanly for any input', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (random) => {
         try {

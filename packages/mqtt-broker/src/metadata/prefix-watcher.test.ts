@@ -4,7 +4,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { type Changes, PrefixWatcher } from './prefix-watcher.js';
 
-it('tells all there is, and then only what has changed', async () => {
+it('reports all entries, and then only changes', async () => {
   const meta = createMemoryMeta();
   for (const name of ['a', 'b', 'c']) await meta.put(`p/${name}`, Buffer.from(name));
   const told: (readonly (readonly [string, string | undefined])[])[] = [];
@@ -33,7 +33,7 @@ it('tells all there is, and then only what has changed', async () => {
   watched.close();
 });
 
-it('many entries that others write meanwhile are read although their history is short', async () => {
+it('reads many concurrently written entries although their history is short', async () => {
   const meta = createMemoryMeta();
   const names = Array.from({ length: 1001 }, (_, n) => String(n).padStart(4, '0'));
   for (const name of names) await meta.put(`p/${name}`, Buffer.from('old'));

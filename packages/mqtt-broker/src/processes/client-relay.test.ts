@@ -6,7 +6,7 @@ import { SENT_STEP_BYTES } from './flow-control-limits.js';
 import { IpcChannel } from './ipc-channel.js';
 import { FrameKind, FrameParser } from './ipc-frames.js';
 
-it('reports all that has left, also what came while the client was behind', async () => {
+it('reports all written bytes, including those that arrived under backpressure', async () => {
   const taken: (() => void)[] = [];
   const socket = new Duplex({
     read: () => {},

@@ -27,7 +27,7 @@ function linked() {
   return { link, got, sent };
 }
 
-it('sends messages of a turn once that several clients get alike', () => {
+it('sends messages that several clients receive in the same iteration only once', () => {
   const { link, got, sent } = linked();
   const messages = ['a', 'b', 'c'].map((letter) => Buffer.alloc(1000, letter));
   for (let client = 1; client <= CLIENTS; client++) {
@@ -41,7 +41,7 @@ it('sends messages of a turn once that several clients get alike', () => {
   expect(got.get(CLIENTS)).toBe(messages.map((message, at) => `${CLIENTS}.${at}${message}`).join(''));
 });
 
-it.each([10, 1000])('sends each turn its own content of a reused buffer of %d bytes', (length) => {
+it.each([10, 1000])('sends the current content of a reused buffer of %d bytes in each iteration', (length) => {
   const { link, got } = linked();
   const buffer = Buffer.alloc(length);
   for (const letter of ['a', 'b']) {
@@ -54,7 +54,7 @@ it.each([10, 1000])('sends each turn its own content of a reused buffer of %d by
   expect([...got.values()]).toEqual([expected, expected]);
 });
 
-it('sends what it has gathered before it ends', () => {
+it('flushes buffered data before it ends', () => {
   const { link, got } = linked();
   link.sendBytes(1, Buffer.from('last'));
   link.end();

@@ -40,7 +40,7 @@ function writeUntilBehind(transport: ClientTransport, chunk: Buffer): number {
   return written;
 }
 
-it('passes on what both sides write, in whatever pieces the frames arrive', async () => {
+it('forwards writes in both directions, however the frames are split', async () => {
   const chunks = fc.array(fc.oneof(fc.integer({ min: 1, max: 200 }), fc.constantFrom(511, 512, 8192, 8193, 70_000)), {
     maxLength: 12,
   });
@@ -61,7 +61,7 @@ it('passes on what both sides write, in whatever pieces the frames arrive', asyn
   );
 });
 
-it('goes on after a turn in which all was written early', async () => {
+it('continues after an iteration in which everything was flushed early', async () => {
   const { transport, got } = connected();
   for (let turn = 1; turn <= 3; turn++) {
     transport.write(filled(260 * 1024, turn));
@@ -69,7 +69,7 @@ it('goes on after a turn in which all was written early', async () => {
   }
 });
 
-it('holds back what a client does not read, and says when it has', async () => {
+it('applies backpressure while a client does not read, and reports the drain', async () => {
   const { client, transport, heard, got } = connected();
   client.freeze();
   const written = writeUntilBehind(transport, filled(1000, 7));
@@ -84,7 +84,7 @@ it('holds back what a client does not read, and says when it has', async () => {
   expect(lengthOf(got)).toBe(written);
 });
 
-it('does not read a client on while the server has paused it', async () => {
+it('stops reading from a client while the server has paused it', async () => {
   const { client, transport, heard } = connected();
   transport.pause();
   const chunks = Array.from({ length: 100 }, (_, at) => filled(4000, at));
@@ -100,7 +100,7 @@ it('does not read a client on while the server has paused it', async () => {
   expect(Buffer.concat(heard.bytes).equals(Buffer.concat(chunks))).toBe(true);
 });
 
-it('reports the end of a client once, behind its last bytes', async () => {
+it('reports the end of a client once, after its last bytes', async () => {
   const { client, transport, heard } = connected();
   transport.pause();
   client.send(filled(10, 1));

@@ -48,7 +48,7 @@ it('kills a process that hangs, and starts another one', async () => {
   await close();
 });
 
-it('waits longer each time when processes do not last', async () => {
+it('backs off when processes exit repeatedly', async () => {
   const { startedAtMs, advance, crash, close } = silentProcesses();
   for (const pauseMs of [100, 1000, 2000, 4000, 8000, 16_000, 30_000, 30_000]) {
     const before = startedAtMs.length;

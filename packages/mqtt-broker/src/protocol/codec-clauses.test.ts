@@ -438,7 +438,7 @@ const GROUPS: Readonly<Record<string, readonly Row[]>> = {
 };
 
 for (const [group, rows] of Object.entries(GROUPS)) {
-  describe(`${group}: refuses`, () => {
+  describe(`${group}: rejects`, () => {
     it.each(rows)('%s', (_what, code, clause, decode) => {
       const error = refusal(decode);
       expect({ code: error.code, clause: error.clause }).toEqual({ code, clause });
@@ -546,7 +546,7 @@ describe('accepts', () => {
     expect(serve(5, packet)[0]?.[1]).toEqual({ reasonCode: 4, properties: { sessionExpiryInterval: 5 } });
   });
 
-  it('a topic alias in the place of the topic name', () => {
+  it('a topic alias instead of the topic name', () => {
     expect(serve(5, publish(0, '', rawProperties(35, [0, 3])))[0]?.[1]).toMatchObject({
       topicName: '',
       properties: { topicAlias: 3 },
@@ -566,7 +566,7 @@ describe('accepts', () => {
   });
 });
 
-it('MQTT 3.1 takes PUBREL, SUBSCRIBE and UNSUBSCRIBE without their flags', () => {
+it('MQTT 3.1 accepts PUBREL, SUBSCRIBE and UNSUBSCRIBE without their flags', () => {
   const packets = [rawPacket(0x60, [0, 1]), rawPacket(0x80, [0, 2], 't', 0), rawPacket(0xa0, [0, 3], 't')];
   expect(serve(3, ...packets)).toHaveLength(3);
   expect(refusal(() => serve(3, rawPacket(0xf1))).code).toBe(MALFORMED);

@@ -83,8 +83,8 @@ const damaged = fc
     return bytes;
   });
 
-describe('the server’s decoder, fed with anything', () => {
-  it('decodes or refuses, and does so alike however the bytes are cut', () => {
+describe('the server’s decoder, with arbitrary input', () => {
+  it('decodes or rejects it, with the same result however the bytes are split', () => {
     const streams = fc.array(
       fc.oneof(
         packetLike,
@@ -109,7 +109,7 @@ describe('the server’s decoder, fed with anything', () => {
   });
 
   // [MQTT-3.1.4-1]
-  it('decodes or refuses any CONNECT', () => {
+  it('decodes or rejects any CONNECT', () => {
     const damagedConnect = fc
       .tuple(
         fc.oneof(...VERSIONS.map((version) => arbitrary.connectPackets(version).map(encodeConnect))),

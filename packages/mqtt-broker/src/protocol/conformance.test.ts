@@ -99,11 +99,11 @@ const shown = new Set(
 const rules = [...rulesOf('MQTT', MQTT5), ...rulesOf('MQTT311', MQTT311)];
 
 describe('the numbered rules of MQTT', () => {
-  it('are as many as appendix B of each specification has', () => {
+  it('match the count in appendix B of each specification', () => {
     expect([rulesOf('MQTT', MQTT5).length, rulesOf('MQTT311', MQTT311).length]).toEqual([251, 137]);
   });
 
-  it('have a test each, but for those that bind clients or other servers', () => {
+  it('each have a test, except rules for clients or other servers', () => {
     const without = new Set([...OF_CLIENTS, ...Object.keys(OF_OTHER_SERVERS)]);
     const sameRule = (rule: string): string => {
       const other = rule.startsWith('MQTT311-') ? ALSO_IN_MQTT5[rule.slice('MQTT311-'.length)] : undefined;
@@ -113,7 +113,7 @@ describe('the numbered rules of MQTT', () => {
     expect([...without].filter((rule) => shown.has(rule))).toEqual([]);
   });
 
-  it('are all that tests and sources name by number, and rules without a number have a test, too', () => {
+  it('include every number that tests and sources cite, and unnumbered rules have a test too', () => {
     const cited = new Set(shown);
     for (const file of filesIn(SOURCE)) {
       if (isTest(file) || file.includes('testing')) continue;

@@ -35,7 +35,7 @@ describe('CONNACK', () => {
     expect(codeFor(ReasonCode.serverBusy)).toBe(3);
   });
 
-  it('[MQTT-3.2.2-6] says session present only with success', () => {
+  it('[MQTT-3.2.2-6] sets session present only on success', () => {
     const present = (reasonCode: ReasonCode, version: 3 | 4 | 5) =>
       encodeConnack({ sessionPresent: true, reasonCode }, PLAIN_PROFILE[version])?.[2];
     expect(present(ReasonCode.success, 5)).toBe(1);
@@ -55,7 +55,7 @@ describe('CONNACK', () => {
     expect(encodeConnack(packet, limited(4))).toBeUndefined(); // [MQTT-3.1.2-24]
   });
 
-  it('keeps what is no explanation, however small the maximum packet size', () => {
+  it('keeps non-diagnostic properties, however small the maximum packet size', () => {
     const properties = { assignedClientIdentifier: 'id', reasonString: 'r' };
     const bytes = encodeConnack({ sessionPresent: false, reasonCode: 0, properties }, limited(10));
     expect(hex(bytes)).toBe('200800000512000269' + '64');
@@ -90,7 +90,7 @@ describe('acknowledgements', () => {
     expect(encodeAck(type, ack, limited(4))).toBeUndefined();
   });
 
-  it('[MQTT-3.1.2-29] explain nothing to a client that did not ask for it', () => {
+  it('[MQTT-3.1.2-29] omit problem information if the client did not request it', () => {
     const quiet: WireProfile = { ...V5, problemInformation: 'refused' };
     const ack = { packetId: 1, reasonCode: ReasonCode.notAuthorized, properties: BOTH };
     expect(hex(encodeAck(PacketType.puback, ack, quiet))).toBe('4003000187');
@@ -105,12 +105,12 @@ describe('acknowledgements', () => {
 });
 
 describe('SUBACK and UNSUBACK', () => {
-  it('[MQTT-3.9.3-1] answer in the order of the filters', () => {
+  it('[MQTT-3.9.3-1] list reason codes in the order of the filters', () => {
     const reasonCodes = [ReasonCode.grantedQoS2, ReasonCode.notAuthorized, ReasonCode.grantedQoS0];
     expect(hex(encodeSuback({ packetId: 5, reasonCodes }, V5))).toBe('9006000500028700');
   });
 
-  it('[MQTT311-3.9.3-2] know one failure in MQTT 3.1.1', () => {
+  it('[MQTT311-3.9.3-2] have a single failure code in MQTT 3.1.1', () => {
     const reasonCodes = [ReasonCode.grantedQoS1, ReasonCode.quotaExceeded];
     expect(hex(encodeSuback({ packetId: 5, reasonCodes }, PLAIN_PROFILE[4]))).toBe('900400050180');
     expect(hex(encodeUnsuback({ packetId: 5, reasonCodes }, PLAIN_PROFILE[4]))).toBe('b0020005');
@@ -158,12 +158,12 @@ describe('the profile of a client', () => {
     bridge: false,
   });
 
-  it('is shared by all that asked for nothing', () => {
+  it('is shared by all clients that use the defaults', () => {
     expect(wireProfile(connect(undefined))).toBe(V5);
     expect(wireProfile(connect({ receiveMaximum: 3 }))).toBe(V5);
   });
 
-  it('takes over what CONNECT says', () => {
+  it('takes its values from CONNECT', () => {
     expect(wireProfile(connect({ maximumPacketSize: 512, requestProblemInformation: 0 }))).toEqual({
       version: 5,
       maximumPacketBytes: 512,

@@ -74,7 +74,7 @@ const names = (recorder: PacketRecorder) => recorder.packets.map(([name]) => nam
 describe('FrameDecoder', () => {
   // [MQTT-4.2.0-1] [MQTT-6.0.0-2]
   // [attack 7]
-  it('decodes the same packets however the bytes are cut', () => {
+  it('decodes the same packets however the bytes are split', () => {
     const stream = Buffer.concat([
       publish(1, Buffer.alloc(3, 1)),
       rawPacket(0xc0),
@@ -94,7 +94,7 @@ describe('FrameDecoder', () => {
     }
   });
 
-  it('hands payloads on as views of the chunk, and of memory of its own when a packet spans chunks', () => {
+  it('returns payloads as views of the chunk, or of its own buffer when a packet spans chunks', () => {
     const { recorder, decoder } = opened();
     const packet = publish(1, Buffer.from('payload'));
     decoder.push(packet);
@@ -106,7 +106,7 @@ describe('FrameDecoder', () => {
     expect(spanning?.payload.toString()).toBe('payload');
   });
 
-  it('takes a remaining length with spare bytes from clients of MQTT 3.1.1, and passes the packet on without them', () => {
+  it('accepts a padded remaining length from MQTT 3.1.1 clients, and forwards the packet without the padding', () => {
     const short = rawPacket(0x30, 't', Buffer.from('hi'));
     const spare = Buffer.concat([Buffer.from('30858000', 'hex'), short.subarray(2)]);
     const stream = Buffer.concat([spare, Buffer.from('c08000c000', 'hex'), spare]);
@@ -119,7 +119,7 @@ describe('FrameDecoder', () => {
     }
   });
 
-  it('copies each byte a bounded number of times, however the bytes are cut', () => {
+  it('copies each byte a bounded number of times, however the bytes are split', () => {
     // A 1 MB CONNECT in 64-byte chunks. A decoder that concatenates on every chunk would copy 8 GB.
     const pairs = Array.from({ length: 100 }, () => [38, 'n'.repeat(5_000), 'v'.repeat(5_000)]);
     const packet = rawPacket(0x10, 'MQTT', 5, 2, [0, 0], rawProperties(...pairs.flat()), 'c');
@@ -133,7 +133,7 @@ describe('FrameDecoder', () => {
     expect(copied).toBeLessThan(packet.length * 3);
   });
 
-  it('holds no more memory than has arrived, doubled', () => {
+  it('uses at most twice as much memory as the received bytes', () => {
     const { decoder } = opened({ packetBytesMax: 2 ** 28 });
     decoder.push(Buffer.from([0x30, ...varInt(2 ** 27), 0, 1, 0x74]));
     const before = process.memoryUsage().arrayBuffers;
@@ -145,7 +145,7 @@ describe('FrameDecoder', () => {
 
 describe('limits of FrameDecoder', () => {
   // [MQTT-3.2.2-15] [MQTT5 §3.2.2.3.6]
-  it('refuses a packet by its fixed header, before and after CONNECT', () => {
+  it('rejects a packet by its fixed header, before and after CONNECT', () => {
     const recorder = new PacketRecorder();
     const decoder = new FrameDecoder(recorder, resolveFrameDecoderOptions({ packetBytesMaxBeforeConnect: 100 }));
     expect(codeOf(() => decoder.push(Buffer.from([0x10, 99])))).toBe('PACKET_TOO_LARGE');
@@ -157,21 +157,21 @@ describe('limits of FrameDecoder', () => {
   });
 
   // [MQTT5 §3.2.2.3.6]
-  it('refuses an oversized packet also when its header comes byte by byte', () => {
+  it('rejects an oversized packet even if its header arrives byte by byte', () => {
     const { decoder } = opened({ packetBytesMax: 1000 });
     const header = Buffer.from([0x30, ...varInt(100_000)]);
     for (const byte of header.subarray(0, -1)) decoder.push(Buffer.from([byte]));
     expect(codeOf(() => decoder.push(header.subarray(-1)))).toBe('PACKET_TOO_LARGE');
   });
 
-  it('keeps to the small limit until CONNECT is accepted', () => {
+  it('applies the small limit until CONNECT is accepted', () => {
     const recorder = new PacketRecorder();
     const decoder = new FrameDecoder(recorder, resolveFrameDecoderOptions());
     decoder.push(encodeConnect(CONNECT));
     expect(codeOf(() => decoder.push(publish(1, Buffer.alloc(70_000))))).toBe('PACKET_TOO_LARGE');
   });
 
-  it('refuses more topic filters than the limit', () => {
+  it('rejects more topic filters than the limit', () => {
     const subscribe = (count: number) =>
       rawPacket(0x82, [0, 1], 0, ...Array.from({ length: count }, () => ['t', 0]).flat());
     const unsubscribe = (count: number) => rawPacket(0xa2, [0, 1], 0, ...Array.from({ length: count }, () => 't'));
@@ -181,7 +181,7 @@ describe('limits of FrameDecoder', () => {
     }
   });
 
-  it('keeps less of a stranger who goes on sending while reading is paused', () => {
+  it('buffers less for an unauthenticated client that keeps sending while reading is paused', () => {
     const decoder = new FrameDecoder(new PacketRecorder(), resolveFrameDecoderOptions());
     decoder.push(encodeConnect(CONNECT));
     decoder.pause();
@@ -189,7 +189,7 @@ describe('limits of FrameDecoder', () => {
     expect(codeOf(() => decoder.push(Buffer.alloc(1)))).toBe('RECEIVE_BUFFER_FULL');
   });
 
-  it('gives up a peer that goes on sending while reading is paused', () => {
+  it('rejects a peer that keeps sending while reading is paused', () => {
     const { decoder } = opened({ pausedBytesMax: 1000 });
     decoder.pause();
     decoder.push(Buffer.alloc(1000));
@@ -198,7 +198,7 @@ describe('limits of FrameDecoder', () => {
     expect(decoder.state).toBe('failed');
   });
 
-  it('counts what arrives while reading is paused, and not the rest of what was being read', () => {
+  it('counts bytes that arrive during a pause, but not the rest of the current chunk', () => {
     const { recorder, decoder } = opened({ pausedBytesMax: 1000 });
     recorder.onEach = () => decoder.pause();
     const three = Buffer.concat([1, 2, 3].map((id) => publish(id, Buffer.alloc(2000))));
@@ -208,7 +208,7 @@ describe('limits of FrameDecoder', () => {
     expect(codeOf(() => decoder.push(Buffer.alloc(600)))).toBe('RECEIVE_BUFFER_FULL');
   });
 
-  it('begins to count anew when it has read all', () => {
+  it('resets the count when it has read everything', () => {
     const { recorder, decoder } = opened({ pausedBytesMax: 1000 });
     for (let id = 1; id <= 3; id++) {
       decoder.pause();
@@ -220,7 +220,7 @@ describe('limits of FrameDecoder', () => {
 });
 
 describe('a paused FrameDecoder', () => {
-  it('has decoded a packet whose fixed header is all of it', () => {
+  it('has decoded a packet that consists only of its fixed header', () => {
     const recorder = new PacketRecorder();
     const morePackets = () => {
       decoder.pause();
@@ -238,7 +238,7 @@ describe('a paused FrameDecoder', () => {
     expect(recorder.packets.map(([name]) => name)).toEqual(['connect', 'disconnect']);
   });
 
-  it('stops after the packet at hand and goes on where it stopped', () => {
+  it('stops after the current packet and resumes where it stopped', () => {
     const { recorder, decoder } = opened();
     const stream = Buffer.concat([1, 2, 3, 4].map((id) => publish(id, Buffer.alloc(10, id))));
     recorder.onEach = () => decoder.pause();
@@ -286,7 +286,7 @@ describe('after an error FrameDecoder', () => {
     expect(recorder.packets).toHaveLength(1);
   });
 
-  it('passes on what a handler throws, and is finished too', () => {
+  it('rethrows the error of a handler, and also stops decoding', () => {
     const { recorder, decoder } = opened();
     recorder.onEach = () => {
       throw new MqttError('TOPIC_ALIAS_INVALID', 'an alias that was never bound');
@@ -296,7 +296,7 @@ describe('after an error FrameDecoder', () => {
   });
 
   // [MQTT-3.1.2-2]
-  it('knows the version to answer in', () => {
+  it('reports the protocol version for the response', () => {
     const versionOf = (packet: Buffer) => {
       const decoder = new FrameDecoder(new PacketRecorder(), resolveFrameDecoderOptions());
       codeOf(() => decoder.push(packet));

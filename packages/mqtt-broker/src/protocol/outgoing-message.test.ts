@@ -6,7 +6,7 @@ import type { PublishPacket } from './packets.js';
 import { encodePublish } from './publish-frame.js';
 import { PacketRecorder } from './testing/packet-recorder.js';
 
-it('a stored message goes on with the bytes that were stored, and needs no other copy', () => {
+it('a stored message uses the stored bytes, and needs no other copy', () => {
   const chunk = Buffer.from('payload and the next packet');
   const payload = chunk.subarray(0, 7);
   const properties = { correlationData: chunk.subarray(8, 11) };
@@ -20,7 +20,7 @@ it('a stored message goes on with the bytes that were stored, and needs no other
   expect(message.payload.buffer).toBe(stored.buffer);
 });
 
-it('goes out as it came while the chunk is there, and keeps nothing of the chunk once it is its own', () => {
+it('is sent as received while the chunk is valid, and does not retain the chunk once it owns its bytes', () => {
   const sent = {
     topicName: 't/1',
     payload: Buffer.from('21.5'),

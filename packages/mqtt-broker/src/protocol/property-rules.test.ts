@@ -77,7 +77,7 @@ describe.each(PLACES)('properties of %s', (name) => {
 
   // [MQTT5 §2.2.2.2]
   // [attack 5]
-  it('occur once, but for those that may repeat', () => {
+  it('occur once, except those that may repeat', () => {
     for (const id of ALLOWED[name]) {
       const value = VALUES[id] ?? [];
       const expected = MANY(name).includes(id) ? 'accepted' : 'PROTOCOL_ERROR';
@@ -87,7 +87,7 @@ describe.each(PLACES)('properties of %s', (name) => {
 
   // [MQTT5 §1.2 Malformed Packet]
   // [attack 4]
-  it('are refused when cut short anywhere', () => {
+  it('are rejected when truncated anywhere', () => {
     for (const id of ALLOWED[name]) {
       const whole = bytesOf([id, ...(VALUES[id] ?? [])]);
       for (let length = 1; length < whole.length; length++) {
@@ -98,12 +98,12 @@ describe.each(PLACES)('properties of %s', (name) => {
 });
 
 describe('a property section', () => {
-  it('is refused with an identifier that is a long variable byte integer', () => {
+  it('is rejected if an identifier is a multi-byte variable byte integer', () => {
     expect(outcome(PropertyScope.connect, [0x81, 0x00], 1)).toBe('MALFORMED_PACKET');
     expect(outcome(PropertyScope.connect, [0xff, 0x7f], 1)).toBe('MALFORMED_PACKET');
   });
 
-  it('is refused with more properties than the limit, before they are all decoded', () => {
+  it('is rejected if it has more properties than the limit, before all are decoded', () => {
     const many = Array.from({ length: 101 }, () => [38, 'n', 'v'] as const).flat();
     expect(outcome(PropertyScope.connect, ...many)).toBe('PACKET_TOO_LARGE');
     expect(outcome(PropertyScope.connect, ...many.slice(3))).toBe('accepted');

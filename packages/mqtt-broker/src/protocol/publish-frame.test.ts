@@ -54,7 +54,7 @@ describe('PublishFrame', () => {
     expect(received(MESSAGE, SHAPE).dup).toBe(false);
   });
 
-  it('keeps a large payload outside, uncopied', () => {
+  it('references a large payload without copying it', () => {
     const payload = Buffer.alloc(INLINE_PAYLOAD_BYTES_MAX + 1, 5);
     const frame = encodePublishFrame({ ...MESSAGE, payload }, SHAPE);
     expect(frame.payload).toBe(payload);
@@ -87,7 +87,7 @@ describe('PublishFrame', () => {
     expect(bySize).toMatchObject({ topicName: '', properties: { topicAlias: 4 } });
   });
 
-  it('lets nothing else of the publisher through', () => {
+  it('forwards no other property of the publisher', () => {
     // A hook might add properties that do not belong to a message.
     const smuggled = {
       contentType: 'x',
@@ -120,7 +120,7 @@ describe('receivedFrame', () => {
     ([0, 1, 2] as const).flatMap((qos) => [false, true].map((retain) => ({ version, qos, retain }))),
   );
 
-  it('is what would be encoded, or nothing', () => {
+  it('equals the encoded frame, or is absent', () => {
     let found = 0;
     for (const sent of shapes) {
       const packet = received(MESSAGE, sent);
@@ -140,7 +140,7 @@ describe('receivedFrame', () => {
     expect(found).toBe(shapes.length + 2 * 6); // versions 3 and 4 share a frame
   });
 
-  it('is not of a packet that was changed, has properties, is sent again or is large', () => {
+  it('is absent for a packet that is modified, has properties, is resent or is large', () => {
     const shape = { version: 5, qos: 1, retain: false } as const;
     const packet = received(MESSAGE, shape);
     expect(receivedFrame(packet, shape)).toBeDefined();
@@ -156,14 +156,14 @@ describe('receivedFrame', () => {
     ['a payload without its end', ({ payload }) => ({ payload: payload.subarray(0, 1) })],
     ['another topic name', () => ({ topicName: 'x' })],
     ['no properties', () => ({ properties: undefined })],
-  ])('is not of a packet that a program has given %s', (what, change) => {
+  ])('is absent for a packet to which the application has given %s', (what, change) => {
     const properties = what === 'no properties' ? { contentType: 'a' } : undefined;
     const packet = received({ ...MESSAGE, properties }, SHAPE);
     expect(receivedFrame(Object.assign(packet, change(packet)), SHAPE)).toBeUndefined();
   });
 });
 
-it('copies a payload once for all its receivers, also where Node has a large pool for small buffers', () => {
+it('copies a payload once for all receivers, even if Node has a large pool for small buffers', () => {
   const { poolSize } = Buffer;
   Buffer.poolSize = 64 * 1024; // as in Node 24
   try {

@@ -24,7 +24,7 @@ describe('parseTopicFilter', () => {
     'a b/#',
     '$shared',
     '$sharex/g/t',
-  ])('takes %s', (filter) => {
+  ])('accepts %s', (filter) => {
     expect(parse(filter)).toEqual({ kind: 'plain', filter });
   });
 
@@ -36,14 +36,14 @@ describe('parseTopicFilter', () => {
     ['MQTT-4.8.2-2', ['$share/', '$share/g', '$share/g+/a', '$share/#/a', '$share/+/a', '$share/g/$share/h/a']],
     ['MQTT-4.7.3-1', ['$share/g/', '$exclusive/']],
     ['MQTT-4.8.2-2', ['$exclusive/$share/g/a', '$share/g/$exclusive/a', '$exclusive/$exclusive/a']],
-  ])('[%s] refuses %j', (clause, filters) => {
+  ])('[%s] rejects %j', (clause, filters) => {
     for (const filter of filters) {
       expect([filter, parse(filter)]).toMatchObject([filter, { kind: 'invalid', clause, reasonCode: 0x8f }]);
     }
   });
 
   // [MQTT-4.8.2-1] [MQTT-4.8.2-2]
-  it('takes shared and exclusive subscriptions apart', () => {
+  it('parses shared and exclusive subscriptions', () => {
     expect(parse('$share/g/a/+/b')).toEqual({ kind: 'shared', group: 'g', filter: 'a/+/b' });
     expect(parse('$share/g//')).toEqual({ kind: 'shared', group: 'g', filter: '/' });
     expect(parse('$share/__proto__/#')).toEqual({ kind: 'shared', group: '__proto__', filter: '#' });
@@ -51,7 +51,7 @@ describe('parseTopicFilter', () => {
   });
 
   // [MQTT-4.7.3-3]
-  it('keeps to the limits of length, in bytes, and of levels', () => {
+  it('enforces the limits on length in bytes and on levels', () => {
     const limits = { bytesMax: 10, levelsMax: 3 };
     expect(parseTopicFilter('0123456789', limits)).toMatchObject({ kind: 'plain' });
     expect(parseTopicFilter('0123456789a', limits)).toMatchObject({ kind: 'invalid', clause: 'MQTT-4.7.3-3' });
@@ -64,7 +64,7 @@ describe('parseTopicFilter', () => {
 });
 
 describe('checkTopicName', () => {
-  it('[MQTT-4.7.0-1] [MQTT-4.7.3-1] [MQTT-4.7.3-2] refuses wildcards, an empty name and U+0000', () => {
+  it('[MQTT-4.7.0-1] [MQTT-4.7.3-1] [MQTT-4.7.3-2] rejects wildcards, an empty name and U+0000', () => {
     for (const name of ['a', '/', '$SYS/x', 'a//b', '__proto__']) expect(checkTopicName(name, LIMITS)).toBeUndefined();
     for (const name of ['', 'a/+', '#', 'a\u0000']) {
       expect(checkTopicName(name, LIMITS)).toMatchObject({ kind: 'invalid', reasonCode: 0x90 });
@@ -111,7 +111,7 @@ const NAMES = LEVELS.flatMap((a) => [
 ]).filter((name) => name !== '');
 
 describe('covers', () => {
-  it('holds when, and only when, every name of the narrow filter is one of the wide filter', () => {
+  it('is true if and only if every topic that matches the narrow filter matches the wide filter', () => {
     fc.assert(
       fc.property(filterText, filterText, (wide, narrow) => {
         if (!covers(wide, narrow)) return;
@@ -145,7 +145,7 @@ describe('covers', () => {
 });
 
 describe('hasWildcard', () => {
-  it('tells filters that match one name from the others', () => {
+  it('distinguishes exact filters from wildcard filters', () => {
     expect(['a', 'a/b', '/', '#', 'a/#', '+', 'a/+/b'].map(hasWildcard)).toEqual([
       false,
       false,

@@ -47,7 +47,7 @@ async function expire(...topics: readonly string[]): Promise<void> {
   await settled();
 }
 
-it('Topics that expire one by one go together, behind the removal that is under way', async () => {
+it('Topics that expire one by one are removed in one batch, after the removal in flight', async () => {
   await expire('a', 'b', 'c');
   expect(attempts).toEqual([['a']]);
   await mirror(11, 'a');
@@ -56,7 +56,7 @@ it('Topics that expire one by one go together, behind the removal that is under 
   expect(attempts).toHaveLength(2);
 });
 
-it('Where others retain all the time it is tried eight times a second, until it succeeds', async () => {
+it('Under constant retained writes by peers, a removal is retried eight times a second until it succeeds', async () => {
   const retain = async () => {
     end++;
     await mirror(end - 1);
@@ -74,7 +74,7 @@ it('Where others retain all the time it is tried eight times a second, until it 
   expect(attempts).toHaveLength(9);
 });
 
-it('After a failure of storage it is tried again a second later, with what expires or is retained then', async () => {
+it('After a storage failure a removal is retried a second later, and reflects expiries and writes since then', async () => {
   storage = 'away';
   await expire('a');
   storage = 'there';
@@ -85,7 +85,7 @@ it('After a failure of storage it is tried again a second later, with what expir
   expect(attempts).toEqual([['a'], ['a', 'b', 'c']]);
 });
 
-it('So many topics wait at most, and a thousand go together', async () => {
+it('The number of pending topics is bounded, and a batch has a thousand', async () => {
   storage = 'away';
   for (let n = 0; !removals.isFull; n++) removals.record({ topicName: `${n}`, removedAtMs: 1 });
   expect(() => removals.record({ topicName: 'one more', removedAtMs: 1 })).toThrow(

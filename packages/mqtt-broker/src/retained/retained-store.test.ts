@@ -31,7 +31,7 @@ function published(store: RetainedStore, payload: string): Message {
   return { ...fields, payload: Buffer.from(payload), publishedAtMs: store.timeOfNext(fields), expiresAtMs: undefined };
 }
 
-test('what was published right behind a removal is newer, however long storage took for the removal', async () => {
+test('a message published right after a removal is newer, however long storage took for the removal', async () => {
   const store = await open();
   const isRemoved = store.store(published(store, ''));
   const next = published(store, 'next');
@@ -42,7 +42,7 @@ test('what was published right behind a removal is newer, however long storage t
   expect(again.get('t')?.payload.toString()).toBe('next');
 });
 
-test('a removal that is repeated removes also where others retain messages', async () => {
+test('a repeated removal takes effect even if peers retain messages', async () => {
   const store = await open();
   await store.store(published(store, 'old'));
   const removal = published(store, '');
@@ -53,7 +53,7 @@ test('a removal that is repeated removes also where others retain messages', asy
   expect((await open()).get('t')).toBeUndefined();
 });
 
-test('the time of a topic does not stay ahead after a clock that was', async () => {
+test('the timestamp of a topic does not stay in the future after the clock is corrected', async () => {
   const store = await open();
   const nowMs = clock.wallTime();
   await store.store({ ...published(store, 'an hour ahead'), publishedAtMs: nowMs + 3_600_000 });
@@ -62,7 +62,7 @@ test('the time of a topic does not stay ahead after a clock that was', async () 
   expect(published(store, 'later').publishedAtMs).toBe(nowMs + 6);
 });
 
-test('a message that has expired is gone since then, not since somebody noticed', async () => {
+test('an expired message counts as removed from its expiry time, not from when that was detected', async () => {
   const store = await open();
   const expiresAtMs = clock.wallTime() + 1_000;
   await store.store({ ...published(store, 'brief'), expiresAtMs });
@@ -72,7 +72,7 @@ test('a message that has expired is gone since then, not since somebody noticed'
   expect([store.get('t'), store.changedAtMs('t')]).toEqual([undefined, expiresAtMs]);
 });
 
-test.each(['t', '$t'])('a message that has expired is removed though nobody subscribes: %s', async (topicName) => {
+test.each(['t', '$t'])('an expired message is removed even without subscribers: %s', async (topicName) => {
   const store = await open();
   const expiresAtMs = clock.wallTime() + 1_000;
   await store.store({ ...published(store, 'brief'), topicName, expiresAtMs });
@@ -82,7 +82,7 @@ test.each(['t', '$t'])('a message that has expired is removed though nobody subs
   await store.whenIdle();
 });
 
-test('expired messages make room as soon as there is none', async () => {
+test('expired messages are evicted as soon as the store is full', async () => {
   const store = await open();
   const expiresAtMs = clock.wallTime() + 1_000;
   for (let n = 0; n < 10; n++) await store.store({ ...published(store, 'brief'), topicName: `t/${n}`, expiresAtMs });
@@ -96,7 +96,7 @@ test.each([
   ['another topic', 'other', undefined],
   ['the topic itself', 't', 'newer'],
 ])(
-  'a message that has expired is removed when others have retained on %s, and no newer one is',
+  'an expired message is removed when peers have retained on %s, and a newer message is not',
   async (_, topicName, left) => {
     const own = new KillableStorage(storage);
     const store = await open(own);
@@ -124,7 +124,7 @@ test.each([
   },
 );
 
-test('what is retained keeps no more in memory than itself, also after a restart', async () => {
+test('a retained message pins no memory besides its own, also after a restart', async () => {
   const store = await open();
   await store.store(published(store, 'a small one'));
   for (const one of [store, await open()]) expect(one.get('t')?.payload.buffer.byteLength).toBeLessThan(100);

@@ -27,7 +27,7 @@ function pages<Value>(match: RetainedMatch<Value>, limits: PageLimits): Value[][
 const ALL: PageLimits = { valuesMax: 1_000_000, visitsMax: 1_000_000 };
 
 describe('RetainedTrie', () => {
-  it('finds what a comparison with every topic finds, in pages of any size', () => {
+  it('finds the same topics as a full scan, with any page size', () => {
     const changes = fc.array(fc.tuple(fc.constantFrom('set' as const, 'set' as const, 'delete' as const), names), {
       maxLength: 40,
     });
@@ -53,7 +53,7 @@ describe('RetainedTrie', () => {
     );
   });
 
-  it('counts what matches, and finds the first topics in their order, also behind one that is gone', async () => {
+  it('counts matches, and finds the first topics in order, even after a deleted topic', async () => {
     const timeSlices = new SharedPortions(systemClock);
     const levelsOf = (name: string) => name.split('/');
     const inOrder = (one: string, other: string) => {
@@ -85,7 +85,7 @@ describe('RetainedTrie', () => {
     expect(await firstTopics(wide.root, only, timeSlices)).toEqual([1000]);
   });
 
-  it('keeps to the bounds of a page', () => {
+  it('respects the page limits', () => {
     const trie = new RetainedTrie<number>();
     for (let i = 0; i < 1000; i++) trie.set(`a/${i}/x`, i);
     for (let i = 0; i < 1000; i++) trie.set(`b/${i}/y`, i);
@@ -98,7 +98,7 @@ describe('RetainedTrie', () => {
     expect(byVisits.length).toBeGreaterThan(20);
   });
 
-  it('sees once what stood still while other topics came and went between two pages', () => {
+  it('returns each unchanged topic once while others are added and removed between pages', () => {
     const trie = new RetainedTrie<string>();
     const still = Array.from({ length: 50 }, (_, i) => `still/${i}/t`);
     for (const name of still) trie.set(name, name);

@@ -27,7 +27,7 @@ function groupOf(name: ShareStrategyName, size: number) {
 const times = <T>(count: number, action: (i: number) => T) => Array.from({ length: count }, (_, i) => action(i));
 
 describe.each(SHARE_STRATEGIES)('every strategy, here %s,', (name) => {
-  it('prefers a member that can take a message now', () => {
+  it('prefers a member that has capacity', () => {
     const { members, pick } = groupOf(name, 4);
     for (const [i, member] of members.entries()) member.canTakeMessage = i === 2;
     expect(new Set(times(20, (i) => pick(`t${i}`, `p${i}`)))).toEqual(new Set(['m2']));
@@ -39,7 +39,7 @@ describe.each(SHARE_STRATEGIES)('every strategy, here %s,', (name) => {
     expect(pick()).toMatch(/^m[012]$/);
   });
 
-  it('never picks one that was tried, and ends when all were', () => {
+  it('never picks a member that was already tried, and stops when all were tried', () => {
     const { members, pick } = groupOf(name, 3);
     const tried = new Set<Member>();
     const picked = times(3, () => {
@@ -52,7 +52,7 @@ describe.each(SHARE_STRATEGIES)('every strategy, here %s,', (name) => {
     expect(pick('t', 'p', tried)).toBeUndefined();
   });
 
-  it('has nobody to pick in an empty group', () => {
+  it('picks no member in an empty group', () => {
     const { group, members, pick } = groupOf(name, 1);
     expect(group.remove(members[0] as Member)).toBe(true); // there is one
     expect(pick()).toBeUndefined();
@@ -60,7 +60,7 @@ describe.each(SHARE_STRATEGIES)('every strategy, here %s,', (name) => {
 });
 
 describe('round_robin', () => {
-  it('takes turns, also when members come and go', () => {
+  it('rotates, even when members join and leave', () => {
     const { group, members, pick } = groupOf('round_robin', 3);
     expect(times(5, () => pick())).toEqual(['m0', 'm1', 'm2', 'm0', 'm1']);
     group.remove(members[1] as Member); // there are three
@@ -79,7 +79,7 @@ describe('random', () => {
 });
 
 describe('sticky', () => {
-  it('stays with one member until it can take no more', () => {
+  it('stays with one member until it is full', () => {
     const { members, pick } = groupOf('sticky', 3);
     const favourite = pick();
     expect(new Set(times(10, () => pick()))).toEqual(new Set([favourite]));
@@ -95,7 +95,7 @@ describe.each([
   ['hash_client', (i: number) => ['t', `p${i}`] as const, (i: number) => [`t${i}`, 'p'] as const],
   ['hash_topic', (i: number) => [`t${i}`, 'p'] as const, (i: number) => ['t', `p${i}`] as const],
 ] as const)('%s', (name, byKey, byOther) => {
-  it('keeps a key with one member, spreads keys, and moves only the keys of who leaves', () => {
+  it('maps a key to one member, spreads keys, and moves only the keys of a member that leaves', () => {
     const { group, members, pick } = groupOf(name, 4);
     expect(new Set(times(50, (i) => pick(...byOther(i)))).size).toBe(1);
     const before = times(400, (i) => pick(...byKey(i)));
@@ -109,7 +109,7 @@ describe.each([
 });
 
 describe('least_inflight', () => {
-  it('takes the member with the fewest, and turns among equals', () => {
+  it('picks the member with the fewest messages in flight, and rotates on a tie', () => {
     const { members, pick } = groupOf('least_inflight', 3);
     for (const [i, member] of members.entries()) member.inflightCount = [5, 1, 3][i] ?? 0;
     expect(pick()).toBe('m1');
@@ -119,7 +119,7 @@ describe('least_inflight', () => {
 });
 
 describe('local_first', () => {
-  it('takes turns among the members on this node, and leaves it when they are busy', () => {
+  it('rotates among local members, and picks remote ones when they are busy', () => {
     const { members, pick } = groupOf('local_first', 4);
     for (const [i, member] of members.entries()) member.isLocal = i < 2;
     expect(new Set(times(6, () => pick()))).toEqual(new Set(['m0', 'm1']));

@@ -87,7 +87,7 @@ describe('a match', () => {
     expect(index.size).toBe(0);
   });
 
-  it('names shared groups beside the sessions', () => {
+  it('returns share groups separately from sessions', () => {
     const index = newIndex();
     index.add('t', to(a));
     const name = { group: 'g', filter: 't/#' };
@@ -122,7 +122,7 @@ describe('a result', () => {
     expect(next.receivers).toHaveLength(2);
   });
 
-  it.each(['t', '#', '+', 't/#', 't/u', 't/+', '+/u', 't/u/#'])('is renewed when %s changes', (filter) => {
+  it.each(['t', '#', '+', 't/#', 't/u', 't/+', '+/u', 't/u/#'])('is recomputed when %s changes', (filter) => {
     const index = newIndex();
     const name = filter === 't' || filter === '+' ? 't' : 't/u';
     expect(index.match(name).isEmpty).toBe(true);
@@ -136,7 +136,7 @@ describe('a result', () => {
     expect(index.match(name).isEmpty).toBe(true);
   });
 
-  it('is kept for a bounded number of topics', () => {
+  it('is cached for a bounded number of topics', () => {
     const index = newIndex(1600);
     for (let i = 0; i < 1000; i++) expect(index.match(`t/${i}`).isEmpty).toBe(true);
     expect(index.cachedTopics).toBeLessThanOrEqual(100);
@@ -147,7 +147,7 @@ describe('a result', () => {
     }
   });
 
-  it('counts by its receivers against that bound, and is kept even when it alone exceeds it', () => {
+  it('is weighted by its receivers against that bound, and is cached even if it alone exceeds it', () => {
     const index = newIndex(1000);
     for (let i = 0; i < 300; i++) index.add('wide/#', to(new Session(`c${i}`)));
     for (let i = 0; i < 700; i++) index.add('wider/#', to(new Session(`d${i}`)));
@@ -157,7 +157,7 @@ describe('a result', () => {
     expect(index.match('wider/1')).toBe(wider);
   });
 
-  it('shares its list of receivers with other topics where one filter matches', () => {
+  it('shares its receiver list with other topics if a single filter matches', () => {
     const index = newIndex();
     index.add('#', to(a));
     index.add('#', to(b));
@@ -167,8 +167,8 @@ describe('a result', () => {
   });
 });
 
-describe('a filter that many have', () => {
-  it('lists those that are here, and asks nobody else when one comes, goes or changes', () => {
+describe('a filter with many subscribers', () => {
+  it('lists the connected sessions, and visits no others when one connects, disconnects or changes', () => {
     const index = newIndex();
     const sessions = Array.from({ length: 1000 }, (_, i) => new Session(`c${i}`));
     for (const session of sessions) {
@@ -197,7 +197,7 @@ describe('a filter that many have', () => {
     expect(sessions.reduce((sum, { asked }) => sum + asked, 0)).toBeLessThan(5);
   });
 
-  it('keeps messages for those who are away and want them', () => {
+  it('has messages stored for offline sessions that need them', () => {
     const index = newIndex();
     const durable = Object.assign(new Session('d'), { lifetime: 'durable' as const });
     index.add('t', to(a, { qos: 1 }));
@@ -265,7 +265,7 @@ function expectedFor(model: Map<string, Subscription<Session>>, name: string) {
 
 describe('SubscriptionIndex', () => {
   // [MQTT-3.3.2-3]
-  it('answers like a list of all subscriptions, whatever changes and is cached in between', () => {
+  it('gives the same results as a list of all subscriptions, with any changes and caching in between', () => {
     fc.assert(
       fc.property(steps, (steps) => {
         const sessions = [0, 1, 2, 3].map((who) => new Session(`c${who}`));
@@ -293,7 +293,7 @@ describe('SubscriptionIndex', () => {
   });
 });
 
-it('a result counts in the cache with its topic name, which may have 65,535 bytes', () => {
+it('the cache size of a result includes its topic name, which may have 65,535 bytes', () => {
   const index = newIndex();
   expect(index.match('x'.repeat(65_000)).weight).toBeGreaterThan(1000);
   expect(index.match('plant/1').weight).toBeLessThan(100);

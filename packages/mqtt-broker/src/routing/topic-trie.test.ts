@@ -33,7 +33,7 @@ const collect = (trie: TopicTrie<string>, name: string): string[] => {
 
 describe('TopicTrie', () => {
   // [MQTT-3.10.4-1]
-  it('finds what a comparison with every filter finds, after any changes', () => {
+  it('finds the same filters as a full scan, after any changes', () => {
     fc.assert(
       fc.property(changes, fc.array(names, { minLength: 1, maxLength: 10 }), (changes, names) => {
         const trie = new TopicTrie<string>();
@@ -50,7 +50,7 @@ describe('TopicTrie', () => {
     );
   });
 
-  it('goes through all that stay while others come and go', () => {
+  it('iterates over all unchanged entries while others are added and removed', () => {
     fc.assert(
       fc.property(changes, changes, (before, meanwhile) => {
         const trie = new TopicTrie<string>();
@@ -72,7 +72,7 @@ describe('TopicTrie', () => {
     );
   });
 
-  it('forgets the paths of what was deleted', () => {
+  it('prunes the paths of deleted entries', () => {
     const trie = new TopicTrie<number>();
     trie.set('a/+/c/#', 1);
     trie.set('a/+', 2);

@@ -25,7 +25,7 @@ function sessionOf(clientId: string, lifetime: 'durable' | 'transient' = 'durabl
   } as unknown as Session;
 }
 
-it('A snapshot asks sessions with packets of QoS 2 under way, and no others', () => {
+it('A snapshot visits only sessions with QoS 2 packets in flight', () => {
   const handshakes = new Qos2SessionTracker();
   const [idle, storing, stored, ended] = ['idle', 'storing', 'stored', 'ended'].map((name) => sessionOf(name)) as [
     Session,

@@ -29,7 +29,7 @@ function committerOfOne() {
   return { clock, commits, committer, owner };
 }
 
-it('What is due at each interval does not wait for the commits of many sessions', async () => {
+it('The periodic task does not wait for the commits of many sessions', async () => {
   const { clock, commits, committer, owner } = committerOfOne();
   let intervals = 0;
   committer.start({
@@ -49,7 +49,7 @@ it('What is due at each interval does not wait for the commits of many sessions'
   }
 });
 
-it('A place that was deleted while it was committed is written again when it is needed again', async () => {
+it('A cursor that was deleted during its commit is rewritten when it is needed again', async () => {
   const { commits, committer, owner } = committerOfOne();
   const first = committer.commitAllShards(owner);
   await committer.forget(owner);

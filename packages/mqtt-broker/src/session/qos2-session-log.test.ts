@@ -5,7 +5,7 @@ import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import { Qos2SessionLog } from './qos2-session-log.js';
 import type { SessionState } from './session-log-entry.js';
 
-it('Sessions that are too many for a snapshot are counted once a minute, and no further than to one too many', async () => {
+it('If there are too many sessions for a snapshot, they are counted once a minute, and only until the limit is exceeded', async () => {
   const clock = new ManualClock();
   const storage = new MemoryShardStorage({ clock, shards: new MemoryShards() });
   const id = await storage.createShard('log', { cleanup: 'keep' });
@@ -37,7 +37,7 @@ it('Sessions that are too many for a snapshot are counted once a minute, and no 
   await storage.close();
 });
 
-it('An entry that is pending when a snapshot is taken is stored before it: a restart would apply it on top', async () => {
+it('An entry that is pending when a snapshot is taken is stored first, because a restart would apply it on top', async () => {
   const clock = new ManualClock();
   const storage = new MemoryShardStorage({ clock });
   const id = await storage.createShard('log', { cleanup: 'keep' });

@@ -25,7 +25,7 @@ describe('the shard of a topic', () => {
 });
 
 describe('an entry of the session log', () => {
-  it('has the bytes that its file promises', () => {
+  it('has the documented bytes', () => {
     const step = { kind: 'received', clientId: 'c1', epoch: 258, packetId: 7, at: { shard: 3, offset: 4096 } } as const;
     expect(encodeStep(step).toString('hex')).toBe(
       `02${'0000000000000102'}0007${'0003'}${'0000000000001000'}000000026331`,
@@ -48,7 +48,7 @@ describe('an entry of the session log', () => {
     );
   });
 
-  it('comes back as it was', () => {
+  it('round-trips', () => {
     const step = fc.record({
       kind: fc.constantFrom('sent' as const, 'received' as const, 'completed' as const, 'released' as const),
       clientId,
@@ -81,7 +81,7 @@ describe('an entry of the session log', () => {
     fc.assert(fc.property(state, (entry) => expect(decodeSessionLogEntry(encodeState(entry))).toEqual(entry)));
   });
 
-  it('is refused when it is something else', () => {
+  it('is rejected if it has another format', () => {
     const whole = encodeStep({ kind: 'sent', clientId: 'c', epoch: 1, packetId: 1, at: { shard: 0, offset: 0 } });
     for (const bytes of [Buffer.alloc(0), Buffer.from([9]), whole.subarray(0, 12), whole.subarray(0, -1)])
       expect(() => decodeSessionLogEntry(bytes)).toThrow(MqttError);
@@ -133,13 +133,13 @@ describe('a session record', () => {
     isUntold: fc.constantFrom(true as const, undefined),
   });
 
-  it('comes back as it was', () => {
+  it('round-trips', () => {
     fc.assert(
       fc.property(record, (one) => expect(decodeSessionRecord('c', encodeSessionRecord(one)).record).toEqual(one)),
     );
   });
 
-  it('has its subscriptions beside it, each with the session it belongs to', () => {
+  it('stores its subscriptions separately, each with a reference to its session', () => {
     fc.assert(
       fc.property(fc.nat(), subscription, (born, one) =>
         expect(decodeSubscription(one.number, encodeSubscription(born, one))).toEqual({ born, subscription: one }),
@@ -147,7 +147,7 @@ describe('a session record', () => {
     );
   });
 
-  it('of format 1 brings them with it', () => {
+  it('of format 1 contains its subscriptions', () => {
     const written =
       '{"v":1,"born":1,"from":[3],"epoch":4,"expiry":9,"subscriptions":[{"filter":"a","qos":1,"nl":0,"rap":1,"rh":2},{"filter":"b","qos":2,"nl":1,"rap":0,"rh":0,"id":7,"since":{"0":9},"owed":1}]}';
     const { record: one, subscriptions } = decodeSessionRecord('c', Buffer.from(written));
@@ -159,13 +159,13 @@ describe('a session record', () => {
     expect(subscriptions?.[1]).toMatchObject({ qos: 2, identifier: 7, since: new Map([[0, 9]]), retained: 'owed' });
   });
 
-  it('of before wills had an epoch gives its will that of the session', () => {
+  it('written before wills had an epoch gives its will the epoch of the session', () => {
     const written =
       '{"v":1,"born":1,"from":[],"epoch":4,"expiry":0,"subscriptions":[],"will":{"topic":"w","payload":"","qos":0,"retain":false}}';
     expect(decodeSessionRecord('c', Buffer.from(written)).record.will?.epoch).toBe(4);
   });
 
-  it('is refused when it is damaged, by the name of its client', () => {
+  it('is rejected with its client id if it is corrupt', () => {
     for (const text of [
       '',
       '{}',
@@ -180,7 +180,7 @@ describe('a session record', () => {
 
 describe('packet ids', () => {
   // [MQTT-2.2.1-4] [MQTT-4.3.3-1]
-  it('are given once until they are free again, all 65,535 of them', () => {
+  it('are unique until they are released, for all 65,535 ids', () => {
     const table = new PacketIdTable();
     const given = new Set<number>();
     for (let i = 0; i < 65_535; i++) given.add(table.allocate(PacketIdState.qos1));
@@ -190,7 +190,7 @@ describe('packet ids', () => {
     expect(table.allocate(PacketIdState.qos2)).toBe(4711);
   });
 
-  it('rest before they are used again, also where as many are taken as ever', () => {
+  it('are not reused immediately, even at peak usage', () => {
     const table = new PacketIdTable();
     const given = Array.from({ length: 1024 }, () => table.allocate(PacketIdState.qos1));
     const next = given.slice(0, 1000).map((id) => {
@@ -200,7 +200,7 @@ describe('packet ids', () => {
     for (const [i, id] of next.entries()) expect(given.slice(Math.max(0, i - 500), i + 1)).not.toContain(id);
   });
 
-  it('keep what is in use apart, whatever comes and goes', () => {
+  it('in use stay distinct under any sequence of allocations and releases', () => {
     fc.assert(
       fc.property(fc.array(fc.oneof(fc.constant('take' as const), fc.nat(40)), { maxLength: 200 }), (steps) => {
         const table = new PacketIdTable();

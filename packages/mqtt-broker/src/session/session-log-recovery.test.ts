@@ -23,14 +23,14 @@ function recover(steps: readonly Buffer[]): Promise<RecoveredLog> {
   });
 }
 
-it('A message whose packet id an older one had before is sent again behind those that left before it', async () => {
+it('A message that reuses a packet id is resent after the messages that were sent before it', async () => {
   // The client's receipt of the first message was never recorded.
   const steps = [1, 2, 1].map((packetId, offset) => stepOf({ kind: 'sent', packetId, offset }));
   const { sessions } = await recover(steps);
   expect([...(sessions.get('c')?.outbound.values() ?? [])].map(({ at }) => at.offset)).toEqual([1, 2]);
 });
 
-it('A client may have had more messages since the last snapshot than a call takes arguments', async () => {
+it('A client may have received more messages since the last snapshot than a function call accepts as arguments', async () => {
   const completed = stepOf({ kind: 'completed', packetId: 1, offset: 2 });
   const lost = stepOf({ kind: 'completed', packetId: 1, offset: 3 });
   const { sessions } = await recover([lost, ...Array<Buffer>(200_000).fill(completed), lost]);

@@ -54,8 +54,8 @@ beforeEach(async () => {
   await writer.save();
 });
 
-describe('RecordWriter, when a write of a client that is away has failed', () => {
-  it('writes again every five seconds until the record is there', async () => {
+describe('SessionRecordWriter, after a failed write for an offline client', () => {
+  it('retries every five seconds until the record is stored', async () => {
     await leaveUnnoticed();
     clock.advance('5s');
     await settled();
@@ -70,7 +70,7 @@ describe('RecordWriter, when a write of a client that is away has failed', () =>
     expect(clock.pendingTimers).toBe(0);
   });
 
-  it('writes it with the next connection, also when that has ended meanwhile', async () => {
+  it('writes the record with the next connection, even if that connection has already closed', async () => {
     await leaveUnnoticed();
     meta.setReachability('reachable');
     await writer.save(() => false);
@@ -83,7 +83,7 @@ describe('RecordWriter, when a write of a client that is away has failed', () =>
     expect(await kept()).toEqual(record);
   });
 
-  it('writes it with the next connection, also when the attempt before that fails only then', async () => {
+  it('writes the record with the next connection, even if the previous attempt fails only then', async () => {
     await leaveUnnoticed();
     clock.advance('5s');
     await Promise.resolve(); // the second attempt is in flight
@@ -93,21 +93,21 @@ describe('RecordWriter, when a write of a client that is away has failed', () =>
     expect(await kept()).toEqual(record);
   });
 
-  it('writes no more by itself once the session may be given to another broker', async () => {
+  it('stops retrying once the session may be transferred to another broker', async () => {
     await expect(writer.save(() => false)).rejects.toMatchObject({ code: 'CONNECTION_CLOSED' });
     expect(clock.pendingTimers).toBe(1);
     await writer.whenIdle();
     expect(clock.pendingTimers).toBe(0);
   });
 
-  it('leaves it to a newer write', async () => {
+  it('stops retrying when a newer write starts', async () => {
     await leaveUnnoticed();
     meta.setReachability('reachable');
     await writer.save();
     expect(clock.pendingTimers).toBe(0);
   });
 
-  it('leaves nothing behind of a session that has ended meanwhile', async () => {
+  it('leaves no record of a session that has ended meanwhile', async () => {
     meta.setReachability('unreachable');
     record = { ...record, offlineSinceMs: clock.wallTime() };
     const saved = writer.save();
@@ -128,7 +128,7 @@ describe('RecordWriter, when a write of a client that is away has failed', () =>
     expect(clock.pendingTimers).toBe(0);
   });
 
-  it('does not write for a client that is back, whose claim has failed and is refused', async () => {
+  it('does not write for a reconnecting client that is refused because its claim failed', async () => {
     await leaveUnnoticed();
     record = { ...record, offlineSinceMs: undefined, epoch: 2 };
     await expect(writer.save()).rejects.toMatchObject({ code: 'UNAVAILABLE' });
@@ -138,7 +138,7 @@ describe('RecordWriter, when a write of a client that is away has failed', () =>
     expect((await kept())?.epoch).toBe(1);
   });
 
-  it('does not write again where another node has the session', async () => {
+  it('does not retry if another node owns the session', async () => {
     const others = { born: 1, record: { ...record, epoch: 9 }, subscriptions: NONE };
     await store.write('c', others, (await store.read('c'))?.revision ?? NO_REVISION);
     record = { ...record, offlineSinceMs: clock.wallTime() };
@@ -147,7 +147,7 @@ describe('RecordWriter, when a write of a client that is away has failed', () =>
   });
 });
 
-it('RecordWriter leaves a session ended that several brokers have had, and of which one has removed the record', async () => {
+it('SessionRecordWriter does not revive a migrated session whose record one of its brokers has removed', async () => {
   record = { ...record, holder: { broker: 5, since: 1 } };
   await writer.save();
   meta.setReachability('unreachable');
@@ -159,7 +159,7 @@ it('RecordWriter leaves a session ended that several brokers have had, and of wh
   expect(await kept()).toBeUndefined();
 });
 
-it('RecordWriter takes the place of an ended session, also while that removes its record', async () => {
+it('SessionRecordWriter replaces an ended session, even while its record is being removed', async () => {
   const read = store.read.bind(store);
   store.read = async (clientId) => {
     const found = await read(clientId);
@@ -171,7 +171,7 @@ it('RecordWriter takes the place of an ended session, also while that removes it
   expect(await kept()).toEqual(next);
 });
 
-it('RecordWriter lets go of a session that another broker has taken under the same epoch', async () => {
+it('SessionRecordWriter releases a session that another broker has claimed with the same epoch', async () => {
   record = { ...record, epoch: 2, holder: { broker: 7, since: 2 } };
   await leaveUnnoticed();
   meta.setReachability('reachable');
@@ -182,7 +182,7 @@ it('RecordWriter lets go of a session that another broker has taken under the sa
   expect(await kept()).toEqual(others);
 });
 
-it('RecordWriter does not bring a session back that has ended at another broker while a write had no answer', async () => {
+it('SessionRecordWriter does not revive a session that ended on another broker while a write had no response', async () => {
   await leaveUnnoticed();
   meta.setReachability('reachable');
   const { revision } = (await store.read('c')) ?? { revision: NO_REVISION };
@@ -191,7 +191,7 @@ it('RecordWriter does not bring a session back that has ended at another broker 
   expect(await kept()).toBeUndefined();
 });
 
-it('RecordWriter keeps its session when the answer to a transaction of many sessions is lost', async () => {
+it('SessionRecordWriter keeps its session when the response to a batched transaction is lost', async () => {
   const other = new SessionRecordWriter({ clock, store }, { ...sessionOf(() => record), clientId: 'd' }, undefined);
   await other.save();
   const { transact } = meta;
@@ -208,7 +208,7 @@ it('RecordWriter keeps its session when the answer to a transaction of many sess
   expect([await kept(), (await store.read('d'))?.record]).toEqual([record, record]);
 });
 
-it('RecordWriter replaces what the broker has written that let the session go, and nothing of a third one', async () => {
+it('SessionRecordWriter overwrites a record of the broker that released the session, but not one of a third broker', async () => {
   record = { ...record, holder: { broker: 5, since: 1 } };
   await writer.save();
   const writeAs = async (broker: number, epoch: number) => {
@@ -226,7 +226,7 @@ it('RecordWriter replaces what the broker has written that let the session go, a
   await expect(writer.save()).rejects.toMatchObject({ code: 'SESSION_FENCED' });
 });
 
-it('RecordWriter replaces nothing of a broker that was given the session again', async () => {
+it('SessionRecordWriter does not overwrite the record of a broker that has regained the session', async () => {
   record = { ...record, holder: { broker: 5, since: 1 } };
   await writer.save();
   const theirs = { ...record, epoch: 4, holder: { broker: 6, since: 4 } };
@@ -236,7 +236,7 @@ it('RecordWriter replaces nothing of a broker that was given the session again',
   await expect(writer.save()).rejects.toMatchObject({ code: 'SESSION_FENCED' });
 });
 
-describe('RecordWriter, when the metadata applies a write behind the next read', () => {
+describe('SessionRecordWriter, when the metadata applies a write after the next read', () => {
   /** The write of `late` gets no response, and is applied just before the next transaction. */
   async function applyLate(late: () => Promise<unknown>): Promise<void> {
     const { transact } = meta;
@@ -271,7 +271,7 @@ describe('RecordWriter, when the metadata applies a write behind the next read',
     expect(await kept()).toEqual(record);
   });
 
-  it('keeps the session when it was that of the broker that let the session go', async () => {
+  it('keeps the session when that write was from the broker that released the session', async () => {
     await applyLate(() => writeAs(6, 2));
     record = { ...record, epoch: 5 };
     writer.doubt({ broker: 6, epoch: 2 });
@@ -279,7 +279,7 @@ describe('RecordWriter, when the metadata applies a write behind the next read',
     expect(await kept()).toEqual(record);
   });
 
-  it('leaves no record of a client whose first one had no answer, and that was refused', async () => {
+  it('leaves no record of a refused client whose first write had no response', async () => {
     await writer.remove();
     const refused = writerOf(() => record);
     await applyLate(() => refused.save());
@@ -288,7 +288,7 @@ describe('RecordWriter, when the metadata applies a write behind the next read',
     expect(await kept()).toBeUndefined();
   });
 
-  it('lets go of the session when it was that of another broker', async () => {
+  it('releases the session when that write was from another broker', async () => {
     await leaveUnnoticed();
     meta.setReachability('reachable');
     await applyLate(() => writeAs(6, 2));

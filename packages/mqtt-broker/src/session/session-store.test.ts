@@ -61,7 +61,7 @@ const writeAll = (store: SessionStore, count: number) =>
   Promise.allSettled(Array.from({ length: count }, (_, i) => store.write(`c${i}`, NEW, NO_REVISION)));
 
 describe('SessionStore', () => {
-  it('gathers writes of many sessions in few transactions, one after the other', async () => {
+  it('batches the writes of many sessions into few sequential transactions', async () => {
     const { store, waiting } = slowMeta();
     const results = writeAll(store, 1300);
     let transactions = 0;
@@ -74,7 +74,7 @@ describe('SessionStore', () => {
     expect(transactions).toBe(Math.ceil(1300 / 127));
   });
 
-  it('leaves alone what a program has written among the subscriptions', async () => {
+  it('ignores keys that an application has written among the subscriptions', async () => {
     const meta = createMemoryMeta({ clock: new ManualClock() });
     const store = storeOf(meta);
     await store.write('c', { ...NEW, subscriptions: subscriptions(1) }, NO_REVISION);
@@ -86,7 +86,7 @@ describe('SessionStore', () => {
     expect(await keysOf(meta, 'mqtt/default/subs/')).toEqual(expect.arrayContaining(foreign));
   });
 
-  it('lets nobody wait for a service that is gone', async () => {
+  it('does not block callers on an unavailable service', async () => {
     const { store, waiting } = slowMeta();
     const results = writeAll(store, 2000);
     await settled();
@@ -99,7 +99,7 @@ describe('SessionStore', () => {
     await expect(next).resolves.toBeGreaterThan(0);
   });
 
-  it('sends nothing for a client that has gone while its write waited', async () => {
+  it('sends nothing for a client that disconnected while its write was queued', async () => {
     const { store, waiting } = slowMeta();
     let isThere = true;
     const changes = { ...NEW, isWanted: () => isThere };
@@ -116,7 +116,7 @@ describe('SessionStore', () => {
     expect(await store.read('gone')).toBeUndefined();
   });
 
-  it('waits for no metadata that is silent when the broker ends', async () => {
+  it('does not wait for unresponsive metadata at shutdown', async () => {
     const clock = new ManualClock();
     const meta = createMemoryMeta({ clock });
     const store = storeOf(meta);
@@ -135,7 +135,7 @@ describe('SessionStore', () => {
     for (const result of results) expect(result).toMatchObject({ status: 'rejected', reason: { code: 'UNAVAILABLE' } });
   });
 
-  it('tries each by itself when a transaction fails for one of them', async () => {
+  it('retries each write separately when one of them fails a transaction', async () => {
     const meta = createMemoryMeta({ clock: new ManualClock() });
     const store = storeOf(meta);
     await store.write('c7', NEW, NO_REVISION);
@@ -145,7 +145,7 @@ describe('SessionStore', () => {
     expect(await keysOf(meta, 'mqtt/default/sessions/')).toHaveLength(50);
   });
 
-  it('writes a subscription beside the record, which stays as it is', async () => {
+  it('writes a subscription separately, and leaves the record unchanged', async () => {
     const meta = createMemoryMeta({ clock: new ManualClock() });
     const store = storeOf(meta);
     const revision = await store.write('a/b', { ...NEW, subscriptions: subscriptions(1000) }, NO_REVISION);
@@ -162,7 +162,7 @@ describe('SessionStore', () => {
     expect(await keysOf(meta, '')).toEqual([]);
   });
 
-  it('does not take subscriptions of an ended session of the same client for those of the new one', async () => {
+  it('does not attribute the subscriptions of an ended session to a new session of the same client', async () => {
     const meta = createMemoryMeta({ clock: new ManualClock() });
     const store = storeOf(meta);
     const revision = await store.write('c', { ...NEW, subscriptions: subscriptions(3) }, NO_REVISION);
@@ -173,7 +173,7 @@ describe('SessionStore', () => {
   });
 });
 
-it('SessionStore removes what is left of earlier sessions of a client when its session is read whole', async () => {
+it('SessionStore removes the leftovers of earlier sessions of a client when it reads the full session', async () => {
   const meta = createMemoryMeta({ clock });
   const store = storeOf(meta);
   const revision = await store.write('c', { ...NEW, subscriptions: subscriptions(200) }, NO_REVISION);
@@ -199,7 +199,7 @@ describe('A session of format 1, with its subscriptions inside the record', () =
     subscriptions: Array.from({ length: COUNT }, (_, i) => ({ filter: `t/${i}`, qos: 1, nl: 0, rap: 0, rh: 0 })),
   });
 
-  it.each([0, 1, 2, 3])('is whole when the broker dies after %i transactions of the move', async (steps) => {
+  it.each([0, 1, 2, 3])('is intact when the broker crashes after %i transactions of the conversion', async (steps) => {
     const meta = createMemoryMeta({ clock: new ManualClock() });
     await meta.put('mqtt/default/sessions/c', Buffer.from(written));
     const [before] = await load(meta);
@@ -239,8 +239,8 @@ describe('A session of format 1, with its subscriptions inside the record', () =
   });
 });
 
-describe('many sessions that are read together', () => {
-  it('are those asked for, each as it would be read alone', async () => {
+describe('sessions that are read in a batch', () => {
+  it('are the requested ones, each equal to a single read', async () => {
     const meta = createMemoryMeta({ clock });
     const store = storeOf(meta);
     const clientIds = Array.from({ length: 2_500 }, (_, i) => `c${10_000 + i}`);
@@ -255,7 +255,7 @@ describe('many sessions that are read together', () => {
     expect(await store.readMany([])).toEqual([]);
   });
 
-  it('are without those that cannot be read, and those with something to remove', async () => {
+  it('exclude unreadable sessions and those with leftovers to remove', async () => {
     const meta = createMemoryMeta({ clock });
     const store = storeOf(meta);
     for (const id of ['a', 'a/b', 'b', 'c'])
@@ -270,7 +270,7 @@ describe('many sessions that are read together', () => {
     expect((await store.readMany(['a', 'a/b', 'b', 'c'])).map(({ clientId }) => clientId)).toEqual(['a', 'a/b']);
   });
 
-  it('have all their subscriptions, also where others with longer names lie before these', async () => {
+  it('have all their subscriptions, even if sessions with longer names sort before these', async () => {
     const store = storeOf(createMemoryMeta({ clock }));
     const others = Array.from({ length: 1_500 }, (_, i) => `dev-${10_000 + i}`);
     const clientIds = ['dev', ...others];
@@ -281,7 +281,7 @@ describe('many sessions that are read together', () => {
     );
   });
 
-  it('are none where each of them is read with less by itself', async () => {
+  it('are not returned if single reads would be cheaper', async () => {
     const store = storeOf(createMemoryMeta({ clock }));
     const clientIds = Array.from({ length: 2_500 }, (_, i) => `c${10_000 + i}`);
     await Promise.all(clientIds.map((id) => store.write(id, NEW, NO_REVISION)));

@@ -40,7 +40,7 @@ function numbering() {
   return { session, looked, subscribe };
 }
 
-it('A subscription costs as little behind the last number of three digits as before', () => {
+it('A subscription costs no more after the last three-digit number than before', () => {
   const { looked, subscribe } = numbering();
   for (let i = 0; i < NUMBERS; i++) subscribe(`s/${i}`);
   const numbers = [subscribe('one more')]; // the free numbers are computed once
@@ -50,7 +50,7 @@ it('A subscription costs as little behind the last number of three digits as bef
   expect(looked.times).toBeLessThan(10_000);
 });
 
-it('A session that has used all numbers of three digits uses those again that have become free', () => {
+it('A session that has used all three-digit numbers reuses the free ones', () => {
   const { session, looked, subscribe } = numbering();
   for (let i = 0; i < NUMBERS; i++) subscribe(`s/${i}`);
   for (const i of [7, 700, 40_000]) session.drop(`s/${i}`);

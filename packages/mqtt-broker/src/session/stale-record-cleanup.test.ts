@@ -5,7 +5,7 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { SessionRecordWriter } from './session-record-writer.js';
 import { RecordCleanup } from './stale-record-cleanup.js';
 
-it('EndedRecords holds so many that cannot be removed and no more, and says so', async () => {
+it('RecordCleanup tracks a bounded number of records that cannot be removed, and logs the overflow', async () => {
   const clock = new ManualClock();
   const lines: unknown[] = [];
   const logger: Logger = { ...nullLogger, warn: (fields: unknown) => void lines.push(fields) };

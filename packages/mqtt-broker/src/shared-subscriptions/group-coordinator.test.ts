@@ -3,7 +3,7 @@ import { FrameType } from '../cluster/inter-broker-wire-format.js';
 import { decodeGroupUpdate } from '../cluster/share-group-frames.js';
 import { GroupCoordinator } from './group-coordinator.js';
 
-it('A member stays that is back before its last session here has withdrawn from the group', async () => {
+it('A member stays in the group if it reconnects before its previous local session has left', async () => {
   const told: string[] = [];
   const send = (type: number, content: Buffer) => {
     if (type === FrameType.member) told.push(decodeGroupUpdate(content).is);

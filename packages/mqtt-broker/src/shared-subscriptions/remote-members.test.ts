@@ -19,7 +19,7 @@ import { RemoteMembers } from './remote-members.js';
 
 const MEMBER = { clientId: 'über', group: 'g', filter: 'a/#' };
 
-it('says of members and lent messages what it was told', () => {
+it('reports members and lent messages according to the received updates', () => {
   const terms = { qos: 2, retainAsPublished: true, subscriptionIdentifier: 7 } as const;
   const news: readonly GroupUpdate[] = [
     { is: 'come', ...MEMBER, age: 'new', lifetime: 'durable', ...terms, room: 3 },
@@ -42,7 +42,7 @@ it('says of members and lent messages what it was told', () => {
   expect(() => decodeOutcome(Buffer.from([0, 0, 0, 1, 9]))).toThrow('unknown outcome');
 });
 
-it('lends a client no more than it takes, and has back what its broker does not confirm', () => {
+it('lends a client no more than its capacity, and reclaims messages that its broker does not confirm', () => {
   const sent: Buffer[] = [];
   const fleeting: Buffer[] = [];
   const peer = {

@@ -4,7 +4,7 @@ import { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import { backlogKinds } from '../limits/publisher-backpressure.js';
 import { ShareBacklog } from './share-backlog.js';
 
-it('A group that has given up its place needs nothing of the log, whatever its members still have', () => {
+it('A group that has released its cursor does not pin the log, even if its members have messages in flight', () => {
   const options = { tenant: 'default', queuedMessagesMax: 10, queuedBytesMax: 1000 };
   const queueBudget = new QueueMemoryBudget(1000, backlogKinds(new ManualClock()));
   const group = { group: 'g', filter: 'jobs', members: [] };

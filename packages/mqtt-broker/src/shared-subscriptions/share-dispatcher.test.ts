@@ -61,7 +61,7 @@ function waitingGroups(workers: readonly Worker[]) {
   return { index, shares };
 }
 
-it('An acknowledgement concerns the groups of its client, however many others have messages waiting', () => {
+it('An acknowledgement visits only the groups of its client, however many others have queued messages', () => {
   const workers = Array.from({ length: GROUPS }, (_, i) => new Worker(`w${i}`));
   const { index, shares } = waitingGroups(workers);
   const asked = () => workers.reduce((sum, worker) => sum + worker.asked, 0);
@@ -76,7 +76,7 @@ it('An acknowledgement concerns the groups of its client, however many others ha
   expect(index.groupsOf(seventh)).toBeUndefined();
 });
 
-it('A client with little room is handed what it has room for, and its other groups are not asked', () => {
+it('A client with little capacity receives only what fits, and its other groups are not visited', () => {
   const worker = new Worker('w');
   const { shares } = waitingGroups([worker]);
   worker.room = 2;

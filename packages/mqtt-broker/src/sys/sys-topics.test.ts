@@ -18,7 +18,7 @@ function sysTopics(clock: ManualClock, engine: SysTopicsDeps['engine']): SysTopi
   return new SysTopics({ numbers, clock, engine, logger: nullLogger, version: '1', intervalMs: 10_000 });
 }
 
-it('of a cluster all brokers are added up, each has topics of its own, and those of one that is gone are removed', () => {
+it('a cluster publishes totals and per-broker topics, and removes the topics of a broker that has left', () => {
   const clock = new ManualClock();
   let others = new Map<number, Readings>([[7, { 'clients/total': 3 }]]);
   const told: Readings[] = [];
@@ -38,7 +38,7 @@ it('of a cluster all brokers are added up, each has topics of its own, and those
   sys.close();
 });
 
-it('what reads as before is published again only when it could not be published', async () => {
+it('an unchanged value is republished only if its last publish failed', async () => {
   const clock = new ManualClock();
   let refused = 'clients/total';
   let published: string[] = [];

@@ -31,7 +31,7 @@ it('gives the server sockets that carry bytes both ways, and counts them until t
   await closed;
 });
 
-it('keeps the half of a socket open where the server asked for that', async () => {
+it('keeps a socket half-open if the server allows that', async () => {
   const { server, visit } = await listening(true);
   const { client, accepted } = await visit();
   client.end();
@@ -41,7 +41,7 @@ it('keeps the half of a socket open where the server asked for that', async () =
   server.close();
 });
 
-it('shows each socket to who follows those of Node', async () => {
+it("exposes each socket to Node's socket instrumentation", async () => {
   const { server, visit } = await listening();
   const seen: unknown[] = [];
   const follow = (message: unknown) => seen.push(message);

@@ -10,6 +10,6 @@ it('reads identities with keys, comments, blank lines and Windows line ends', ()
 });
 
 it.each(['c0ffee', ':c0ffee', 'b:', 'b:c0ffee1', 'b:0xc0ffee', `b:${'c0ffee'.repeat(90)}`, 'a:c0ffee', 'b\tc:c0ffee'])(
-  'refuses the line %#, and does not print its key',
+  'rejects line %#, and does not print its key',
   (line) => expect(() => parsePskFile(`a:00\n${line}`, 'keys')).toThrow(/^keys:2: (?!.*c0ffee)/),
 );

@@ -58,7 +58,7 @@ describe('Version 1', () => {
     `PROXY UNKNOWN ${'x'.repeat(120)}\r\n`,
     'GET / HTTP/1.1\r\n',
     '\r\n\r\n\0\r\nQUIZ',
-  ])('refuses %j', (line) => {
+  ])('rejects %j', (line) => {
     expect(parseProxyHeader(Buffer.from(line, 'latin1')).kind).toBe('malformed');
   });
 });
@@ -102,7 +102,7 @@ describe('Version 2', () => {
     ['another transport', binary({ family: 0x13, addresses: v4 })],
     ['fewer bytes than addresses', binary({ family: 0x21, addresses: v4 })],
     ['more bytes than we wait for', binary({ family: 0x11, addresses: v4, declared: 0xffff })],
-  ])('refuses %s', (_name, bytes) => {
+  ])('rejects %s', (_name, bytes) => {
     expect(parseProxyHeader(bytes).kind).toBe('malformed');
   });
 });
@@ -131,7 +131,7 @@ describe('The common name of a client certificate', () => {
   });
 });
 
-it('never throws, and never takes more than there is', () => {
+it('never throws, and never consumes more bytes than are available', () => {
   const start = fc.constantFrom(Buffer.alloc(0), signature, Buffer.from('PROXY '), Buffer.from('PROXY TCP4 '));
   fc.assert(
     fc.property(start, fc.uint8Array({ maxLength: 300 }), (head, tail) => {
@@ -142,7 +142,7 @@ it('never throws, and never takes more than there is', () => {
   );
 });
 
-it('TrustedAddresses knows networks, and IPv4 in IPv6', () => {
+it('TrustedAddresses matches networks and IPv4-mapped IPv6 addresses', () => {
   const trusted = new TrustedAddressSet(['10.0.0.0/8', '192.0.2.7', '2001:db8::/32']);
   for (const address of ['10.255.0.1', '192.0.2.7', '::ffff:10.1.1.1', '2001:db8:1::1']) {
     expect(trusted.has(address)).toBe(true);
@@ -152,7 +152,7 @@ it('TrustedAddresses knows networks, and IPv4 in IPv6', () => {
   }
 });
 
-it('A client is on this machine only when the proxy is, and says so', () => {
+it('A client is local only if the proxy is local and reports a local address', () => {
   const near = { address: '127.0.0.1', port: 1, scope: 'loopback' } as const;
   const far = { address: '10.0.0.1', port: 1, scope: 'remote' } as const;
   const [local, remote] = ['127.0.0.1', '192.0.2.7'].map((address) => ({ address, port: 7 }));

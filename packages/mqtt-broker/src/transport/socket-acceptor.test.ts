@@ -9,7 +9,7 @@ import { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import { SocketAcceptor } from './socket-acceptor.js';
 import { TrustedAddressSet } from './trusted-address-set.js';
 
-it('knows whom a socket speaks for, also when an older one with its port closes late', async () => {
+it('keeps the client address of a socket when an older socket with the same port closes late', async () => {
   const behind = createServer();
   const clock = new ManualClock();
   const acceptor = new SocketAcceptor(behind, {
@@ -39,7 +39,7 @@ it('knows whom a socket speaks for, also when an older one with its port closes 
   expect(acceptor.peerOf(next).address).toBe('203.0.113.2');
 });
 
-it('drops a socket that was reset before it had an address, where a PROXY header may come first', () => {
+it('drops a socket that was reset before it had an address, if a PROXY header is expected', () => {
   const behind = createServer();
   const clock = new ManualClock();
   const acceptor = new SocketAcceptor(behind, {

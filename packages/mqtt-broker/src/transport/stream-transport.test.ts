@@ -8,7 +8,7 @@ afterEach(() => {
   server.close();
 });
 
-it('does not say that everything has left where the client is gone', async () => {
+it('does not report a drain after the client has disconnected', async () => {
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   const client = connect((server.address() as AddressInfo).port, '127.0.0.1').pause();

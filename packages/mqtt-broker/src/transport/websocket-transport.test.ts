@@ -38,7 +38,7 @@ function openTransport({ mayBeProxied } = { mayBeProxied: true }) {
   return { socket, answers, frames, transport, clock, pings };
 }
 
-it('Pings that come together get one answer, which is that of the last', async () => {
+it('A batch of pings gets one pong, for the last ping', async () => {
   const { socket, answers } = openTransport();
   for (let i = 0; i < 1000; i++) socket.emit('ping', Buffer.from(`ping ${i}`));
   await Promise.resolve();
@@ -48,7 +48,7 @@ it('Pings that come together get one answer, which is that of the last', async (
   expect(answers).toEqual(['ping 999', 'later']);
 });
 
-it('Every frame counts, whatever it holds', () => {
+it('Every frame counts, regardless of its content', () => {
   const { socket, frames } = openTransport();
   socket.emit('ping', Buffer.alloc(0));
   socket.emit('pong', Buffer.alloc(0));
@@ -56,7 +56,7 @@ it('Every frame counts, whatever it holds', () => {
   expect(frames.read).toBe(3);
 });
 
-it('A client that is sent nothing hears of the broker before a proxy closes its connection', async () => {
+it('An idle client is pinged before a proxy closes its connection', async () => {
   const { socket, transport, clock, pings } = openTransport();
   await clock.advance(60_000);
   expect(pings).toEqual([]); // not accepted yet

@@ -14,7 +14,7 @@ it.each([
   ['::ffff:203.0.113.9', '203.0.113.9'],
   ['[2001:db8::1]:50112', '2001:db8::1'],
   ['10.0.0.1', '10.0.0.1'],
-])('a trusted proxy says whom it speaks for: %s', (header, address) => {
+])('a trusted proxy supplies the client address: %s', (header, address) => {
   expect(forwardedClient({ 'x-forwarded-for': header }, { direct: here, trusted })).toEqual({
     ...{ address, port: 7, scope: 'remote' },
   });
@@ -26,7 +26,7 @@ it.each([
   [here, { 'x-real-ip': '203.0.113.9' }],
   [here, { via: '1.1 a' }],
   [elsewhere, { 'x-forwarded-for': '203.0.113.9' }],
-] as const)('who comes through another proxy, or has no address there, is from elsewhere: %j %j', (direct, headers) => {
+] as const)('a client of an untrusted proxy, or without a forwarded address, is remote: %j %j', (direct, headers) => {
   expect(forwardedClient(headers, { direct, trusted })).toEqual({
     ...direct,
     scope: 'remote',
@@ -34,6 +34,6 @@ it.each([
   });
 });
 
-it('a client without a proxy is who it is', () => {
+it('a direct client keeps its own address', () => {
   expect(forwardedClient({ host: 'x' }, { direct: here, trusted })).toBe(here);
 });

@@ -11,7 +11,7 @@ function session(clientId: string, changes: Partial<SessionRecord> = {}): Stored
   return { clientId, record, subscriptions: [], revision: 7, subscriptionsAre: 'apart' };
 }
 
-it('Sessions are read ahead that nobody has taken, and whose places stand as they are', async () => {
+it('Only sessions that are not adopted yet and whose cursors need no correction are prefetched', async () => {
   const all = [
     session('reader'),
     session('will', { beginnings: [] }),

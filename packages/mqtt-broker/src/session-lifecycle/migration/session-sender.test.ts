@@ -3,7 +3,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { IncomingPackets } from '../../session/inbound-qos2.js';
 import { pack } from './session-sender.js';
 
-it('gives no session away while it is not known which messages of its client are stored', async () => {
+it('does not transfer a session while it is unknown which messages of its client are stored', async () => {
   let hasAbandonedAppend = false;
   const dispatched = { ends: () => [7] };
   const clock = new ManualClock();
