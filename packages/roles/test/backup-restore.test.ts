@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { startJournal } from '@robustmq/journal-engine';
 import { snapshotChanges } from '@robustmq/meta-raft';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { StoredMessage } from '@robustmq/mqtt-broker/cluster';
 import { loadConfig } from '@robustmq/node-runtime';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
@@ -18,6 +19,7 @@ import { checkBackup } from '../src/backup/check-backup.js';
 import { DirectoryStore } from '../src/backup/directory-store.js';
 import { restoreBackup } from '../src/backup/restore-backup.js';
 import { BACKUP_KEYS } from '../src/node/backup-status.js';
+import { readTierPrefix } from '../src/node/tier-prefix.js';
 import { readRequest } from '../src/recovery/recovery-request.js';
 import { openStandalone } from '../src/recovery/standalone-metadata.js';
 
@@ -75,6 +77,19 @@ describe('a backup in format 1', () => {
 });
 
 describe('a restore', () => {
+  it('gets a tier prefix outside those of the original cluster and of other restores', async () => {
+    const { config } = configWith('journal.tier.bucket=old-messages', 'journal.tier.prefix=site/');
+    const prefixes = [await readTierPrefix(createMemoryMeta({ clock: new ManualClock() }).connect(), config)];
+    for (let copy = 0; copy < 2; copy++) {
+      await rm(config.data_path, { recursive: true, force: true });
+      await restore(FORMAT_1);
+      await using standalone = await openStandalone(config, { directory: join(config.data_path, 'meta'), disk });
+      prefixes.push(await readTierPrefix(standalone.meta.client, config));
+    }
+    expect(prefixes[0]).toBe('site/robustmq/journal/');
+    for (const prefix of prefixes) expect(prefixes.filter((other) => other.startsWith(prefix))).toEqual([prefix]);
+  });
+
   it('of a damaged backup leaves a directory that cannot start, and can be repeated', async () => {
     const copy = join(directory, 'backup');
     await cp(FORMAT_1, copy, { recursive: true });

@@ -69,7 +69,7 @@ export async function restoreCommand(loaded: LoadedConfig, from: string, termina
   const restoring = withProgress('restoring', { store, manifest }, terminal);
   const restored = await restoreBackup(loaded, manifest, { store: restoring, clock });
   const { counts, settings } = restored;
-  const { bridges, journal, cluster_name: cluster } = loaded.config;
+  const { bridges, cluster_name: cluster } = loaded.config;
   const lines = [
     `${formatContent({ ...manifest.counts, ...counts })}: as of ${manifest.name}`,
     ...omissionsOf(manifest),
@@ -78,8 +78,8 @@ export async function restoreCommand(loaded: LoadedConfig, from: string, termina
     cluster !== manifest.cluster && `the backup is of the cluster ${manifest.cluster}; it is restored as ${cluster}`,
     (Object.keys(bridges).length > 0 || /^\[bridges\./m.test(settings)) &&
       'if the original cluster still runs, start this one without [bridges]: both would forward the same messages',
-    (journal.tier.bucket !== undefined || /^\[journal\.tier\]\nbucket =/m.test(settings)) &&
-      "if the original cluster still runs, give this one another journal.tier.prefix: each would delete the other's objects",
+    /^\[journal\.tier\]\nbucket =/m.test(settings) &&
+      'this cluster neither uses nor deletes the objects of the original cluster in tiered storage (docs/backup.md)',
     ...nextSteps(loaded, restored),
   ];
   for (const line of lines) if (line) terminal.print(line);

@@ -6,8 +6,9 @@ import type { LoadedConfig } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { forgetAllHolders } from '../broker-election/claim-record.js';
-import { BACKUP_KEYS } from '../node/backup-status.js';
 import { replicationFactorForNewShards } from '../node/actual-replica-count.js';
+import { BACKUP_KEYS } from '../node/backup-status.js';
+import { renewTierPrefix } from '../node/tier-prefix.js';
 import type { EmptyDirectories } from '../recovery/fill-data-directory.js';
 import { metaDirectoryError } from '../recovery/meta-directory-error.js';
 import { openStandalone } from '../recovery/standalone-metadata.js';
@@ -43,6 +44,7 @@ export async function restoreNode(
     const replicationFactor = await replicationFactorForNewShards(loaded, client);
     const options = { ...messages, ...identity, directory: journalDirectory, replicationFactor };
     const journal = await restoreJournal(client, options, { disk, clock: systemClock });
+    await renewTierPrefix(client);
     await finish?.(standalone.meta);
     return { state, journal, replicationFactor };
   } catch (error) {

@@ -50,7 +50,7 @@ export async function startJournalRole(
     tierKeepLocalBytes: config.journal.tier.keep_local_bytes,
     tierCacheBytes: config.journal.tier.cache_bytes,
   };
-  const objects = await openTier(node);
+  const objects = await openTier(node, meta.client);
   // Replicated shards need the replica transport regardless of the current settings. A recovered cluster has such
   // shards too.
   const hasShared = (await mostCopiesOfShards(meta.client)) > 1 || (await isRecovered(meta.client));

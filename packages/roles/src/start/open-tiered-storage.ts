@@ -1,9 +1,11 @@
 // Opens the object store for tiered storage (journal.tier).
 
+import type { MetaClient } from '@robustmq/meta-raft/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 import { S3Objects } from '@robustmq/storage-adapter/external';
 import type { Node } from '../node/node.js';
+import { readTierPrefix } from '../node/tier-prefix.js';
 import { withSetting } from './open-storages.js';
 
 /** How long startup waits for the object store. A healthy store responds within a second. */
@@ -14,12 +16,12 @@ const PROBE_MS_MAX = 5_000;
  * local disk meanwhile. Errors for an unusable configuration: StorageError CLIENT_MISSING or ENGINE_UNFIT, RuntimeError
  * CONFIG_INVALID.
  */
-export async function openTier(node: Node): Promise<S3Objects | undefined> {
-  const { bucket, endpoint, region, prefix, access_key_id: id, secret_access_key: secret } = node.config.journal.tier;
+export async function openTier(node: Node, meta: MetaClient): Promise<S3Objects | undefined> {
+  const { bucket, endpoint, region, access_key_id: id, secret_access_key: secret } = node.config.journal.tier;
   if (bucket === undefined) return undefined;
   const credentials =
     id === undefined || secret === undefined ? {} : { credentials: { accessKeyId: id, secretAccessKey: secret } };
-  const location = { bucket, prefix: `${prefix}${node.config.cluster_name}/journal/`, ...credentials };
+  const location = { bucket, prefix: await readTierPrefix(meta, node.config), ...credentials };
   let objects: S3Objects | undefined;
   try {
     objects = await S3Objects.load({
@@ -28,6 +30,7 @@ export async function openTier(node: Node): Promise<S3Objects | undefined> {
       ...(node.loaded.given.has('journal.tier.region') && { region }), // otherwise the SDK resolves it
     });
     await probe(objects, node);
+    node.log.info({ part: 'journal' }, `tiered storage is in s3://${bucket}/${location.prefix}`);
     return objects;
   } catch (error) {
     objects?.close();
