@@ -88,7 +88,8 @@ export class DirectoryStore implements BackupStore {
     const owner = serviceAccountOf(this.location);
     if (!owner) return;
     if (parent !== this.location) {
-      if ((await lstat(parent)).isSymbolicLink()) throw new Error(`${parent} is a symbolic link`);
+      if ((await lstat(parent)).isSymbolicLink())
+        throw new RuntimeError('BACKUP_FAILED', `${parent} is a symbolic link`);
       await lchown(parent, owner.uid, owner.gid).catch(ignoreChownError);
     }
     await file.chown(owner.uid, owner.gid).catch(ignoreChownError);
