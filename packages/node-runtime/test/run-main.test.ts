@@ -13,7 +13,7 @@ const PROGRAM = `
 import { systemClock } from '@robustmq/stdx/clock';
 import { createLogger } from './logger.js';
 import { runMain } from './run-main.js';
-import { StartSteps } from './start-steps.js';
+import { StartSteps } from './startup-shutdown-sequence.js';
 
 const wait = (ms) => new Promise((resolve) => systemClock.setTimer(ms, resolve));
 const [mode] = process.argv.slice(2);
