@@ -1,7 +1,9 @@
 #!/usr/bin/env node
-// node tests/acceptance/write-past.mjs NAME LAUNCHER: fills a data directory with the server of an earlier version,
-// whose build LAUNCHER starts (tests/e2e/build-earlier.mjs makes it), and stores it as past/NAME-killed.tar.gz; then
-// another one after a graceful shutdown, as past/NAME-stopped.tar.gz. test/data-directories.test.ts opens both.
+// node tests/acceptance/write-past.mjs NAME LAUNCHER
+//
+// Populates a data directory with the earlier server that LAUNCHER starts (built by tests/e2e/build-earlier.mjs), and
+// stores it as past/NAME-killed.tar.gz. A second one, after a graceful shutdown, becomes past/NAME-stopped.tar.gz.
+// test/data-directories.test.ts opens both.
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';

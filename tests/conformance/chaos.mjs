@@ -1,7 +1,8 @@
 #!/usr/bin/env node
-// node tests/conformance/chaos.mjs [--minutes N] [--seed S] [--faults a,b,c] [--damage] Runs of about a minute, each
-// with the next seed, until the time is over. One line for each; exit 1 when something that was seen cannot be true,
-// with the command that repeats the plan.
+// node tests/conformance/chaos.mjs [--minutes N] [--seed S] [--faults a,b,c] [--damage]
+//
+// Repeats runs of about a minute with consecutive seeds, and prints one line per run. On a violation, prints the
+// command that repeats the fault sequence and exits with 1.
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';

@@ -1,5 +1,5 @@
-// Compares two sessions command by command. `known-differences.txt` has one command a line, after the reason in the
-// comment above it; a command in it that no longer differs is as wrong as one that differs and is not in it.
+// Compares two sessions command by command. `known-differences.txt` lists one command per line, below a comment with
+// the reason. Both an unlisted difference and an obsolete entry are failures.
 import { readFileSync } from 'node:fs';
 
 const [theirs, ours] = process.argv.slice(2, 4).map((file) => commandsOf(readFileSync(file, 'utf8')));
@@ -30,7 +30,7 @@ for (const command of known) {
 console.log(`${theirs.size} commands, ${differing.length} differ, ${expected} of them known`);
 process.exit(wrong === 0 ? 0 : 1);
 
-/** What each printed, under the line that names it. */
+/** Splits the text into the output of each command, keyed by its header line. */
 function commandsOf(text) {
   const commands = new Map();
   let command = '(before the first)';

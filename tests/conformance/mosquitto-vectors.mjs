@@ -1,10 +1,10 @@
 #!/usr/bin/env node
-// node tests/conformance/mosquitto-vectors.mjs --vectors DIR --port N: sends the packet sequences of Mosquitto's own
-// tests to a broker, and compares whom it disconnects. README.md says where they are to be had. With several --port
-// each connection goes to the next one: they are to be one service.
+// node tests/conformance/mosquitto-vectors.mjs --vectors DIR --port N
 //
-// Only that decision is compared: which reason code a fault has, and what CONNACK offers, is left to the broker in many
-// places.
+// Sends the packet sequences of Mosquitto's tests (see README.md) to a broker, and compares which clients are
+// disconnected. With several --port options, connections go round-robin to the nodes of one cluster.
+//
+// Reason codes and CONNACK properties are not compared, because the specification often leaves them to the broker.
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -19,7 +19,7 @@ if (vectors === undefined || ports.length === 0) {
   process.exit(2);
 }
 
-/** For an answer that may not come. */
+/** Timeout for an optional response. */
 const PATIENCE_MS = 2000;
 const PINGREQ = Buffer.from([0xc0, 0]);
 const PINGRESP = 0xd0;
@@ -27,7 +27,7 @@ const PUBREL = Buffer.from([0x62, 2, 0, 1]);
 
 let connections = 0;
 
-/** One connection, and the packets that have come on it. */
+/** A connection and the packets received on it. */
 class Peer {
   #bytes = Buffer.alloc(0);
   #wake = () => {};
@@ -49,7 +49,9 @@ class Peer {
     return peer;
   }
 
-  /** The first byte of the next packet; undefined when the broker has closed, or says nothing. */
+  /**
+   * Returns the first byte of the next packet, or undefined if the broker closes the connection or does not respond.
+   */
   async next() {
     const deadline = Date.now() + PATIENCE_MS;
     for (let packet = this.#take(); ; packet = this.#take()) {
@@ -79,7 +81,7 @@ class Peer {
   }
 }
 
-/** What became of a client that sent the sequence. */
+/** Sends the sequence, and returns the outcome for the client. */
 async function outcomeOf({ msgs, connect: isConnected }, version) {
   const peer = await Peer.dial();
   if (isConnected) {
@@ -98,7 +100,7 @@ async function outcomeOf({ msgs, connect: isConnected }, version) {
   return outcome;
 }
 
-/** A message of another client. */
+/** Publishes a message from another client. */
 async function publish({ topic, qos, payload }) {
   const peer = await Peer.dial();
   peer.socket.write(connectPacket('publisher', 4));
@@ -127,7 +129,7 @@ function number(value, width) {
   return bytes;
 }
 
-/** The notation of the vectors: hex, 'text', and numbers behind a letter that says how wide they are. */
+/** Parses the vector notation: hex, 'text', and numbers with a letter prefix for their width. */
 function bytesOf(notation) {
   const parts = notation.match(/'[^']*'|\S+/g) ?? [];
   return Buffer.concat(
@@ -142,7 +144,7 @@ function bytesOf(notation) {
   );
 }
 
-/** As many bytes as it takes, also where the protocol allows four. */
+/** Uses as many bytes as needed, even beyond the protocol limit of four. */
 function variableByteInteger(value) {
   const bytes = [];
   for (let rest = value; bytes.length === 0 || rest > 0; rest = Math.floor(rest / 128))

@@ -1,21 +1,21 @@
-// Reads what etcdctl printed and leaves aside what may differ between two clusters that behave alike: ids, hashes,
-// sizes, timings, addresses, and how far the revisions had come before (`--base N` is subtracted from them).
+// Masks the parts of etcdctl output that may differ between equivalent clusters: ids, hashes, sizes, timings, addresses
+// and the initial revision (`--base N` is subtracted from all revisions).
 import { readFileSync } from 'node:fs';
 
 const base = Number(process.argv[process.argv.indexOf('--base') + 1] ?? 0);
 const REVISIONS = new Set(['revision', 'create_revision', 'mod_revision', 'compact_revision']);
 const ASIDE = new Set([
-  // of headers, members and statuses
+  // in headers, members and statuses
   ...['cluster_id', 'member_id', 'raft_term', 'raftTerm', 'raftIndex', 'raftAppliedIndex', 'leader', 'dbSize'],
   ...['dbSizeInUse', 'hash', 'ID', 'id', 'name', 'peerURLs', 'clientURLs', 'lease', 'Endpoint', 'ttl', 'TTL'],
-  // of the warnings that the client library writes
+  // in warnings of the client library
   ...['ts', 'caller', 'target'],
 ]);
 
 function plain(value, name = '') {
   if (REVISIONS.has(name)) return value - base;
   if (ASIDE.has(name)) return Array.isArray(value) ? value.map(() => '<aside>') : '<aside>';
-  if (name === 'version' && typeof value === 'string') return '<aside>'; // of the server; a key's is a number
+  if (name === 'version' && typeof value === 'string') return '<aside>'; // the server version; key versions are numbers
   if (Array.isArray(value)) return value.map((item) => plain(item));
   if (value === null || typeof value !== 'object') return value;
   const entries = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));

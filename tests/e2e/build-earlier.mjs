@@ -1,7 +1,8 @@
 #!/usr/bin/env node
-// node tests/e2e/build-earlier.mjs COMMIT: builds the server of an earlier commit with the dependencies that it had, and
-// prints the path of its launcher. It stays in ~/.cache/robustmq, so that this happens once. Exit code 77: this clone
-// does not have the commit, or its dependencies cannot be had.
+// node tests/e2e/build-earlier.mjs COMMIT
+//
+// Builds the server of an earlier commit with the dependencies of that commit, caches it in ~/.cache/robustmq, and
+// prints the path of its launcher. Exits with 77 if the commit or its dependencies are unavailable.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -35,7 +36,7 @@ function build() {
   symlinkSync(join(root, 'node_modules/esbuild'), join(sources, 'node_modules/esbuild'));
   const app = join(sources, 'apps/robust-server');
   execFileSync(process.execPath, [join(sources, 'scripts/bundle.mjs')], { ...toStderr, cwd: app });
-  if (!existsSync(place)) renameSync(join(app, 'dist'), place); // another one may have been faster
+  if (!existsSync(place)) renameSync(join(app, 'dist'), place); // a concurrent build may have finished first
 }
 
 function skip(reason) {

@@ -1,4 +1,4 @@
 import preset from '../../jest.preset.mjs';
 
-// These tests wait for servers most of the time: a third worker has the processor meanwhile.
+// These tests mostly wait for servers, so a third worker can use the idle CPU time.
 export default { ...preset, maxWorkers: 3 };

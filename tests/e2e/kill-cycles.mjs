@@ -1,6 +1,8 @@
 #!/usr/bin/env node
-// node tests/e2e/kill-cycles.mjs [--cycles 50] [--seed 1] [--nodes 1]: kill -9 of the built robust-server under load, of
-// one node after the other. Exit 1 when something acknowledged was lost, came twice at QoS 2, or out of order.
+// node tests/e2e/kill-cycles.mjs [--cycles 50] [--seed 1] [--nodes 1]
+//
+// Kills the built robust-server under load, one node at a time. Exits with 1 if an acknowledged message was lost,
+// duplicated at QoS 2, or reordered.
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';

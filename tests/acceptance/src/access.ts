@@ -1,4 +1,4 @@
-// What docs/secure.md and docs/logins.md promise: who may come, through which door, and what they may do.
+// Scenarios for docs/secure.md and docs/logins.md: authentication, listeners and authorization.
 
 import { createHash, pbkdf2Sync, randomBytes } from 'node:crypto';
 import { mkdtemp, writeFile } from 'node:fs/promises';
@@ -17,12 +17,12 @@ const BANNED: Login = { username: 'mallory', password: 'let me in' };
 export const LOGINS = [ANN, EVE];
 export const RULES = ['deny all user=eve secret/#', 'allow all #', 'allow subscribe $SYS/#'];
 
-/** A certificate for TLS listeners beside the others. */
+/** Creates a certificate for additional TLS listeners. */
 export async function newCertificate(): Promise<Readonly<Record<'cert' | 'key' | 'ca', string>>> {
   return await (await newAuthority('acceptance')).issue('broker');
 }
 
-/** Users, rules and a ban, as an operator gives them to a cluster that runs. */
+/** Adds users, rules and a ban to a running cluster, as an operator would. */
 export async function grantAccess(deployment: Deployment): Promise<void> {
   for (const { username, password } of [...LOGINS, BANNED])
     await deployment.command(['users', 'add', username], `${password}\n`);
@@ -33,7 +33,7 @@ export async function grantAccess(deployment: Deployment): Promise<void> {
 const OLD: Login = { username: 'old', password: 'since 2014' };
 const NEW: Login = { username: 'new', password: 'since last year' };
 
-/** A password file that has grown: mosquitto_passwd of version 1 wrote the first line, that of version 2 the second. */
+/** Writes a password file with mixed formats: the first line is from mosquitto_passwd 1, the second from version 2. */
 export async function writePasswordFile(): Promise<string> {
   const [first, second] = [randomBytes(12), randomBytes(12)];
   const old = createHash('sha512').update(OLD.password).update(first).digest('base64');
@@ -48,7 +48,7 @@ export async function writePasswordFile(): Promise<string> {
 }
 
 const passwordFile: Scenario = {
-  name: 'the users of a password file of Mosquitto get in, whichever version wrote their line',
+  name: 'users in a Mosquitto password file can connect, whichever version wrote their entry',
   async run({ client, deployment: { broker }, name }) {
     const filters = [`${name}/#`];
     for (const login of [OLD, NEW]) await (await client.listen(broker, { filters, login })).leave();
@@ -57,9 +57,7 @@ const passwordFile: Scenario = {
   },
 };
 
-/**
- * Everybody who is connected as eve, with each of the programs, is sent away by a ban and comes back when it is lifted.
- */
+/** Checks with every client program that a ban disconnects the user eve, who can reconnect once it is lifted. */
 export async function banWhoIsConnected(deployment: Deployment, clients: readonly ClientProgram[]): Promise<void> {
   const connect = (client: ClientProgram): Promise<Listener> =>
     client.listen(deployment.broker, { login: EVE, filters: ['banned/#'] });
@@ -71,21 +69,21 @@ export async function banWhoIsConnected(deployment: Deployment, clients: readonl
 }
 
 const users: Scenario = {
-  name: 'who has a password gets in with it, and nobody with another',
+  name: 'a user can connect with the right password, and not with a wrong one',
   async run({ client, deployment: { broker }, name }) {
     const filters = [`${name}/#`];
     await (await client.listen(broker, { filters, login: ANN })).leave();
     const wrong = [
       { ...ANN, password: EVE.password },
       { ...ANN, username: 'nobody' },
-      BANNED, // the right password does not help
+      BANNED, // even with the right password
     ];
     for (const login of wrong) await expect(client.listen(broker, { filters, login })).rejects.toBeInstanceOf(Refused);
   },
 };
 
 const rules: Scenario = {
-  name: 'a rule keeps a user from what others may have',
+  name: 'an ACL rule denies one user what other users are allowed',
   async run({ client, deployment: { broker }, name }) {
     const topic = `secret/${name}`;
     const ann = await client.listen(broker, { login: ANN, filters: [topic] });
@@ -102,7 +100,7 @@ const rules: Scenario = {
 };
 
 const through = (transport: Transport, door: string): Scenario => ({
-  name: `messages go both ways through ${door}`,
+  name: `messages flow in both directions over ${door}`,
   isFor: ({ transports }) => transports.includes(transport),
   async run({ client, deployment: { broker }, name }) {
     const listener = await client.listen(broker, { filters: [`${name}/#`], through: transport });

@@ -1,4 +1,4 @@
-// Two persistent sessions on every topic, as a bridge or a recorder has them: one that is connected, one that is away.
+// Two persistent sessions on all topics, like those of a bridge or a recorder: one connected and one offline.
 
 import mqtt, { type MqttClient } from 'mqtt';
 import type { BrokerAddress } from './client.js';
@@ -24,12 +24,12 @@ export class Background {
     this.#recorded = recorder.inbox;
   }
 
-  /** The session that was away comes back; resolves when it has every message that the other one has. */
+  /** Resumes the offline session, and resolves when it has every message that the connected session has. */
   async compare(): Promise<number> {
     const away = open(this.#broker, 'archive');
     const missing = new Set<string>();
     const name = ({ topic, payload }: { topic: string; payload: string }) => `${topic} ${payload.slice(0, 100)}`;
-    // QoS 0 does not wait, and what expires may be gone.
+    // QoS 0 messages are not queued, and messages with an expiry interval may have expired.
     for (const message of this.#recorded.messages)
       if (message.qos > 0 && message.expirySeconds === undefined) missing.add(name(message));
     const total = missing.size;
@@ -64,6 +64,6 @@ function open(broker: BrokerAddress, clientId: string): { client: MqttClient; in
     const expirySeconds = properties?.messageExpiryInterval;
     inbox.add({ topic, payload: payload.toString(), qos, retain, expirySeconds });
   });
-  client.on('error', () => {}); // the servers are restarted: it connects again
+  client.on('error', () => {}); // it reconnects after a server restart
   return { client, inbox };
 }

@@ -1,5 +1,4 @@
-// What the scenarios ask of a client program. Each of the programs has a driver that does it with the program's own
-// means.
+// The interface through which scenarios use a client program. Each program has its own driver.
 
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
@@ -24,19 +23,19 @@ export interface Login {
 export interface ConnectOptions {
   readonly clientId?: string;
   /**
-   * How long the session outlives its connection; not at all when absent. MQTT 3.1.1 has no number for it: it keeps the
-   * session.
+   * How long the session outlives its connection. Default: a clean session. MQTT 3.1.1 has no interval, so any value
+   * makes the session persistent.
    */
   readonly sessionSeconds?: number;
   readonly will?: Will;
   readonly login?: Login;
-  /** The listener it comes through; tcp when absent. */
+  /** The listener to connect to. Default: tcp. */
   readonly through?: Transport;
 }
 
 export interface ListenOptions extends ConnectOptions {
   readonly filters: readonly string[];
-  /** 1 when absent. */
+  /** Default: 1. */
   readonly qos?: Qos;
 }
 
@@ -44,7 +43,7 @@ export interface PublishOptions extends ConnectOptions {
   readonly topic: string;
   /** One message each, in this order. */
   readonly payloads: readonly string[];
-  /** 1 when absent. */
+  /** Default: 1. */
   readonly qos?: Qos;
   readonly retain?: boolean;
   /** Message Expiry Interval, MQTT 5. */
@@ -57,20 +56,20 @@ export type Transport = 'tcp' | 'ws' | 'tls';
 export interface BrokerAddress {
   readonly tcp: string;
   readonly ws: string;
-  /** Where there is a TLS listener, and a file with the authority that vouches for it. */
+  /** The TLS listener, if any, and the CA file for its certificate. */
   readonly tls?: { readonly address: string; readonly caFile: string } | undefined;
 }
 
 /** A connection with subscriptions. */
 export interface Listener {
   readonly inbox: Inbox;
-  /** What SUBACK said to each filter. */
+  /** The SUBACK code for each filter. */
   readonly granted: readonly number[];
-  /** Resolves when the connection is over, whoever ended it. It is not opened again. */
+  /** Resolves when either side has closed the connection. The client does not reconnect. */
   readonly closed: Promise<void>;
-  /** Ends it with DISCONNECT. */
+  /** Closes the connection with DISCONNECT. */
   leave(): Promise<void>;
-  /** Ends it without a word, as when the power goes. */
+  /** Drops the connection without DISCONNECT, as in a power failure. */
   vanish(): Promise<void>;
 }
 
@@ -79,15 +78,15 @@ export interface ClientProgram {
   readonly name: string;
   readonly version: '3.1.1' | '5.0';
   readonly transports: readonly Transport[];
-  /** Connects and subscribes. Rejects with {@link Refused} when the broker does not let it in. */
+  /** Connects and subscribes. Rejects with {@link Refused} if the broker refuses the connection. */
   listen(broker: BrokerAddress, options: ListenOptions): Promise<Listener>;
-  /** Connects, publishes, waits for what the QoS promises, and leaves. */
+  /** Connects, publishes, waits for the acknowledgements of the QoS, and disconnects. */
   publish(broker: BrokerAddress, options: PublishOptions): Promise<void>;
-  /** Ends what the driver keeps running. */
+  /** Stops the processes of the driver. */
   close(): Promise<void>;
 }
 
-/** The broker answered CONNECT with a refusal. */
+/** The broker refused the connection in CONNACK. */
 export class Refused extends Error {
   override readonly name = 'Refused';
 }
@@ -99,7 +98,7 @@ export class TurnedAway extends Error {
 
 const AGAIN_MS = 500;
 
-/** Has a client connect again where a broker turns it away because the metadata does not answer, as devices do. */
+/** Reconnects, as a device would, while the broker refuses connections because the metadata is unavailable. */
 export async function untilAnswered<T>(connect: () => Promise<T>): Promise<T> {
   for (const endMs = systemClock.now() + PATIENCE_MS; ; await pause(systemClock, AGAIN_MS)) {
     try {

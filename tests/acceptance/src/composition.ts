@@ -1,4 +1,4 @@
-// One way to run the product, as the scenarios see it: servers here, a program that embeds the broker in embedded.ts.
+// A deployment as the scenarios see it. This file implements it for servers, embedded.ts for an embedded broker.
 
 import { grantAccess, newCertificate, writePasswordFile } from './access.js';
 import type { BrokerAddress } from './client.js';
@@ -9,15 +9,16 @@ export interface Composition {
   broker: BrokerAddress;
   /** Only servers have commands. */
   readonly servers?: Deployment;
-  /** kill -9, and a start with the default settings. */
+  /** Kills with SIGKILL, and restarts with the default settings. */
   killAndRestart(): Promise<void>;
-  /** A graceful shutdown, and a start with users, rules, TLS and settings for topics. */
+  /** Shuts down gracefully, and restarts with users, rules, TLS and topic settings. */
   restartConfigured(): Promise<void>;
   stop(): Promise<void>;
 }
 
 export async function serve(shape: Shape): Promise<Composition> {
-  // Several nodes begin a new stream when all have ended, and the last one cannot say so: it has no majority.
+  // A cluster starts a new stream after all nodes have stopped, and the last node cannot record its shutdown without a
+  // quorum.
   const servers = await deploy(shape, { settings: shape === 'three nodes' ? { 'mqtt.topics.streams': STREAMS } : {} });
   return {
     servers,

@@ -1,4 +1,4 @@
-// What the README says is kept, and who gets it.
+// Scenarios for the storage and delivery guarantees of the README.
 
 import { expect } from '@jest/globals';
 import type { Listener, Qos } from './client.js';
@@ -23,7 +23,7 @@ export const everyQos: Scenario = {
 };
 
 export const retained: Scenario = {
-  name: 'the newest retained message is there for who comes later, until it is cleared',
+  name: 'a later subscriber receives the latest retained message, until it is cleared',
   async before({ client, deployment: { broker }, name }) {
     await client.publish(broker, { topic: `${name}/state`, payloads: ['old', 'new'], retain: true });
   },
@@ -32,7 +32,7 @@ export const retained: Scenario = {
     const late = await client.listen(broker, { filters: [`${name}/#`] });
     expect(await late.inbox.count(1)).toMatchObject([{ topic, payload: 'new', qos: 1, retain: true }]);
     await client.publish(broker, { topic, payloads: ['newest'], retain: true });
-    // Where storage is slow, retained messages of a new subscription come again once all of them are known.
+    // If storage is slow, the retained messages of a new subscription are sent again once all of them are loaded.
     await late.inbox.until((messages) => messages.some(({ payload, retain }) => payload === 'newest' && !retain));
     await client.publish(broker, { topic, payloads: [''], retain: true });
     const later = await client.listen(broker, { filters: [`${name}/#`] });
@@ -43,7 +43,7 @@ export const retained: Scenario = {
 };
 
 export const waiting: Scenario = {
-  name: 'what is published while a session is away waits for it',
+  name: 'messages are queued for an offline session',
   async before({ client, deployment: { broker }, name }) {
     const session = { clientId: name, sessionSeconds: 3600, filters: [`${name}/#`], qos: 2 } as const;
     await (await client.listen(broker, session)).leave();
@@ -63,12 +63,12 @@ export const waiting: Scenario = {
 };
 
 const takeover: Scenario = {
-  name: 'who connects with a client id that is in use goes on with its session, and the old connection ends',
+  name: 'a client that connects with a client id in use takes over the session, and the old connection is closed',
   async run({ client, deployment: { broker }, name }) {
     const watcher = await client.listen(broker, { filters: [`${name}/will`] });
     const session = { clientId: name, sessionSeconds: 3600, filters: [`${name}/messages`] };
     const will = { topic: `${name}/will`, payload: 'taken over', qos: 1 } as const;
-    // mosquitto_sub would connect again by itself, and take the session back.
+    // mosquitto_sub would reconnect automatically and take the session back.
     const first = await new MqttJsClient(client.version).listen(broker, { ...session, will });
     await client.publish(broker, { topic: `${name}/messages`, payloads: ['to the first'] });
     await first.inbox.count(1);
@@ -76,7 +76,7 @@ const takeover: Scenario = {
     await first.closed;
     await watcher.inbox.count(1);
     await client.publish(broker, { topic: `${name}/messages`, payloads: ['to the second'] });
-    // The acknowledgement of the first client may have been on its way when its connection ended.
+    // The acknowledgement of the first client may have been in flight when its connection closed.
     expect([[], ['to the first']]).toContainEqual(await second.inbox.before('to the second'));
     expect(first.inbox.messages).toHaveLength(1);
     await Promise.all([watcher.leave(), second.leave()]);
@@ -84,7 +84,7 @@ const takeover: Scenario = {
 };
 
 const sessionExpiry: Scenario = {
-  name: 'a session ends when its time is over, and its will goes out then',
+  name: 'a session ends when it expires, and its will is published then',
   isFor: speaksFive,
   async run({ client, deployment: { broker }, name }) {
     const watcher = await client.listen(broker, { filters: [`${name}/will`] });
@@ -102,7 +102,7 @@ const sessionExpiry: Scenario = {
 };
 
 const messageExpiry: Scenario = {
-  name: 'a message that waits longer than its expiry is gone, and others say what is left of theirs',
+  name: 'an expired queued message is dropped, and the others carry their remaining expiry interval',
   isFor: speaksFive,
   async before({ client, deployment: { broker }, name }) {
     for (const session of ['session', 'clock']) {
@@ -133,7 +133,7 @@ const messageExpiry: Scenario = {
 };
 
 const sharedGroup: Scenario = {
-  name: 'each message goes to one member of a shared group, and to the others when one is gone',
+  name: 'each message goes to one member of a share group, and to the remaining members when one leaves',
   async run({ client, deployment: { broker }, name }) {
     const join = () => client.listen(broker, { filters: [`$share/${name}/${name}/jobs`] });
     const members = await Promise.all([join(), join(), join()]);
@@ -160,7 +160,7 @@ const sharedGroup: Scenario = {
 };
 
 const severalTopics: Scenario = {
-  name: 'what a publisher sends to several topics comes in its order, also after an absence',
+  name: 'messages of one publisher arrive in order across topics, also after the subscriber was offline',
   async before({ client, deployment: { broker }, name }) {
     await (await client.listen(broker, houseOf(name))).leave();
     for (const [i, topic] of EVENTS.entries())

@@ -1,6 +1,6 @@
-// The ways servers are run here: one node with all roles; three of them that are one service, where each client
-// connects to another node than the one before; and broker-only with meta-only. The built programs, their default
-// settings but for the ports and what a test adds, on data directories that stay.
+// Runs the built servers in three topologies: one node with all roles; a cluster of three, to which clients connect
+// round-robin; and broker-only with meta-only. They use default settings, except for ports and what a test adds. Data
+// directories survive restarts.
 
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -12,19 +12,19 @@ export type Settings = Readonly<Record<string, string>>;
 
 export interface Additions {
   readonly settings: Settings;
-  /** The authority of the certificate in the settings: each node opens a TLS listener with it. */
+  /** The CA of the certificate in the settings. If set, each node opens a TLS listener. */
   readonly caFile?: string;
 }
 
 export interface Deployment {
   readonly broker: BrokerAddress;
-  /** Has the data directory of each node, by its id. */
+  /** Contains the data directory of each node, named by node id. */
   readonly root: string;
-  /** That of the first node. */
+  /** The process of the first node. */
   readonly process: ServerProcess;
-  /** All servers end, and start again on their data with what is added. */
+  /** Stops all servers, and restarts them on their data with the additional settings. */
   restart(signal: 'SIGTERM' | 'SIGKILL', added?: Additions): Promise<void>;
-  /** A command of robust-server, such as `users add ann`, and its standard input; resolves with what it printed. */
+  /** Runs a robust-server command, such as `users add ann`, with the given standard input. Resolves with its output. */
   command(args: readonly string[], input?: string): Promise<string>;
   stop(): Promise<void>;
 }
@@ -43,10 +43,10 @@ interface Node {
 type Program = Pick<ServerOptions, 'launcher' | 'env'>;
 
 export interface DeployOptions {
-  /** Another build than the one in the app's dist folder, or another environment. */
+  /** Overrides the build in the app's dist directory, or the environment. */
   readonly program?: Program;
   readonly settings?: Settings;
-  /** Puts something into the directory of the data directories before the start. */
+  /** Populates the parent of the data directories before startup. */
   readonly prepare?: (root: string) => Promise<unknown>;
 }
 
@@ -56,7 +56,7 @@ const NODES: Readonly<Record<Shape, (root: string) => Promise<Node[]>>> = {
   'meta-only and broker-only': splitRoles,
 };
 
-/** Starts it, on empty directories unless something is put there. */
+/** Starts a deployment. Its directories are empty unless `prepare` populates them. */
 export async function deploy(shape: Shape, options: DeployOptions = {}): Promise<Deployment> {
   const root = await mkdtemp(join(tmpdir(), 'robustmq-acceptance-'));
   await options.prepare?.(root);
@@ -81,12 +81,12 @@ async function newNode(root: string, id: number): Promise<Node> {
 async function threeNodes(root: string): Promise<Node[]> {
   const nodes = await Promise.all([1, 2, 3].map((id) => newNode(root, id)));
   const peers = Object.fromEntries(nodes.map(({ set }, i) => [`meta.peers.${i + 1}`, set['grpc.bind'] ?? '']));
-  // No load balancer asks the nodes whether they are ready: their clients may go at once.
+  // No load balancer checks readiness here, so a node can disconnect its clients at once.
   const common = { ...peers, 'mqtt.cluster.drain_delay_seconds': '0', 'mqtt.cluster.drain_seconds': '0' };
   return nodes.map((node) => ({ ...node, set: { ...common, ...node.set } }));
 }
 
-/** The broker comes first: it takes the commands, and shuts down while its metadata is still there. */
+/** The broker is first, because it receives the commands and must shut down while its metadata is available. */
 async function splitRoles(root: string): Promise<Node[]> {
   const [meta, broker] = [await newNode(root, 1), await newNode(root, 2)];
   const grpc = meta.set['grpc.bind'] ?? '';
@@ -96,7 +96,7 @@ async function splitRoles(root: string): Promise<Node[]> {
   ];
 }
 
-/** Gives out the addresses of the nodes in turn. */
+/** Returns the node addresses round-robin. */
 class InTurn implements BrokerAddress {
   readonly #nodes: readonly Node[];
   readonly #caFile: string | undefined;
@@ -177,7 +177,7 @@ class RunningDeployment implements Deployment {
     await rm(this.root, { recursive: true, force: true });
   }
 
-  /** In order one after the other, as an operator does it. */
+  /** A graceful shutdown stops one node at a time, as an operator would. */
   async #end(signal: NodeJS.Signals): Promise<void> {
     if (signal === 'SIGKILL') await Promise.all(this.#nodes.map((node) => node.process?.end(signal)));
     else for (const node of this.#nodes) await node.process?.end(signal);

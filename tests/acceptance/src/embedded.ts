@@ -1,4 +1,4 @@
-// The broker as a library: a program of its own that calls createBroker(), with a directory or in memory.
+// The broker as a library: a separate process that calls createBroker(), with a directory or in memory.
 
 import { chmod, mkdtemp, realpath, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -36,7 +36,7 @@ export async function embed(where: 'in a directory' | 'in memory'): Promise<Comp
     },
     async restartConfigured() {
       const { cert, key, ca } = await newCertificate();
-      expect(await program.end('SIGTERM')).toBe(0); // by itself: a closed broker leaves nothing open
+      expect(await program.end('SIGTERM')).toBe(0); // a closed broker must leave no handle open
       program = await start({
         listeners: [...listeners, { kind: 'tls', port: tls, tls: { certificates: [{ cert, key }] } }],
         logins: LOGINS,
@@ -53,7 +53,7 @@ export async function embed(where: 'in a directory' | 'in memory'): Promise<Comp
   return composition;
 }
 
-/** Bundles the sources, so that no build of the libraries is needed. Returns an executable file. */
+/** Bundles the sources, so that the libraries need not be built. Returns an executable file. */
 async function bundleProgram(folder: string): Promise<string> {
   const outfile = join(folder, 'program.mjs');
   // A native addon cannot be bundled.

@@ -1,4 +1,4 @@
-// What arrived at a subscriber, and waiting for more.
+// Collects the messages that a subscriber receives, and waits for more.
 
 import { systemClock } from '@robustmq/stdx/clock';
 
@@ -7,14 +7,14 @@ export interface Message {
   readonly payload: string;
   readonly qos: number;
   readonly retain: boolean;
-  /** Seconds that are left of the Message Expiry Interval. */
+  /** The remaining Message Expiry Interval, in seconds. */
   readonly expirySeconds?: number | undefined;
 }
 
-/** Longer than anything a broker that works keeps a client waiting for. */
+/** Longer than any wait on a healthy broker. */
 export const PATIENCE_MS = 60_000;
 
-/** Rejects when the promise does not settle in time, and says what was waited for. */
+/** Rejects with a description of the awaited event if the promise does not settle in time. */
 export function inTime<T>(promise: Promise<T>, waitedFor: () => string): Promise<T> {
   return new Promise((resolve, reject) => {
     const timer = systemClock.setTimer(PATIENCE_MS, () =>
@@ -33,7 +33,7 @@ export class Inbox {
     for (const look of this.#waiting) look();
   }
 
-  /** Everything that has arrived once that is enough. `others`: inboxes whose messages may make it enough as well. */
+  /** Resolves with all messages once the condition holds. Messages in the `others` inboxes also trigger the check. */
   async until(
     isEnough: (messages: readonly Message[]) => boolean,
     others: readonly Inbox[] = [],
@@ -58,7 +58,7 @@ export class Inbox {
     return this.until((messages) => messages.length >= number);
   }
 
-  /** The payloads of everything up to the message with this one, which is not among them. */
+  /** Returns the payloads received before the given one. */
   async before(payload: string): Promise<string[]> {
     const isLast = (message: Message) => message.payload === payload;
     const messages = await this.until((all) => all.some(isLast));

@@ -1,4 +1,4 @@
-// Debian's mosquitto_sub and mosquitto_pub, a process for each connection.
+// Driver for Debian's mosquitto_sub and mosquitto_pub, with one process per connection.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,7 +18,7 @@ import {
 } from './client.js';
 import { Inbox, inTime } from './inbox.js';
 
-/** What mosquitto_sub prints for a message with the format %j. */
+/** A message as mosquitto_sub prints it with the format %j. */
 interface PrintedMessage {
   readonly topic: string;
   readonly payload: string;
@@ -43,7 +43,7 @@ export class MosquittoClient implements ClientProgram {
   async listen(broker: BrokerAddress, options: ListenOptions): Promise<Listener> {
     const filters = options.filters.flatMap((filter) => ['-t', filter]);
     const args = [...this.#connection(broker, options), '-d', '-q', String(options.qos ?? 1), ...filters];
-    // The output of mosquitto_sub goes to a pipe, and must not wait in a buffer until the process ends.
+    // mosquitto_sub would buffer its piped output until it exits.
     const child = spawn('stdbuf', ['-oL', 'mosquitto_sub', '-F', '%j', ...args]);
     this.#running.add(child);
     const inbox = new Inbox();
@@ -56,7 +56,7 @@ export class MosquittoClient implements ClientProgram {
         if (codes !== undefined) resolve(codes.split(', ').map(Number));
         if (/Connection Refused|Connection error/i.test(line)) reject(new Refused(line));
         if (line.endsWith('received CONNACK (0)')) isLetIn = true;
-        // It connects again by itself; a connection that is over stays over here.
+        // mosquitto_sub reconnects automatically, but a closed connection must stay closed here.
         else if (line.endsWith('sending CONNECT') && isLetIn) child.kill('SIGKILL');
       };
       for (const stream of [child.stdout, child.stderr]) createInterface({ input: stream }).on('line', read);
@@ -88,7 +88,7 @@ export class MosquittoClient implements ClientProgram {
     });
     child.stdin.end(isClearing ? '' : `${payloads.join('\n')}\n`);
     const [code] = await inTime(once(child, 'close'), () => `the end of mosquitto_pub for ${topic}`);
-    // With -l it connects again by itself.
+    // With -l, mosquitto_pub reconnects automatically.
     if (isClearing && said.includes('connection was lost')) throw new TurnedAway(said);
     if (code !== 0) throw new Refused(`mosquitto_pub ended with ${code}: ${said}`);
   }
@@ -120,8 +120,8 @@ function messageOf({ topic, payload, qos, retain, properties }: PrintedMessage) 
 }
 
 /**
- * The signal handler of mosquitto_sub takes a lock that its loop has while it handles a message: one that gets SIGTERM
- * at such a moment never ends.
+ * mosquitto_sub deadlocks if it receives SIGTERM while it handles a message, because its signal handler takes a lock
+ * that its loop holds.
  */
 const BLOCKED_AFTER_MS = 5_000;
 

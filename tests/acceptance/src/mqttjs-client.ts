@@ -1,4 +1,4 @@
-// MQTT.js.
+// Driver for MQTT.js.
 
 import { readFile } from 'node:fs/promises';
 import mqtt, { type IClientOptions, type IConnackPacket, type MqttClient } from 'mqtt';
@@ -38,7 +38,7 @@ export class MqttJsClient implements ClientProgram {
   async #listen(broker: BrokerAddress, options: ListenOptions): Promise<Listener> {
     const client = await this.#connecting(broker, options);
     const inbox = new Inbox();
-    // From the beginning: what waits in a session arrives right behind CONNACK.
+    // Listen from the start, because queued messages arrive right after CONNACK.
     client.on('message', (topic, payload, { qos, retain, properties }) => {
       const expirySeconds = properties?.messageExpiryInterval;
       inbox.add({ topic, payload: payload.toString(), qos, retain, expirySeconds });

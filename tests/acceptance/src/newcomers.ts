@@ -1,10 +1,10 @@
-// What people need who come from other brokers.
+// Scenarios for features that users of other brokers expect.
 
 import { expect } from '@jest/globals';
 import type { Message } from './inbox.js';
 import { numbered, type Scenario } from './scenario.js';
 
-/** Rounds of ten jobs until each worker must have had one. */
+/** The number of rounds of ten jobs within which each worker must receive one. */
 const ROUNDS_MAX = 10;
 
 const queue: Scenario = {
@@ -14,7 +14,7 @@ const queue: Scenario = {
     const [first, second] = await Promise.all([join(), join()]);
     const done = () => [first, second].map(({ inbox }) => inbox.messages.map(({ payload }) => payload));
     const jobs: string[] = [];
-    // On a busy machine a node may not answer for two seconds. Its worker is passed over then, and has its turn later.
+    // On a busy machine a node may be unresponsive for two seconds. Its worker is then skipped until a later round.
     for (let round = 0; round < ROUNDS_MAX && done().some(({ length }) => length === 0); round++) {
       const payloads = numbered(`round ${round}, job`, 10);
       await client.publish(broker, { topic: `${name}/jobs`, payloads });
@@ -40,7 +40,7 @@ const manySubscriptions: Scenario = {
   },
 };
 
-/** What dashboards and exporters for other brokers read. */
+/** The topics that dashboards and exporters for other brokers read. */
 const NUMBERS = [
   ...['clients/connected', 'clients/disconnected', 'clients/maximum', 'clients/total', 'subscriptions/count'],
   ...['bytes/received', 'bytes/sent', 'messages/received', 'messages/sent', 'retained messages/count'],
@@ -49,7 +49,7 @@ const NUMBERS = [
 ];
 
 const sysNames: Scenario = {
-  name: '$SYS has the numbers that tools for other brokers read',
+  name: '$SYS has the statistics that tools for other brokers read',
   async run({ client, deployment: { broker } }) {
     const listener = await client.listen(broker, { filters: ['$SYS/#'] });
     const hasAll = (messages: readonly Message[]) => {

@@ -1,4 +1,5 @@
-// An MQTT 5 client with a persistent session that sends only what it is told to, for handshakes that stay unfinished.
+// An MQTT 5 client with a persistent session that sends only explicit packets, so that tests can leave handshakes
+// unfinished.
 
 import { on } from 'node:events';
 import { connect, type Socket } from 'node:net';

@@ -1,4 +1,4 @@
-// Paho for Python: one process of src/paho_client.py has all its connections.
+// Driver for Paho (Python). One src/paho_client.py process owns all connections.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
@@ -18,7 +18,7 @@ import {
 } from './client.js';
 import { Inbox, inTime } from './inbox.js';
 
-/** Debian's own Python first: it sees Debian's packages whatever else is in the path. */
+/** Prefer Debian's Python, which finds Debian's packages regardless of PATH. */
 export const pythonWithPaho = (): string | undefined =>
   ['/usr/bin/python3', 'python3'].find((command) => spawnSync(command, ['-c', 'import paho.mqtt.client']).status === 0);
 
@@ -67,10 +67,10 @@ class PahoConnection {
     this.failed = new Promise((_, reject) => {
       this.events.once('failed', ({ reason }) => reject(new Error(reason)));
     });
-    this.failed.catch(() => {}); // whoever waits for something hears of it
+    this.failed.catch(() => {}); // pending calls report the failure
   }
 
-  /** Gives the command and waits for the event that answers it. */
+  /** Sends the command and waits for its response event. */
   async ask<T>(command: object, event: string): Promise<T> {
     const answer = new Promise<T>((resolve) => this.events.once(event, resolve));
     const over = this.closed.then(() => {

@@ -1,10 +1,10 @@
-// What people leave in a data directory. test/data-directories.test.ts looks whether a later version has it.
+// Populates a data directory with typical state. test/data-directories.test.ts checks that later versions recover it.
 
 import type { ClientProgram, Login } from './client.js';
 import type { Deployment, Settings } from './deployment.js';
 import { PacketClient } from './packet-client.js';
 
-/** Nothing of it is ever too old. */
+/** Settings under which none of the data expires. */
 export const PAST_SETTINGS: Settings = {
   'journal.retention_ms': '0',
   'mqtt.limits.session_expiry_max_seconds': '4294967295',
@@ -66,7 +66,7 @@ export async function leaveBehind(deployment: Deployment, clients: readonly Clie
   await client.publish(broker, { topic: 'jobs/1', payloads: JOBS.slice(0, 5), login });
   await worker.inbox.count(5);
   await worker.leave();
-  // What came before an orderly end lies elsewhere than what came after it.
+  // Data written before a graceful shutdown is stored in other files than data written after it.
   await deployment.restart('SIGTERM', { settings: PAST_SETTINGS });
   await client.publish(broker, { topic: 'plant/1', payloads: WAITING.slice(10), qos: 2, login });
   await client.publish(broker, { topic: 'readings/1', payloads: ['22'], login });
@@ -77,7 +77,7 @@ export async function leaveBehind(deployment: Deployment, clients: readonly Clie
   await leaveHandshakes(deployment);
 }
 
-/** Both clients stay connected until the server ends. */
+/** Both clients stay connected until the server stops. */
 async function leaveHandshakes({ broker }: Deployment): Promise<void> {
   const receiver = await PacketClient.connect(broker, { clientId: 'receiver', ...ANN });
   receiver.send({ cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: UNRELEASED.topic, qos: 2 }] });

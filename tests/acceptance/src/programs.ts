@@ -1,11 +1,11 @@
-// The client programs that people use, none of them written here.
+// The third-party client programs under test.
 
 import type { ClientProgram } from './client.js';
 import { MosquittoClient, mosquittoIsInstalled } from './mosquitto-client.js';
 import { MqttJsClient } from './mqttjs-client.js';
 import { PahoClient, PahoProcess, pythonWithPaho } from './paho-client.js';
 
-/** All programs that are installed, as MQTT 3.1.1 and as 5.0. */
+/** Returns all installed programs, each for MQTT 3.1.1 and 5.0. */
 export function clientPrograms(): ClientProgram[] {
   const versions = ['3.1.1', '5.0'] as const;
   const programs: ClientProgram[] = versions.map((version) => new MqttJsClient(version));

@@ -1,4 +1,4 @@
-// The promises of README.md and the manual, tried with every client program on servers that have a past.
+// Tests the guarantees of README.md and the manual with every client program, on servers with existing data.
 
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { banWhoIsConnected, CONFIGURED_ACCESS, webSocket } from './access.js';
@@ -39,7 +39,7 @@ export function tryPromises(kind: 'servers' | 'embedded' | 'in memory', start: (
         .map((client) => ({ scenario, client, title: `${scenario.name}: ${client.name}`, number })),
     );
 
-  /** Runs all trials side by side, between a restart and the next; each is reported as a test. */
+  /** Runs all trials concurrently across one restart, and reports each as a test. */
   function afterRestart(scenarios: readonly Scenario[], restart: () => Promise<void>): void {
     const outcomes = new Map<string, Promise<void>>();
     beforeAll(async () => {
@@ -60,7 +60,7 @@ export function tryPromises(kind: 'servers' | 'embedded' | 'in memory', start: (
   }
 
   const compareSessions = () =>
-    it('a session on # that was away all the time has everything that the one that was there has', async () => {
+    it('a session on # that was offline throughout receives everything that the connected one received', async () => {
       expect(await background.compare()).toBeGreaterThan(100);
     });
 
@@ -71,10 +71,10 @@ export function tryPromises(kind: 'servers' | 'embedded' | 'in memory', start: (
     if (kind === 'in memory') compareSessions();
   });
 
-  describe('with users, rules and settings for topics, after an orderly restart', () => {
+  describe('with users, rules and topic settings, after a graceful restart', () => {
     afterRestart(CONFIGURED, () => deployment.restartConfigured());
     if (kind === 'servers')
-      it('who is connected is sent away by a ban, and may come back when it is lifted', () => {
+      it('a ban disconnects connected clients, which can reconnect once it is lifted', () => {
         if (deployment.servers === undefined) throw new TypeError('a ban is a command of servers');
         return banWhoIsConnected(deployment.servers, clients);
       });
@@ -83,7 +83,7 @@ export function tryPromises(kind: 'servers' | 'embedded' | 'in memory', start: (
   if (kind !== 'in memory') compareSessions();
 }
 
-/** Starts at most so many jobs at a time, in the order they come. */
+/** Limits the number of concurrent jobs, and starts them in FIFO order. */
 function atMost(number: number): (job: () => Promise<void>) => Promise<void> {
   const waiting: (() => void)[] = [];
   let free = number;

@@ -1,11 +1,11 @@
-// What a broker says of itself over MQTT.
+// Scenarios for the statistics that a broker publishes over MQTT.
 
 import { expect } from '@jest/globals';
 import type { Message } from './inbox.js';
 import type { Scenario } from './scenario.js';
 
 export const sysTopics: Scenario = {
-  name: '$SYS tells the version and how many are connected',
+  name: '$SYS reports the version and the number of connected clients',
   async run({ client, deployment: { broker } }) {
     const listener = await client.listen(broker, { filters: ['$SYS/#'] });
     const says = async (topic: string, wanted: RegExp) => {
@@ -14,7 +14,7 @@ export const sysTopics: Scenario = {
     };
     await says('version', /^RobustMQ \d+\.\d+\.\d+/);
     await says('uptime', /^\d+ seconds$/);
-    await says('clients/connected', /^[1-9]\d*$/); // 0 at the start, and then every ten seconds
+    await says('clients/connected', /^[1-9]\d*$/); // 0 at startup, then updated every ten seconds
     await listener.leave();
   },
 };

@@ -1,4 +1,4 @@
-// A promise of the product, and how it is tried with one client program.
+// A scenario tests one guarantee of the product with one client program.
 
 import type { ClientProgram } from './client.js';
 import type { Deployment } from './deployment.js';
@@ -6,16 +6,16 @@ import type { Deployment } from './deployment.js';
 export interface Trial {
   readonly client: ClientProgram;
   readonly deployment: Pick<Deployment, 'broker'>;
-  /** Unique among all trials: topics and client ids of the trial begin with it. */
+  /** A unique prefix for the topics and client ids of the trial. */
   readonly name: string;
 }
 
 export interface Scenario {
-  /** The promise that is tried, as the end of a sentence. */
+  /** The guarantee under test, used in the test title. */
   readonly name: string;
-  /** Which programs can try it; all when absent. */
+  /** Selects the programs that support the scenario. Default: all. */
   readonly isFor?: (client: ClientProgram) => boolean;
-  /** What happens before the servers are restarted. */
+  /** Runs before the servers are restarted. */
   readonly before?: (trial: Trial) => Promise<void>;
   readonly run: (trial: Trial) => Promise<void>;
 }

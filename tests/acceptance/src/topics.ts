@@ -1,5 +1,5 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: placeholders of rules are plain text
-// What docs/topics.md and docs/streams.md promise.
+// Scenarios for docs/topics.md and docs/streams.md.
 
 import { expect } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -17,7 +17,7 @@ export const TOPIC_SETTINGS: Settings = {
 };
 
 export const delayed: Scenario = {
-  name: 'a delayed message comes when its time has come, also to who subscribed meanwhile',
+  name: 'a delayed message is delivered when it is due, also to clients that subscribed in the meantime',
   async before({ client, deployment: { broker }, name }) {
     const session = { clientId: name, sessionSeconds: 3600, filters: [`${name}/valve`] };
     await (await client.listen(broker, session)).leave();
@@ -37,7 +37,7 @@ export const delayed: Scenario = {
 };
 
 const rewritten: Scenario = {
-  name: 'a message arrives under the topic that a rule gives it',
+  name: 'a message is delivered under the topic that a rewrite rule gives it',
   async run({ client, deployment: { broker }, name }) {
     const listener = await client.listen(broker, { filters: [`new/${name}/#`] });
     await client.publish(broker, { topic: `old/${name}/state`, payloads: ['on'] });
@@ -47,7 +47,7 @@ const rewritten: Scenario = {
 };
 
 const automatic: Scenario = {
-  name: 'a client has the subscriptions that it need not send',
+  name: 'a client has its automatic subscriptions without sending SUBSCRIBE',
   async run({ client, deployment: { broker }, name }) {
     const listener = await client.listen(broker, { clientId: name, filters: [`${name}-none`] });
     await client.publish(broker, { topic: `commands/${name}`, payloads: ['restart'] });
@@ -57,7 +57,7 @@ const automatic: Scenario = {
 };
 
 const replayed: Scenario = {
-  name: 'a stream is read again from its beginning, and goes on with what is new',
+  name: 'a stream is replayed from its start, and continues with new messages',
   async run({ client, deployment: { broker }, name }) {
     const topic = `readings/${name}`;
     await client.publish(broker, { topic, payloads: ['1', '2', '3'], qos: 1 });

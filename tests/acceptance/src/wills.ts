@@ -1,11 +1,11 @@
-// What others hear of a client that is gone.
+// Scenarios for will messages.
 
 import { expect } from '@jest/globals';
 import type { Qos } from './client.js';
 import { type Scenario, speaksFive } from './scenario.js';
 
 export const lostClient: Scenario = {
-  name: 'the will of a client that is lost reaches who is there, who has a session, and who comes back',
+  name: 'the will of a lost client reaches connected subscribers, persistent sessions and clients that reconnect',
   async before({ client, deployment: { broker }, name }) {
     const away = { clientId: `${name}-away`, sessionSeconds: 3600, filters: [`${name}/#`], qos: 2 } as const;
     await (await client.listen(broker, away)).leave();
@@ -26,13 +26,13 @@ export const lostClient: Scenario = {
     expect(topics(await plain.inbox.count(3))).toEqual(all);
     expect(topics(await durable.inbox.count(3))).toEqual(all);
     const back = await client.listen(broker, { ...session, clientId: `${name}-away` });
-    expect(topics(await back.inbox.count(2))).toEqual(all.slice(1)); // nothing of QoS 0 waits
+    expect(topics(await back.inbox.count(2))).toEqual(all.slice(1)); // QoS 0 is not queued
     await Promise.all([plain.leave(), durable.leave(), back.leave()]);
   },
 };
 
 const retainedWill: Scenario = {
-  name: 'a retained will is there for who comes later',
+  name: 'a later subscriber receives a retained will',
   async before({ client, deployment: { broker }, name }) {
     const will = { topic: `${name}/will`, payload: 'offline', qos: 1, retain: true } as const;
     const watcher = await client.listen(broker, { filters: [`${name}/#`] });
@@ -48,7 +48,7 @@ const retainedWill: Scenario = {
 };
 
 const goodbye: Scenario = {
-  name: 'a client that says goodbye leaves no will',
+  name: 'no will is published after DISCONNECT',
   async run({ client, deployment: { broker }, name }) {
     const watcher = await client.listen(broker, { filters: [`${name}/#`] });
     const will = { topic: `${name}/will`, payload: 'lost', qos: 1 } as const;
@@ -60,7 +60,7 @@ const goodbye: Scenario = {
 };
 
 const delayedWill: Scenario = {
-  name: 'a delayed will goes out when its time has come, and not when the client is back before',
+  name: 'a delayed will is published when it is due, unless the client reconnects first',
   isFor: speaksFive,
   async run({ client, deployment: { broker }, name }) {
     const watcher = await client.listen(broker, { filters: [`${name}/#`] });

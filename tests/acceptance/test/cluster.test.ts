@@ -1,4 +1,4 @@
-// Three nodes that are one service, with every client at another node than the one before.
+// A cluster of three nodes, to which clients connect round-robin.
 
 import { serve } from '../src/composition.js';
 import { tryPromises } from '../src/promises.js';

@@ -1,5 +1,5 @@
-// Data directories that earlier versions have written, and one of this version: the server opens them whole, and
-// delivers from them. write-past.mjs makes those in past/.
+// The server opens data directories written by earlier versions and by this one, and delivers all their messages.
+// write-past.mjs creates the archives in past/.
 
 import { execFile } from 'node:child_process';
 import { readdirSync } from 'node:fs';
@@ -41,7 +41,7 @@ it.each(readdirSync(archives))('opens %s', async (name) => {
   }
 });
 
-it.each(killed)('opens %s with files that are damaged, and whose content others have', async (name) => {
+it.each(killed)('opens %s with damaged files whose content is stored elsewhere too', async (name) => {
   const prepare = async (root: string) => {
     await promisify(execFile)('tar', ['-xzf', join(archives, name), '-C', root]);
     for (const file of ['identity.json', 'journal/journal.json', 'meta/state/CURRENT'])
@@ -55,7 +55,7 @@ it.each(killed)('opens %s with files that are damaged, and whose content others 
   }
 });
 
-it('opens what this version has written', async () => {
+it('opens a directory written by this version', async () => {
   const deployment = await deploy('one node', { settings: PAST_SETTINGS });
   try {
     await leaveBehind(deployment, clients);
@@ -66,7 +66,7 @@ it('opens what this version has written', async () => {
   }
 });
 
-/** Everything that {@link leaveBehind} has left. */
+/** Checks all state that {@link leaveBehind} created. */
 async function findAgain(deployment: Deployment, clients: readonly ClientProgram[]): Promise<void> {
   const { broker } = deployment;
   for (const client of clients) {

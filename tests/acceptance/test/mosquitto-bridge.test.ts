@@ -1,4 +1,4 @@
-// Debian's mosquitto as the broker of a home, with a bridge to this one that has nothing but an address and a topic.
+// Debian's mosquitto as a home broker, with a minimal bridge (an address and a topic) to RobustMQ.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -46,7 +46,7 @@ if (!installed) process.stderr.write('skipped: mosquitto is not installed (apt-g
     await rm(directory, { recursive: true, force: true });
   });
 
-  it('gets in, says so, hears nothing of its own again, and passes retained messages on as such', async () => {
+  it('connects, reports its state, receives no echo of its own messages, and preserves the retain flag', async () => {
     const watcher = await client.listen(cloud.broker, { filters: ['$SYS/broker/connection/+/state', 'lamp/#'] });
     await watcher.inbox.until((messages) => messages.some(({ payload }) => payload === '1'));
 

@@ -1,5 +1,5 @@
-// The built server on every version of Node that is supported, with its native parts: a short run of its main job.
-// `.ci/run` installs the versions; where one is absent its test is skipped, and says so.
+// A short test of the built server and its native addons on every supported Node version. `.ci/run` installs the
+// versions; the test of a missing version is skipped with a notice.
 
 import { existsSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
@@ -16,7 +16,7 @@ import { lostClient } from '../src/wills.js';
 
 const MAIN_JOB: readonly Scenario[] = [everyQos, retained, waiting, lostClient, delayed, webSocket];
 
-/** With three processes all that a client sends and gets crosses between them. */
+/** With three processes, all client traffic crosses a process boundary. */
 const PROCESSES: Readonly<Record<number, string>> = { 22: '1', 24: '3', 26: '1' };
 
 for (const major of [22, 24, 26]) {

@@ -1,4 +1,4 @@
-// One node with all roles: what `npm start` gives.
+// One node with all roles, as started by `npm start`.
 
 import { serve } from '../src/composition.js';
 import { tryPromises } from '../src/promises.js';

@@ -1,4 +1,4 @@
-// What somebody sees whose device does something wrong: on the wire, and in the log at its default level.
+// How a misbehaving client is reported, on the wire and in the log at the default level.
 
 import { once } from 'node:events';
 import { request } from 'node:http';
@@ -29,16 +29,16 @@ it('the log names a client id that two devices share', async () => {
   await second.leave();
 });
 
-it('the log names a client that is closed for what it sends', async () => {
+it('the log names a client that is disconnected for an invalid packet', async () => {
   const publishing = client.publish(deployment.broker, { clientId: 'pump', topic: 'not/a/+/name', payloads: ['1'] });
   await expect(publishing).rejects.toThrow();
   expect(await logNames('pump')).toBeDefined();
 });
 
-it('a CONNECT of MQTT 3.1.1 with bytes that belong to nothing is closed without an answer', async () => {
+it('an MQTT 3.1.1 CONNECT with trailing bytes is closed without a response', async () => {
   const [host, port] = deployment.broker.tcp.split(':');
   const socket = connect(Number(port), host);
-  const body = Buffer.from('\0\x04MQTT\x04\x02\0\x3c\0\x05board\0\0', 'latin1'); // the last two are too many
+  const body = Buffer.from('\0\x04MQTT\x04\x02\0\x3c\0\x05board\0\0', 'latin1'); // two trailing bytes
   socket.write(Buffer.concat([Buffer.from([0x10, body.length]), body]));
   const answer: Buffer[] = [];
   socket.on('data', (chunk) => answer.push(chunk));
@@ -51,7 +51,7 @@ it.each([
   ['another path', '/mqtt/', 'mqtt'],
   ['the root', '/', 'mqtt'],
   ['no subprotocol', '/mqtt', ''],
-])('a WebSocket client that asks for %s gets in, or is told what is wrong', async (_title, path, protocol) => {
+])('a WebSocket client that requests %s is accepted, or receives an explanation', async (_title, path, protocol) => {
   const [host, port] = deployment.broker.ws.split(':');
   const headers = {
     connection: 'Upgrade',

@@ -1,5 +1,5 @@
-// Appends of distinct values to several shards, readers behind them that commit how far they are, and what became of
-// each: for judging afterwards.
+// A workload that appends distinct values to several shards, while readers follow and commit their offsets. It records
+// every outcome for the final check.
 
 import { findAnomalies, HistoryRecorder } from '@robustmq/journal-engine/testing';
 import { type Offset, type Producer, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
@@ -19,7 +19,7 @@ export class AppendLoad {
   readonly #storage: ShardStorage;
   readonly #shards: readonly ShardId[];
   readonly acknowledged = new Map<ShardId, Acknowledged[]>();
-  /** Codes of what failed although it should not. */
+  /** The codes of unexpected errors. */
   readonly refused: string[] = [];
   readonly #seen = new HistoryRecorder();
   #state: 'running' | 'stopping' = 'running';
@@ -37,7 +37,7 @@ export class AppendLoad {
     ]);
   }
 
-  /** Resolves when every shard has acknowledged so many more appends. */
+  /** Resolves when every shard has acknowledged this many more appends. */
   progress(more: number): Promise<void> {
     const behind = new Map(this.#shards.map((shard) => [shard, this.#count(shard) + more]));
     return new Promise((resolve) => {
@@ -45,7 +45,7 @@ export class AppendLoad {
     });
   }
 
-  /** Resolves when what is under way has come back. */
+  /** Resolves when all calls in flight have returned. */
   async stop(): Promise<void> {
     this.#state = 'stopping';
     await Promise.all(this.#running);
@@ -60,10 +60,7 @@ export class AppendLoad {
     }
   }
 
-  /**
-   * A producer that another one replaced goes on: it must be refused whatever happens to the nodes, and nobody may read
-   * it.
-   */
+  /** Keeps appending as a fenced producer. Under any fault, its appends must be rejected and never be read. */
   async #writeReplaced(shard: ShardId, client: string): Promise<void> {
     const producer = { id: `producer of ${shard}`, epoch: 2, sequence: 0 };
     await this.#append(shard, { client, value: `${client}/newer`, producer });
@@ -81,7 +78,7 @@ export class AppendLoad {
     }
   }
 
-  /** The offset, or why there is none. */
+  /** Returns the offset, or the reason for the failure. */
   async #append(
     shard: ShardId,
     { client, value, producer }: { readonly client: string; readonly value: string; readonly producer?: Producer },
@@ -99,7 +96,7 @@ export class AppendLoad {
     }
   }
 
-  /** Reads on where it was, whatever happens to the nodes, and commits how far it is. */
+  /** Reads sequentially through all faults, and commits its offset. */
   async #poll(shard: ShardId): Promise<void> {
     const who = { client: `reader of ${shard}`, shard } as const;
     const group = `group-of-${shard.replaceAll('/', '-')}`;
@@ -119,14 +116,12 @@ export class AppendLoad {
         const [kept] = await this.#storage.committedOffsets(group);
         this.#seen.end({ kind: 'fetched', ...who, group, offset: kept?.offset ?? 0, began });
       } catch {
-        // The cluster does not answer now: the reader goes on from the same place.
+        // The cluster is unavailable, so the reader retries at the same offset.
       }
     }
   }
 
-  /**
-   * Reads everything that is stored and tells what of it, and of what was seen before, cannot be true; one line each.
-   */
+  /** Reads all stored records, checks them against the history, and returns one line per violation. */
   async judge(): Promise<string[]> {
     const last = await Promise.all(
       this.#shards.map(async (shard) => ({ shard, start: 0, ...(await readAll(this.#storage, shard)) })),

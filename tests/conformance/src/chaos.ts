@@ -1,6 +1,5 @@
-// One run of chaos: clients work, one thing after the other breaks and is healed, and at the end everything that was
-// seen must make sense. The seed decides what breaks; the processes and the machine decide the rest, so a seed repeats
-// the plan and not the run.
+// One chaos run: clients work while faults are injected and healed one at a time, and the history is checked at the
+// end. A seed reproduces the sequence of faults, but not the timing.
 
 import type { ServerProcess } from '@robustmq/e2e/server-process';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
@@ -12,12 +11,14 @@ import { Workload, type WorkloadReport } from './workload.js';
 export interface ChaosOptions {
   readonly directory: string;
   readonly seed: number | string;
-  /** In this order; drawn by the seed when absent, until `until` says that it is enough. */
+  /** The faults, in order. By default the seed selects faults until `until` ends the run. */
   readonly faults?: readonly FaultName[];
   readonly until?: () => boolean;
-  /** Fills the disk of node 3, which then has so few MiB; needs root. */
+  /** The size in MiB of the disk of node 3, which is then filled. Requires root. */
   readonly smallDiskMebibytes?: number;
-  /** Flips bits of one node's files at the end: that node may refuse to run, and the others must go on. */
+  /**
+   * Flips bits in the files of one node at the end. That node may refuse to start, but the others must keep working.
+   */
   readonly damages?: readonly ('log' | 'state')[];
   readonly say?: (line: string) => void;
   readonly launcher?: string;
@@ -26,14 +27,14 @@ export interface ChaosOptions {
 export interface ChaosReport extends WorkloadReport {
   readonly inflicted: readonly FaultName[];
   readonly damaged: readonly DamageReport[];
-  /** Processes that ended by themselves, with the last of what they said. */
+  /** Processes that exited unexpectedly, with their last output. */
   readonly ended: readonly string[];
 }
 
-/** What must work again after each fault before the next, and how long that may take. */
+/** The operations that must succeed between two faults, and their timeout. */
 const OPERATIONS_BETWEEN = 50;
 const SERVICE_WITHIN_MS = 20_000;
-/** Of a disk that is small itself. */
+/** The disk reserve for a small disk. */
 const SMALL_RESERVE_BYTES = String(2 * 1024 * 1024);
 
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {

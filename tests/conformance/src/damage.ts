@@ -1,5 +1,5 @@
-// Bits that flip on the disk of one node while it is down. It may find them and refuse to run, or not need what was
-// damaged; what it must not do is serve something that was never written, or count as having what it lost.
+// Flips bits on the disk of a stopped node. The node may detect the corruption and refuse to start, or not need the
+// damaged data. It must never serve data that was not written, or claim to have data that it lost.
 
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
@@ -10,7 +10,7 @@ import { pause } from './workload.js';
 export interface DamageReport {
   readonly node: NodeId;
   readonly flipped: readonly string[];
-  /** `refused`: it ended by itself and said why. `silent`: neither ready nor ended in time. */
+  /** `refused`: the node exited and reported why. `silent`: it neither became ready nor exited in time. */
   readonly outcome: 'ready' | 'refused' | 'silent';
   readonly said: string;
 }
@@ -58,7 +58,7 @@ function kindOf(path: string): 'log' | 'state' | 'other' {
   return /^meta\/state\/.*(\.ldb|\.log|MANIFEST.*)$/.test(path) ? 'state' : 'other';
 }
 
-/** Up to the last byte that is not zero: files are made longer than what is in them. */
+/** Returns the length up to the last non-zero byte, because files are preallocated. */
 function usedBytes(file: string): number {
   if (statSync(file).size === 0) return 0;
   const bytes = readFileSync(file);

@@ -1,4 +1,5 @@
-// What can happen to a cluster, each with its end: when it returns, everything runs and every wire is to be healed.
+// The faults that can be injected into a cluster. When a fault returns, all nodes run again, and the caller must heal
+// the links.
 
 import { appendFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -36,14 +37,14 @@ export const FAULTS = {
     cluster.isolate(prng.pick(NODES), prng.pick(['refused', 'silent'] as const));
     await pause(prng.between(500, 3000));
   },
-  /** Two that do not hear each other, and one that hears both. */
+  /** Two nodes cannot reach each other, but both reach the third. */
   bridge: async ({ cluster, prng }) => {
     const [a, b] = others(prng.pick(NODES));
     cluster.wires([a], [b], 'silent');
     cluster.wires([b], [a], 'silent');
     await pause(prng.between(1000, 4000));
   },
-  /** One node is heard, and does not hear the others. */
+  /** One node can send to its peers, but receives nothing from them. */
   'one-way': async ({ cluster, prng }) => {
     const deaf = prng.pick(NODES);
     cluster.wires(others(deaf), [deaf], 'silent');
@@ -56,7 +57,7 @@ export const FAULTS = {
   'full-disk': async ({ cluster, workload }) => {
     const filler = join(cluster.dataPath(3), 'filler');
     fill(filler);
-    // Two others have space: they must go on. The full one must not end (chaos.ts looks).
+    // The other two nodes have space and must continue. chaos.ts checks that the full node does not exit.
     await workload.progress(100, 15_000);
     await pause(1000);
     rmSync(filler, { force: true });
@@ -82,19 +83,19 @@ function others(id: NodeId): readonly [NodeId, NodeId] {
   return [a, b];
 }
 
-/** Writes until nothing more fits. */
+/** Writes until the disk is full. */
 export function fill(file: string): void {
   writeFileSync(file, '');
   for (const size of [1 << 20, 1 << 16, 1 << 12, 1 << 8]) {
     try {
       for (;;) appendFileSync(file, Buffer.alloc(size));
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error; // of a file system call
+      if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error; // a file system error
     }
   }
 }
 
-/** By what the nodes say of themselves; any node while they do not agree. */
+/** Returns the leader that the nodes report, or any node while they disagree. */
 export async function leaderOf(cluster: MetaCluster): Promise<NodeId> {
   for (const id of NODES) {
     const address = (await cluster.process(id)?.ready())?.http;

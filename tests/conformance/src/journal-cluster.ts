@@ -1,5 +1,4 @@
-// Three nodes of the built artefact that keep metadata and records, with real sockets and disks, and a client of their
-// journal in this process.
+// Three built nodes with metadata and journal, on real sockets and disks, and a journal client in this process.
 
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -38,7 +37,7 @@ export class JournalCluster {
     return JOURNAL_NODES.map((id) => `127.0.0.1:${this.#ports.get(id)}`);
   }
 
-  /** Resolves when the node has said that it is ready. */
+  /** Resolves when the node reports that it is ready. */
   async start(id: JournalNodeId): Promise<void> {
     const peers = Object.fromEntries(this.endpoints.map((endpoint, i) => [`meta.peers.${i + 1}`, endpoint]));
     const set = {
@@ -57,7 +56,7 @@ export class JournalCluster {
     this.#processes.delete(id);
   }
 
-  /** A node that was stopped keeps its connections, and does not know how long it was away. */
+  /** A paused node keeps its connections, and does not know how long it was paused. */
   signal(id: JournalNodeId, signal: 'SIGSTOP' | 'SIGCONT'): void {
     this.#processes.get(id)?.signal(signal);
   }

@@ -1,5 +1,4 @@
-// Three metadata nodes of the built artefact, with real sockets and disks, and a proxy on every wire between two of
-// them.
+// Three built metadata nodes on real sockets and disks, with a proxy on every link between two nodes.
 
 import { spawnSync } from 'node:child_process';
 import { mkdir, rm } from 'node:fs/promises';
@@ -12,10 +11,10 @@ export const NODES: readonly NodeId[] = [1, 2, 3];
 
 export interface MetaClusterOptions {
   readonly directory: string;
-  /** The data of each of these nodes lies on a file system in memory of so many MiB; needs root. */
+  /** Stores the data of these nodes on in-memory file systems of the given size. Requires root. */
   readonly small?: { readonly nodes: readonly NodeId[]; readonly mebibytes: number };
   readonly set?: Readonly<Record<string, string>>;
-  /** Instead of the one in the app's dist folder, which a build may replace meanwhile. */
+  /** Overrides the launcher in the app's dist directory, which a concurrent build may replace. */
   readonly launcher?: string;
 }
 
@@ -31,7 +30,7 @@ export class MetaCluster {
   /** By `from>to`. */
   readonly #wires = new Map<string, TcpProxy>();
 
-  /** Whatever ends this program, no node outlives it. */
+  /** No node may outlive this process, however it exits. */
   readonly #onExit = () => {
     for (const id of this.#seats.keys()) this.#seat(id).process?.signal('SIGKILL');
     this.#unmount();
@@ -85,12 +84,12 @@ export class MetaCluster {
     return this.#seat(id).process;
   }
 
-  /** Starts the process; resolves when it has said that it is ready. */
+  /** Starts the process, and resolves when it reports that it is ready. */
   async start(id: NodeId): Promise<void> {
     await this.launch(id).ready();
   }
 
-  /** `set` goes before the cluster's own. */
+  /** `set` overrides the settings of the cluster. */
   launch(id: NodeId, set: Readonly<Record<string, string>> = {}): ServerProcess {
     const { port, dataPath } = this.#seat(id);
     const peers = NODES.map((peer) => {
@@ -123,7 +122,7 @@ export class MetaCluster {
     this.#seat(id).process?.signal(signal);
   }
 
-  /** The wires from the nodes of one list to those of the other. */
+  /** Sets the state of the links from the first list of nodes to the second. */
   wires(from: readonly NodeId[], to: readonly NodeId[], state: WireState): void {
     for (const a of from) for (const b of to) if (a !== b) this.#wire(a, b).set(state);
   }

@@ -1,5 +1,5 @@
-// Clients at work while things break: each does one operation after the other on a few keys, and all of it is recorded.
-// Watches follow from the beginning, give up their place now and then, and take it again.
+// The client workload of a chaos run. Each client runs sequential operations on a few keys, and all are recorded.
+// Watches follow from the start, and are occasionally cancelled and resumed.
 
 import { connectMeta, type MetaClient, MetaError, type WatchBatch } from '@robustmq/meta-raft/client';
 import {
@@ -23,7 +23,7 @@ export interface WorkloadOptions {
   readonly prng: Prng;
   readonly clients: number;
   readonly watches: number;
-  /** A key is left for a new one after so many operations: the search for an order grows with each. */
+  /** A key is replaced after this many operations, because the linearizability search grows with each. */
   readonly operationsPerKey: number;
 }
 
@@ -42,13 +42,13 @@ interface Following {
   readonly name: string;
   readonly batches: WatchBatch[];
   readonly fromRevision: number;
-  /** Set when it cannot go on. */
+  /** Set after a fatal error. */
   error: unknown;
 }
 
 const PREFIX = 'chaos/';
 const ATTEMPT_MS = 700;
-/** Short, so that calls whose outcome stays unknown are among them. */
+/** Short, so that some calls time out with an unknown outcome. */
 const REQUEST_MS = 1500;
 
 export const pause = (ms: number) => new Promise<void>((resolve) => void systemClock.setTimer(ms, resolve));
@@ -87,7 +87,7 @@ export class Workload {
     return this.#history.count('returned');
   }
 
-  /** Resolves when `count` more operations have returned; rejects when that takes too long. */
+  /** Resolves when `count` more operations have returned. Rejects on timeout. */
   async progress(count: number, withinMs: number): Promise<void> {
     const target = this.returned + count;
     const deadline = systemClock.now() + withinMs;
@@ -99,13 +99,15 @@ export class Workload {
     }
   }
 
-  /** Call when everything is healed. Ends the clients, waits for the watches to come to the end, and judges. */
+  /**
+   * Stops the clients, waits for the watches to catch up, and checks the history. Call it after all faults are healed.
+   */
   async finish(): Promise<WorkloadReport> {
     const reader = this.#connect(0);
     this.#stop.abort();
     await this.#idle();
     const { kvs, revision } = await reader.range({ prefix: PREFIX });
-    // One more change, so that every watch has an end to come to.
+    // A final change marks the end for every watch.
     const mark = await reader.put(`${PREFIX}end`, Buffer.from('end'));
     const late = await this.#caughtUp(mark.revision);
     for (const client of this.#clients) await client.close();

@@ -1,4 +1,4 @@
-// Three real processes under chaos, briefly. `node tests/conformance/chaos.mjs --minutes N` goes on for longer.
+// A short chaos run with three real processes. For longer runs use `node tests/conformance/chaos.mjs --minutes N`.
 
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,7 +11,7 @@ const directory = await mkdtemp(join(tmpdir(), 'robustmq-chaos-'));
 const small = canMount(directory);
 if (!small) process.stderr.write('skipped: the full disk, because no small file system can be mounted here\n');
 
-it('loses nothing and reads nothing stale while processes die, stop, part, fill their disks, and are damaged', async () => {
+it('loses nothing and serves no stale read under kills, pauses, partitions, full disks and corruption', async () => {
   const report = await runChaos({
     directory,
     seed: 1,

@@ -1,5 +1,5 @@
-// Debian's etcdctl against our nodes and against etcd's. `.ci/run` installs both; where they are absent this test is
-// skipped, and says so.
+// Runs Debian's etcdctl against RobustMQ and against etcd. `.ci/run` installs both; without them this test is skipped
+// with a notice.
 
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

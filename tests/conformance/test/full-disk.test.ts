@@ -1,4 +1,4 @@
-// Three real nodes whose disks become full: first one, then all of them, under writes. Needs root and mount.
+// Fills the disks of three real nodes under write load: first one, then all. Requires root and mount.
 
 import { rmSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -19,7 +19,7 @@ if (!small)
 const MEBIBYTES = 32;
 const VALUE = Buffer.alloc(20_000, 'v');
 
-/** Puts one key after the other until it is stopped, and remembers which were acknowledged. */
+/** Puts keys sequentially until it is stopped, and records the acknowledged ones. */
 class Writer {
   readonly acknowledged: string[] = [];
   readonly refused = new Map<string, number>();
@@ -50,7 +50,7 @@ class Writer {
   }
 }
 
-/** Without a reserve, log and state run into the end of the disk. */
+/** Without a reserve, writes to the log and the state hit the full disk. */
 (small ? describe : describe.skip).each([4, 0])('three nodes on small disks with a reserve of %i MiB', (reserve) => {
   let cluster: MetaCluster;
   let client: MetaClient;
@@ -71,7 +71,7 @@ class Writer {
 
   const fillerOf = (id: NodeId) => join(cluster.dataPath(id), 'filler');
 
-  it('go on writing while the disk of the leader is full: another one leads', async () => {
+  it('keep accepting writes under a new leader while the disk of the old leader is full', async () => {
     const full = await leaderOf(cluster);
     const writer = new Writer(client, 'one');
     await until(() => writer.acknowledged.length >= 20);
@@ -80,22 +80,21 @@ class Writer {
     const before = writer.acknowledged.length;
     await until(() => writer.acknowledged.length >= before + 50);
     await writer.stop();
-    // It looks at its disk now and then, and another may have led for another reason.
+    // The node checks its disk only periodically, and leadership may have moved for another reason.
     await until(async () => (await healthOf(cluster, full)).text.includes(`low on space on node ${full}`));
     rmSync(fillerOf(full));
     await until(async () => !(await healthOf(cluster, full)).text.includes('low on space'));
     await expectAll(cluster, writer.acknowledged);
   }, 180_000);
 
-  it('refuse writes with a clear status while all disks are full, read on, end nowhere, and lose nothing', async () => {
+  it('reject writes with a clear status while all disks are full, keep serving reads, and neither exit nor lose data', async () => {
     const writers = ['a', 'b', 'c', 'd'].map((name) => new Writer(client, `all-${name}`));
     await until(() => writers.every(({ acknowledged }) => acknowledged.length >= 10));
     for (const id of NODES) fill(fillerOf(id));
     await until(() => writers.some(({ refused }) => refused.has('NO_SPACE')));
-    // Of a majority: LevelDB may give a node room again by removing what it no longer needs.
+    // A majority is enough, because LevelDB may free space on a node by removing obsolete files.
     await until(async () => (await Promise.all(NODES.map((id) => isRefusing(cluster, id)))).filter(Boolean).length > 1);
-    // Calls under way when the last disk became full stay under way, and their callers are told when their time is
-    // over.
+    // Calls that were in flight when the last disk filled up stay pending until they time out.
     await until(async () => (await refusalOf(client)) === 'NO_SPACE');
     for (let i = 0; i < 20; i++) {
       const [first = ''] = writers[i % 4]?.acknowledged ?? [];
@@ -112,7 +111,7 @@ class Writer {
     }
     const acknowledged = writers.flatMap((writer) => writer.acknowledged);
     await expectAll(cluster, acknowledged);
-    // The data on the disks is whole, too.
+    // The data on disk is intact too.
     for (const id of NODES) await cluster.kill(id);
     await Promise.all(NODES.map((id) => cluster.start(id)));
     await expectAll(cluster, acknowledged);
@@ -137,7 +136,7 @@ async function get(cluster: MetaCluster, id: NodeId, path: string): Promise<{ st
   return { status: answer.status, text: await answer.text() };
 }
 
-/** What a put is answered; one whose outcome is not known is put again. */
+/** Returns the result of a put, and retries if the outcome is unknown. */
 async function refusalOf(client: MetaClient): Promise<string> {
   return await client.put('late', VALUE).then(
     () => 'taken',

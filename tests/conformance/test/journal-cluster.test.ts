@@ -1,4 +1,4 @@
-// Records on three nodes: real processes, real disks, kill -9.
+// The journal on three nodes, with real processes, real disks and kill -9.
 
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,9 @@ import { AppendLoad } from '../src/append-load.js';
 import { connectJournal, JOURNAL_NODES, JournalCluster } from '../src/journal-cluster.js';
 import { pause } from '../src/workload.js';
 
-/** What a node was asked while it hung is done by then: nothing tells that there is nothing more to come. */
+/**
+ * Time for a resumed node to process the requests that it received while paused. No event signals that it has finished.
+ */
 const AWAKE_MS = 2_000;
 
 const opened: { close(): Promise<void> }[] = [];
@@ -27,7 +29,7 @@ async function loaded() {
   const names = Array.from({ length: 9 }, (_, n) => `orders/${n}`);
   const shards = await Promise.all(names.map((name) => storage.createShard(name, { cleanup: 'keep' })));
   const load = new AppendLoad(storage, shards);
-  opened.push({ close: () => load.stop() }); // also when the test fails: it would go on for ever
+  opened.push({ close: () => load.stop() }); // otherwise it would run forever after a failure
   const judge = async () => {
     await load.stop();
     expect(await load.judge()).toEqual([]);
@@ -37,12 +39,12 @@ async function loaded() {
 }
 
 describe('three journal nodes', () => {
-  it('outlive the loss of each of them in turn: nothing acknowledged is lost, moved, or doubled', async () => {
+  it('survive the loss of each node in turn: no acknowledged record is lost, moved or duplicated', async () => {
     const { cluster, client, load, judge } = await loaded();
     await load.progress(200);
     const { kvs } = await client.meta.range({ prefix: 'journal/shards/' });
     const writers = new Set(kvs.map(({ value }) => JSON.parse(value.toString()).writer.node));
-    expect(writers.size).toBeGreaterThan(1); // so that killing one is a loss for some shards and none for others
+    expect(writers.size).toBeGreaterThan(1); // so that a kill affects only some shards
 
     for (const node of JOURNAL_NODES) {
       await cluster.kill(node);
@@ -53,7 +55,7 @@ describe('three journal nodes', () => {
     await judge();
   }, 180_000);
 
-  it('that hang and wake carry out no commit of an offset that was replaced meanwhile', async () => {
+  it('do not apply a superseded offset commit after hanging and resuming', async () => {
     const { cluster, client, judge } = await loaded();
     const shard = parseShardId('orders/0');
     const groups = Array.from({ length: 30 }, (_, n) => `group ${n}`);
@@ -62,7 +64,7 @@ describe('three journal nodes', () => {
     for (const node of JOURNAL_NODES) {
       await commit(node);
       cluster.signal(node, 'SIGSTOP');
-      await commit(57); // what asked this node asks another one in the end
+      await commit(57); // calls to this node eventually fail over
       await commit(433);
       cluster.signal(node, 'SIGCONT');
       await pause(AWAKE_MS);
@@ -72,7 +74,7 @@ describe('three journal nodes', () => {
     await judge();
   }, 180_000);
 
-  it('replace one that hangs, and nothing it says when it wakes counts', async () => {
+  it('replace a hung node, and ignore its writes when it resumes', async () => {
     const { cluster, load, judge } = await loaded();
     await load.progress(50);
     for (const node of JOURNAL_NODES) {
@@ -84,7 +86,7 @@ describe('three journal nodes', () => {
     await judge();
   }, 180_000);
 
-  it('wait while two of them are away, and go on when one is back', async () => {
+  it('wait while two nodes are down, and continue when one returns', async () => {
     const { cluster, load, judge } = await loaded();
     await load.progress(50);
     await Promise.all([cluster.kill(2), cluster.kill(3)]);

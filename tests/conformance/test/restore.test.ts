@@ -1,4 +1,4 @@
-// A snapshot that etcdctl saved of three nodes becomes a new cluster.
+// Restores a new cluster from a snapshot that etcdctl saved from three nodes.
 
 import { execFile, spawnSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -13,7 +13,7 @@ import { MetaCluster } from '../src/meta-cluster.js';
 const isInstalled = spawnSync('etcdctl', ['version']).error === undefined;
 if (!isInstalled) process.stderr.write('skipped: etcdctl is not installed (apt-get install etcd-client)\n');
 
-/** Beside this process, which carries what the nodes say to each other. */
+/** Runs asynchronously, because this process proxies the traffic between the nodes. */
 async function save(endpoint: string, file: string): Promise<string> {
   const { stdout } = await promisify(execFile)(
     'etcdctl',

@@ -1,4 +1,4 @@
-// A node and a client with the wrong secret: they take no part, are told why, and do no harm.
+// A node and a client with the wrong secret are rejected with an explanation, and do not affect the cluster.
 
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,7 +11,7 @@ const SECRET = 'the secret of these nodes';
 const WRONG = 'the secret of some others';
 
 // [attack 46]
-it('a node and a client with the wrong secret are turned away, and with the right one take part', async () => {
+it('a node and a client are rejected with the wrong secret, and accepted with the right one', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'robustmq-strangers-'));
   const cluster = await MetaCluster.start({ directory, set: { 'grpc.secret': SECRET } });
   const client = connectMeta({ endpoints: cluster.endpoints, secret: SECRET });
@@ -29,7 +29,7 @@ it('a node and a client with the wrong secret are turned away, and with the righ
       await other.close();
     }
 
-    // As `etcdctl --user any:SECRET` does it.
+    // Authenticates like `etcdctl --user any:SECRET`.
     for (const [password, outcome] of [
       [SECRET, { key: 'before' }],
       [WRONG, { code: 'UNAUTHENTICATED' }],

@@ -1,12 +1,12 @@
-// A steady load of clients no one here wrote (MQTT.js), which checks itself while its servers come and go.
+// A self-checking MQTT.js workload that runs while servers stop and start.
 //
-// Publishers at QoS 1 and 2 keep a window of messages under way; durable subscribers at QoS 1 and 2 take everything.
-// All know every server, and go to the next one when a connection ends. At the end:
+// Publishers at QoS 1 and 2 keep a window of messages in flight, and persistent subscribers at QoS 1 and 2 receive all
+// of them. Every client fails over to the next server when its connection closes. The final checks are:
 //
-// - What a publisher saw acknowledged reached every durable subscriber.
-// - What was published at QoS 2 reached the subscriber at QoS 2 once.
-// - The messages of a publisher and topic came in their order; at QoS 1 what is repeated does not count.
-// - Every session was there after every reconnect.
+//   - Every acknowledged message reached every persistent subscriber.
+//   - Every QoS 2 message reached the QoS 2 subscriber exactly once.
+//   - The messages of each publisher and topic arrived in order, ignoring QoS 1 duplicates.
+//   - Every session was present after every reconnect.
 
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { MqttClient } from 'mqtt';
@@ -15,24 +15,23 @@ import { connectToAny } from './clients.js';
 export interface LoadReport {
   readonly acknowledged: number;
   readonly delivered: number;
-  /** Deliveries of a message that a subscriber at QoS 1 had already. */
+  /** Duplicate deliveries to a QoS 1 subscriber. */
   readonly repeatedAtQoS1: number;
-  /** Messages that the server refused: nobody has to have them. */
+  /** Messages that the server rejected, which need not be delivered. */
   readonly refused: number;
-  /** What broke one of the rules above; empty when all held. */
+  /** Violations of the rules above. */
   readonly faults: readonly string[];
 }
 
 export interface LoadOptions {
-  /** Between an acknowledgement and the next message in its place. Default: none, as much as the servers take. */
+  /** The delay between an acknowledgement and the next publish. Default: none. */
   readonly pauseMs?: number;
-  /** In seconds. Who hears nothing for one and a half times as long connects elsewhere. */
+  /** In seconds. A client fails over after 1.5 times this interval without traffic. */
   readonly keepalive?: number;
 }
 
-/** Messages of one publisher under way at one time. */
+/** Messages in flight per publisher. */
 const WINDOW = 24;
-/** What may wait for a reconnect: publishing goes on while the server is away. */
 const TOPICS_PER_PUBLISHER = 3;
 
 interface PublisherPlan {
@@ -56,7 +55,7 @@ class Publisher {
     this.#client = client;
     this.#plan = plan;
     this.#workers = Array.from({ length: WINDOW }, () => this.#work());
-    Promise.all(this.#workers).catch(() => {}); // stop() rejects with it; a test that fails never calls that
+    Promise.all(this.#workers).catch(() => {}); // stop() rejects with it, but a failed test never calls stop()
   }
 
   get id(): string {
@@ -68,7 +67,7 @@ class Publisher {
     return this.#sequence;
   }
 
-  /** Resolves when everything under way is acknowledged. */
+  /** Resolves when all messages in flight are acknowledged. */
   async stop(): Promise<void> {
     this.#state = 'stopping';
     await Promise.all(this.#workers);
@@ -90,13 +89,11 @@ class Publisher {
 }
 
 /**
- * What MQTT.js takes for a failure, and what it is:
- * - PUBCOMP with 0x92 answers a PUBREL that is sent again when the first had arrived before the kill, and "is not an
- *   error during recovery" (MQTT5 §3.7.2.1): PUBREC had acknowledged the message, which must reach every durable
- *   subscriber.
- * - A message that was to wait behind those that are sent again is given up when that connection closes: nobody sent
- *   it.
- * - 0x83 refuses a message that could not be stored.
+ * Classifies an error that MQTT.js reports:
+ *   - PUBCOMP with 0x92 is the response to a resent PUBREL whose original arrived before the kill. It "is not an error
+ *     during recovery" (MQTT5 §3.7.2.1): PUBREC acknowledged the message, so it must reach every persistent subscriber.
+ *   - A message that is queued after resends is discarded unsent if that connection closes.
+ *   - 0x83 rejects a message that could not be stored.
  */
 export function outcomeOf(error: unknown): 'acknowledged' | 'given up' | 'refused' {
   if (error instanceof Error && 'code' in error && error.code === 0x92) return 'acknowledged';
@@ -113,7 +110,7 @@ interface Subscriber {
 }
 
 export class CheckedLoad implements AsyncDisposable {
-  /** It also names clients and topics: several loads of one cluster have nothing to do with each other. */
+  /** Also part of client ids and topics, so that several workloads on one cluster are independent. */
   readonly #seed: number;
   readonly #options: LoadOptions;
   readonly #prng: Prng;
@@ -123,7 +120,7 @@ export class CheckedLoad implements AsyncDisposable {
   readonly #subscribers: Subscriber[] = [];
   readonly #faults: string[] = [];
   readonly #reconnects = new Map<string, number>();
-  /** By the address where they began. */
+  /** Keyed by the address to which they first connected. */
   readonly #clientsAt = new Map<string, string[]>();
 
   private constructor(addresses: readonly string[], seed: number, options: LoadOptions) {
@@ -133,7 +130,7 @@ export class CheckedLoad implements AsyncDisposable {
     this.#prng = createPrng(seed);
   }
 
-  /** `addresses` has host:port of each server; each has clients at first. */
+  /** `addresses` has the host:port of each server. Every server gets some of the initial connections. */
   static async start(addresses: readonly string[], seed: number, options: LoadOptions = {}): Promise<CheckedLoad> {
     const load = new CheckedLoad(addresses, seed, options);
     const { pauseMs = 0 } = options;
@@ -156,31 +153,31 @@ export class CheckedLoad implements AsyncDisposable {
     return this.#publishers.reduce((sum, { acknowledged }) => sum + acknowledged.length, 0);
   }
 
-  /** How often each client has connected again since the start. */
+  /** The number of reconnects of each client. */
   get reconnects(): ReadonlyMap<string, number> {
     return new Map(this.#reconnects);
   }
 
-  /** How often the clients have reconnected that began at one address. */
+  /** Returns the reconnect counts of the clients that first connected to this address. */
   reconnectsFrom(address: string): readonly number[] {
     return (this.#clientsAt.get(address) ?? []).map((clientId) => this.#reconnects.get(clientId) ?? 0);
   }
 
-  /** Until both subscribers have something of each publisher that was published after this call. */
+  /** Resolves when both subscribers have received a message that each publisher sent after this call. */
   async allGoOn(): Promise<void> {
     const next = this.#publishers.map((publisher) => [publisher.id, publisher.next] as const);
     const goesOn = ({ last }: Subscriber) => next.every(([id, sequence]) => (last.get(id) ?? -1) >= sequence);
     while (!this.#subscribers.every(goesOn)) await pause(5);
   }
 
-  /** Until some hundred messages more were acknowledged, and then a moment that nobody chose. */
+  /** Waits for a few hundred more acknowledgements, and then for a random delay. */
   async goesOn(): Promise<void> {
     const goal = this.acknowledged + this.#prng.between(100, 800);
     while (this.acknowledged < goal) await pause(5);
     await pause(this.#prng.between(0, 60));
   }
 
-  /** Ends the publishing, and resolves when everything has arrived, or nothing more comes. */
+  /** Stops publishing, and resolves when all messages have arrived or delivery has stalled. */
   async end(): Promise<LoadReport> {
     const [publishers, subscribers] = [this.#publishers, this.#subscribers];
     await Promise.all(publishers.map((publisher) => publisher.stop()));
@@ -207,10 +204,10 @@ export class CheckedLoad implements AsyncDisposable {
       clientId,
       keepalive,
       clean: false,
-      protocolVersion: this.#clients.length % 4 < 2 ? 5 : 4, // two publishers speak MQTT 3.1.1
+      protocolVersion: this.#clients.length % 4 < 2 ? 5 : 4, // two publishers use MQTT 3.1.1
       properties: { sessionExpiryInterval: 86_400 },
       connectTimeout: 10_000,
-      resubscribe: false, // the session must be there, and remember
+      resubscribe: false, // the session and its state must survive
     });
     this.#clients.push(client);
     this.#reconnects.set(clientId, 0);
@@ -223,7 +220,7 @@ export class CheckedLoad implements AsyncDisposable {
     return client;
   }
 
-  /** One client after the other begins at the next server; half of them go round the other way, so that they part. */
+  /** Clients start at consecutive servers. Half of them fail over in reverse order, so that they spread out. */
   #addressesFor(client: number): string[] {
     const first = client % this.#addresses.length;
     const [begin = '', ...others] = [...this.#addresses.slice(first), ...this.#addresses.slice(0, first)];
@@ -247,7 +244,7 @@ const keyOf = ({ payload }: { readonly payload: string }) => payload;
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Until every subscriber has what was acknowledged, or nothing has come for ten seconds. */
+/** Resolves when every subscriber has all acknowledged messages, or nothing has arrived for ten seconds. */
 async function drained(subscribers: readonly Subscriber[], publishers: readonly Publisher[]): Promise<void> {
   const isMissing = ({ got }: Subscriber) => {
     const payloads = new Set(got.map(keyOf));
@@ -259,7 +256,7 @@ async function drained(subscribers: readonly Subscriber[], publishers: readonly 
     if (arrived() !== before) still = 0;
     before = arrived();
   }
-  await pause(500); // what comes twice comes now
+  await pause(500); // wait for late duplicates
 }
 
 function faultsOf({ qos, got }: Subscriber, publishers: readonly Publisher[]): string[] {

@@ -1,8 +1,8 @@
-// MQTT.js clients that end with their test, however that ends.
+// MQTT.js clients that are closed when their test ends, even if it fails.
 
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 
-/** A client that was subscribed before, and wants the messages that came meanwhile. */
+/** A client that resumes its session to receive queued messages. */
 export const DASHBOARD: IClientOptions = {
   clientId: 'dashboard',
   clean: false,
@@ -11,7 +11,7 @@ export const DASHBOARD: IClientOptions = {
   reconnectPeriod: 0,
 };
 
-/** Tries one address (host:port) after the other, over and over, until one takes it. */
+/** Tries the addresses (host:port) round-robin until one accepts the connection. */
 export async function connectToAny(addresses: readonly string[], options: IClientOptions): Promise<MqttClient> {
   const servers = addresses.map((address) => {
     const [host = '', port = ''] = address.split(':');
@@ -19,15 +19,15 @@ export async function connectToAny(addresses: readonly string[], options: IClien
   });
   const client = mqtt.connect({ ...options, servers, reconnectPeriod: 50 });
   cleanups.push(() => client.endAsync(true).catch(() => {}));
-  client.on('error', () => {}); // refused, or its server goes away: MQTT.js goes on to the next one
+  client.on('error', () => {}); // refused or closed: MQTT.js tries the next server
   await new Promise((resolve) => client.once('connect', resolve));
   return client;
 }
 
-/** Closes all that the running test has opened, the newest last. */
+/** Cleanup functions of the running test, oldest first. */
 export const cleanups: (() => Promise<unknown>)[] = [];
 
-/** Closes what the test opened; to be called by afterEach(). */
+/** Closes the resources of the test. Call it in afterEach(). */
 export async function cleanUp(): Promise<void> {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 }
@@ -38,7 +38,7 @@ export async function connect(url: string, options: IClientOptions): Promise<Mqt
   return client;
 }
 
-/** What a client has received, and when there is so much of it. */
+/** Collects the messages of a client, and lets the test wait for a given number. */
 export function received(client: MqttClient) {
   const payloads: string[] = [];
   let onMore = () => {};
@@ -56,7 +56,9 @@ export function received(client: MqttClient) {
   return { payloads, until };
 }
 
-/** The session of the dashboard goes on. Who listens is there first: what waits comes right behind CONNACK. */
+/**
+ * Resumes the dashboard session. The listener is attached first, because queued messages arrive right after CONNACK.
+ */
 export async function resume(url: string, options = DASHBOARD) {
   const client = mqtt.connect(url, options);
   cleanups.push(() => client.endAsync(true).catch(() => {}));

@@ -1,4 +1,4 @@
-// What a disk, or somebody, does to one file of a data directory.
+// Damages one file in a data directory, as a faulty disk or an operator might.
 
 import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
@@ -9,7 +9,7 @@ export type Damage = (typeof DAMAGES)[number];
 
 const BLOCK_BYTES = 4096;
 
-/** Files that hold nothing: sockets of locks, and space that is kept free. */
+/** Files without data: lock sockets and reserved space. */
 const EMPTY = /(^|\/)(LOCK[^/]*|ballast)$/;
 
 export function filesWithData(directory: string): string[] {
@@ -20,7 +20,7 @@ export function filesWithData(directory: string): string[] {
     .sort();
 }
 
-/** Damages a file that `prng` draws, and says where. */
+/** Damages a file chosen by `prng`, and returns the location. */
 export function damageOneFile(directory: string, damage: Damage, prng: Prng): string {
   const name = prng.pick(filesWithData(directory));
   const path = join(directory, name);

@@ -1,9 +1,9 @@
-// The server of an earlier release, and what an operator waits for between two nodes of a rolling upgrade.
+// Helpers for rolling upgrades: the server of an earlier release, and the wait between two nodes.
 
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
-/** Builds it once. Undefined where build-earlier.mjs cannot: the test is then skipped, and this says why. */
+/** Builds the release once. If build-earlier.mjs cannot, reports why the test is skipped and returns undefined. */
 export function launcherOf(commit: string): string | undefined {
   const script = fileURLToPath(new URL('../build-earlier.mjs', import.meta.url));
   const built = spawnSync(process.execPath, [script, commit], { encoding: 'utf8' });

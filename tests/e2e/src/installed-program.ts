@@ -3,8 +3,8 @@ import { dirname, join } from 'node:path';
 import { repositoryRoot } from './server-process.js';
 
 /**
- * Copies the built program into a folder of its own, with the client of an external storage beside it, as the guide
- * says. Resolves with its launcher.
+ * Copies the built program to its own directory and adds the client of an external storage, as the guide describes.
+ * Resolves with the launcher.
  */
 export async function installWith(
   client: '@aws-sdk/client-s3' | 'ioredis' | 'pg',

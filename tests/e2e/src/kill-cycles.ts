@@ -1,5 +1,5 @@
-// kill -9 under load, again and again: one server after the other is killed in the middle and comes back on the same
-// files, while the clients of a `CheckedLoad` resume their sessions.
+// Repeated kill -9 under load. Each server in turn is killed and restarted on the same files, while the clients of a
+// `CheckedLoad` resume their sessions.
 
 import { CheckedLoad, type LoadReport } from './checked-load.js';
 import { ServingTogether } from './serving-together.js';
@@ -7,10 +7,10 @@ import { ServingTogether } from './serving-together.js';
 export interface KillCyclesOptions {
   readonly cycles: number;
   readonly seed: number;
-  /** How many serve together. */
+  /** The number of cluster nodes. */
   readonly nodes: number;
   readonly launcher?: string;
-  /** Hears of every kill. */
+  /** Called for every kill. */
   readonly say?: (line: string) => void;
 }
 

@@ -1,12 +1,12 @@
-// A wire for each port, pair and direction of nodes on this machine. They know each other under addresses where nobody
-// listens; each node is started so that it connects to its own wires instead.
+// One proxy for each port, pair and direction of local nodes. The nodes advertise addresses on which nothing listens,
+// and each node is started so that it connects to its own proxies instead.
 
 import { TcpProxy, type WireState } from './tcp-proxy.js';
 
-/** `metadata`: grpc.bind, which also carries copies of messages. `brokers`: mqtt.cluster.bind. */
+/** `metadata`: grpc.bind, which also carries message replication. `brokers`: mqtt.cluster.bind. */
 export type Ports = Readonly<Record<'metadata' | 'brokers', number>>;
 
-/** What one node opens to a port of another. */
+/** The connections from one node to a port of another node. */
 export interface Link {
   readonly from: number;
   readonly to: number;
@@ -24,7 +24,7 @@ export class Links implements AsyncDisposable {
     this.#wires = wires;
   }
 
-  /** By node, the ports where it listens on 127.0.0.1. */
+  /** `nodes` has the ports on which each node listens on 127.0.0.1. */
   static async open(nodes: ReadonlyMap<number, Ports>): Promise<Links> {
     const links = [...nodes.keys()].flatMap((from) =>
       [...nodes]
@@ -41,7 +41,7 @@ export class Links implements AsyncDisposable {
     return new Links(await Promise.all(wires));
   }
 
-  /** Sets the state of the chosen links. All others stay as they are. */
+  /** Sets the state of the selected links only. */
   set(state: WireState, isMeant: (link: Link) => boolean): void {
     for (const wire of this.#wires) if (isMeant(wire)) wire.proxy.set(state);
   }
@@ -51,12 +51,12 @@ export class Links implements AsyncDisposable {
   }
 }
 
-/** The address under which the nodes know each other; for node ids below 10. */
+/** Returns the advertised address of a node. Supports node ids below 10. */
 export const outsideHostOf = (node: number): string => `127.0.0.1${node}`;
 
 const wireHostOf = ({ from, to }: Pick<Link, 'from' | 'to'>): string => `127.0.${from}.${to}`;
 
-/** What a node is to be started with: it reaches itself without a wire. */
+/** Returns the environment for a node. Its connections to itself bypass the proxies. */
 export function environmentOf(node: number): Readonly<Record<string, string>> {
   const program = `import { syncBuiltinESMExports } from 'node:module';
     import net from 'node:net';

@@ -1,4 +1,4 @@
-// The manual, and somebody who types what it says.
+// Extracts the commands of the manual, and runs them as a reader would.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -7,18 +7,18 @@ import { join } from 'node:path';
 
 export interface Block {
   readonly page: string;
-  /** As it stands behind the fence: `sh`, `toml`. */
+  /** The language tag of the code fence: `sh`, `toml`. */
   readonly language: string;
   readonly text: string;
 }
 
-/** All pages that people are sent to, by their paths in `root`. */
+/** Returns the paths of all user-facing pages, relative to `root`. */
 export function pagesIn(root: string): string[] {
   const docs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' });
   return ['README.md', 'CONTRIBUTING.md', ...docs.filter((path) => path.endsWith('.md')).map((path) => `docs/${path}`)];
 }
 
-/** The code of a page, without the indentation of a list. */
+/** Returns the code blocks of a page, without list indentation. */
 export function blocksIn(root: string, page: string): Block[] {
   const text = readFileSync(join(root, page), 'utf8');
   return [...text.matchAll(/^( *)```(\w*)\n([\s\S]*?)^ *```$/gm)].map(([, indent = '', language = '', code = '']) => ({
@@ -28,13 +28,13 @@ export function blocksIn(root: string, page: string): Block[] {
   }));
 }
 
-/** The commands of a page, each as it is typed at one time: a line with its continuation lines, or a loop. */
+/** Returns the commands of a page. A command is a line with its continuation lines, or a loop. */
 export function commandsIn(root: string, page: string): string[] {
   const blocks = blocksIn(root, page).filter(({ language }) => language === 'sh');
   return blocks.flatMap(({ text }) => (text.startsWith('for ') ? [text.trim()] : text.trim().split(/(?<!\\)\n/)));
 }
 
-/** A command that was typed. */
+/** A started command. */
 export class Typed {
   readonly #child: ChildProcess;
   readonly #looks = new Set<() => void>();
@@ -51,7 +51,7 @@ export class Typed {
       });
   }
 
-  /** Resolves once it has printed that; rejects when it ends before. */
+  /** Resolves when the output matches. Rejects if the command exits first. */
   async until(pattern: RegExp): Promise<void> {
     const printed = new Promise<void>((resolve) => {
       const look = () => {
@@ -67,28 +67,28 @@ export class Typed {
     await Promise.race([printed, ended]);
   }
 
-  /** Ends it with everything that it started in the background. */
+  /** Stops the command and its background processes. */
   async end(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     const { pid } = this.#child;
     if (pid === undefined) return; // it never started, and pid 0 would signal the test's own process group
     try {
       process.kill(-pid, signal);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error; // of a system call
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error; // a system call error
     }
     await this.ended;
   }
 }
 
 export interface ReaderOptions {
-  /** Where the manual and the programs are: an unpacked archive. */
+  /** The unpacked archive that contains the manual and the programs. */
   readonly root: string;
-  /** Where the reader works. */
+  /** The working directory. */
   readonly directory: string;
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** Types commands of the manual, letter for letter but for the names that stand for something of the reader's own. */
+/** Runs commands of the manual verbatim, except for placeholders. */
 export class Reader {
   readonly typed = new Set<string>();
   readonly #options: ReaderOptions;
@@ -98,8 +98,8 @@ export class Reader {
   }
 
   /**
-   * The command of the page that begins so. `own` says what stands in the place of its names; `input` is typed
-   * afterwards.
+   * Starts the command of the page with this prefix. `own` replaces its placeholders, and `input` is its standard
+   * input.
    */
   begin(page: string, beginning: string, { own = {}, input = '' }: Own = {}): Typed {
     const commands = commandsIn(this.#options.root, page);
@@ -112,16 +112,16 @@ export class Reader {
     );
   }
 
-  /** A command that is not in the manual. */
+  /** Starts a command that is not in the manual. */
   run(line: string, input = ''): Typed {
     const { directory, env } = this.#options;
     const child = spawn('sh', ['-c', line], { cwd: directory, detached: true, env, stdio: ['pipe', 'pipe', 'pipe'] });
-    child.stdin.on('error', () => {}); // it may end without reading
+    child.stdin.on('error', () => {}); // it may exit without reading
     child.stdin.end(input);
     return new Typed(child);
   }
 
-  /** Types a command and waits for its end, which must be a good one. Returns what the command printed. */
+  /** Runs a command, which must succeed, and returns its output. */
   async type(page: string, beginning: string, own?: Own): Promise<string> {
     const typed = this.begin(page, beginning, own);
     const { code } = await typed.ended;

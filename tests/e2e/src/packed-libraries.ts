@@ -1,5 +1,5 @@
-// The libraries as `npm run package` packs them, installed in a folder outside the repository without a network. What
-// their package.json names is linked from here, side by side as npm installs it.
+// Installs the libraries, as packed by `npm run package`, offline in a directory outside the repository. Their
+// dependencies are linked from the repository in npm's flat layout.
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -16,7 +16,7 @@ interface Manifest {
   readonly dependencies?: Readonly<Record<string, string>>;
 }
 
-/** Needs the built packages. `more`: packages of others that programs in the folder import. */
+/** Requires the built packages. `more` lists third-party packages that programs in the directory import. */
 export async function installLibraries(folder: string, more: readonly string[]): Promise<void> {
   const packages = join(repositoryRoot, 'packages');
   const modules = join(folder, 'node_modules');

@@ -1,5 +1,5 @@
-// The StatefulSet of the Helm chart as processes of this machine. A pod has a name only while it runs, and another
-// address each time.
+// Runs the StatefulSet of the Helm chart as local processes. A pod's name resolves only while it runs, and its address
+// changes on every start.
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -30,7 +30,7 @@ interface Labels {
   readonly matchLabels: Readonly<Record<string, string>>;
 }
 
-/** What the tests read of the objects in the manifest. */
+/** The manifest fields that the tests read. */
 export interface Manifest {
   readonly service: {
     readonly metadata: { readonly name: string };
@@ -90,10 +90,12 @@ export function renderChart(values = ''): Manifest {
 
 const POD_SECRET = 'a long random text';
 
-/** Addresses of this machine that nobody else uses: on Linux all that begin with 127 are its own. */
+/** Private loopback addresses. On Linux, all of 127.0.0.0/8 is local. */
 const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 100) % 250}.`;
 
-/** Replaces how a process finds names: those of pods are in a file, and the others are left to the system. */
+/**
+ * Overrides name resolution in a process: pod names are read from a file, and other names go to the system resolver.
+ */
 const namesFrom = (file: string, domain: string) => `import dns from 'node:dns';
   import { readFileSync } from 'node:fs';
   import { syncBuiltinESMExports } from 'node:module';
@@ -131,7 +133,7 @@ export class Pods {
     this.#directory = directory;
   }
 
-  /** `text`: its settings, where they are not those of the manifest. */
+  /** `text` overrides the settings of the manifest. */
   async start(ordinal: number, text?: string): Promise<Pod> {
     const { set, service, settings } = this.#manifest;
     const { args, volumeMounts } = set.spec.template.spec.containers[0];
@@ -141,7 +143,7 @@ export class Pods {
     const mounted = volumeMounts.find(({ mountPath }) => path.startsWith(`${mountPath}/`))?.mountPath ?? '';
     const file = join(this.#directory, `${name}.toml`);
     await writeFile(file, text ?? settings.data[path.slice(mounted.length + 1)] ?? '');
-    // In a pod these are all addresses; here each pod has its own.
+    // A real pod binds to all addresses, but here each pod has its own address.
     const binds = {
       ...{ 'grpc.bind': 1228, 'mqtt.cluster.bind': 1229, 'http.bind': 8080 },
       ...{ 'mqtt.listeners.tcp.bind': 1883, 'mqtt.listeners.ws.bind': 8083 },
@@ -180,7 +182,7 @@ export class Pods {
     };
   }
 
-  /** The pod is gone with its volume. */
+  /** Deletes the pod and its volume. */
   async lose(ordinal: number): Promise<void> {
     await this.end(ordinal, 'SIGKILL');
     await rm(join(this.#directory, `${this.#manifest.set.metadata.name}-${ordinal}`), { recursive: true });
@@ -219,5 +221,5 @@ function ofServices({ metadata: { name }, spec: { ports } }: Manifest['service']
   };
 }
 
-/** What the image sets. */
+/** Returns the Dockerfile, which defines the settings of the image. */
 export const dockerfile = (): string => readFileSync(join(repositoryRoot, 'docker/Dockerfile'), 'utf8');

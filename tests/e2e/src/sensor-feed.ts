@@ -1,11 +1,11 @@
-// A feed as a small factory would send it: a few machines with several probes each, JSON readings that drift.
+// A feed like that of a small factory: drifting JSON readings from a few machines with several probes each.
 
 import { createPrng } from '@robustmq/stdx/prng';
 
 export interface Reading {
   readonly topic: string;
   readonly payload: string;
-  /** Rises by one with every reading of the feed; also inside the payload. */
+  /** Increments with every reading. The payload contains it too. */
   readonly sequence: number;
 }
 

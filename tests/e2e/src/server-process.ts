@@ -1,4 +1,4 @@
-// A server of ours as its users run it: the built artefact in a process of its own.
+// Runs a built server in its own process, as users do.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -13,9 +13,9 @@ import { fileURLToPath } from 'node:url';
 export const repositoryRoot = fileURLToPath(new URL('../../..', import.meta.url));
 
 export interface ServerOptions {
-  /** Which app, by the name of its folder; the all-in-one when absent. */
+  /** The directory name of the app. Default: robust-server. */
   readonly app?: 'robust-server' | 'meta-only' | 'broker-only';
-  /** The launcher to start instead of the one in the app's dist folder. */
+  /** Overrides the launcher in the app's dist directory. */
   readonly launcher?: string;
   readonly dataPath?: string;
   /** `--set key=value` for each. */
@@ -38,7 +38,7 @@ export interface ReadyAddresses {
   readonly grpc: string | undefined;
 }
 
-/** Every listener on a port of the system's choosing, so that tests never meet. */
+/** Binds every listener to an ephemeral port, so that tests never collide. */
 const ANY_PORTS = {
   'grpc.bind': '127.0.0.1:0',
   'http.bind': '127.0.0.1:0',
@@ -46,10 +46,10 @@ const ANY_PORTS = {
   'mqtt.listeners.ws.bind': '127.0.0.1:0',
 };
 
-/** A version of Node whose processes can share a port; .ci/run installs it. */
+/** A Node version whose processes can share a port. .ci/run installs it. */
 export const NODE_24 = join(homedir(), '.cache/robustmq/node-24/node_modules/node/bin/node');
 
-/** TESTED_PROCESSES=3 gives every server so many processes (mqtt.processes), where a test says nothing else. */
+/** TESTED_PROCESSES=3 sets mqtt.processes for every server, unless a test overrides it. */
 const processes = process.env['TESTED_PROCESSES'];
 const SEVERAL_PROCESSES =
   processes === undefined
@@ -61,7 +61,7 @@ export class ServerProcess {
   readonly #lines: LogLine[] = [];
   readonly #waiting = new Set<(line: LogLine) => void>();
   readonly exited: Promise<{ readonly code: number | null; readonly signal: NodeJS.Signals | null }>;
-  /** All of stderr, and what stdout carried beside log lines. */
+  /** All of stderr, and any stdout that is not a log line. */
   text = '';
 
   constructor(options: ServerOptions = {}) {
@@ -96,13 +96,13 @@ export class ServerProcess {
     return this.#lines;
   }
 
-  /** Resolves with the addresses once the server says it is ready; rejects with its output when it ends before. */
+  /** Resolves with the addresses when the server is ready. Rejects with its output if it exits first. */
   async ready(): Promise<ReadyAddresses> {
     const line = await this.waitFor((candidate) => candidate.msg === 'ready');
     return line as unknown as ReadyAddresses; // the fields of the ready line are this interface
   }
 
-  /** The first line, past or to come, that satisfies. */
+  /** Resolves with the first matching log line, past or future. */
   async waitFor(wanted: (line: LogLine) => boolean): Promise<LogLine> {
     const seen = this.#lines.find(wanted);
     if (seen) return seen;
@@ -128,7 +128,7 @@ export class ServerProcess {
     this.#child.kill(signal);
   }
 
-  /** Sends the signal and waits until the process is gone. */
+  /** Sends the signal and waits for the process to exit. */
   async end(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | null> {
     this.#child.kill(signal);
     const { code } = await this.exited;
@@ -152,21 +152,18 @@ export class ServerProcess {
   }
 }
 
-/** Ports do not come twice, also not while their server is down. */
+/** A port is never allocated twice, even while its server is down. */
 const given = new Set<number>();
-/** Each worker of Jest has ports of its own: what one will bind in a moment is free for the others. */
+/** Each Jest worker has its own ports, because a port that is about to be bound still looks free to other workers. */
 const WORKERS = 4;
 const worker = Number(process.env['JEST_WORKER_ID'] ?? 1) % WORKERS;
 
-/**
- * A port that was free a moment ago, for servers that must come back at the same address. It lies below those that the
- * system gives to connections and to whoever asks for any.
- */
+/** Returns a currently free port below the ephemeral range, for servers that must restart at the same address. */
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = WORKERS * randomInt(2_500, 8_000) + worker;
     if (given.has(port)) continue;
-    given.add(port); // before anything is waited for
+    given.add(port); // before the first await
     const server = createServer();
     const isFree = await new Promise<boolean>((resolve) => {
       server.once('error', () => resolve(false)).listen(port, '127.0.0.1', () => resolve(true));
@@ -178,7 +175,7 @@ export async function freePort(): Promise<number> {
   }
 }
 
-/** Runs a command of an app to its end; `input` is what it reads from its standard input. */
+/** Runs a command of an app to completion, with `input` as its standard input. */
 export async function runCommand(args: readonly string[], options: ServerOptions & { readonly input?: string } = {}) {
   const app = options.app ?? 'robust-server';
   const launcher = options.launcher ?? join(repositoryRoot, 'apps', app, 'dist/bin', app);
@@ -187,7 +184,7 @@ export async function runCommand(args: readonly string[], options: ServerOptions
     cwd: options.cwd ?? repositoryRoot,
     env: { PATH: process.env['PATH'] ?? '', HOME: process.env['HOME'] ?? '', ...options.env },
   });
-  child.stdin.on('error', () => {}); // it may end without reading
+  child.stdin.on('error', () => {}); // it may exit without reading
   child.stdin.end(options.input ?? '');
   let stdout = '';
   let stderr = '';

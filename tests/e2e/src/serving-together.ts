@@ -1,4 +1,4 @@
-// Nodes on this machine whose brokers serve together.
+// A local cluster of active-active brokers.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ export class ServingTogether implements AsyncDisposable {
   readonly #directory: string;
   readonly #grpc: ReadonlyMap<number, string>;
   readonly #running = new Map<number, ServerProcess>();
-  /** host:port, by node; the same after a restart. */
+  /** The host:port of each node, which is stable across restarts. */
   readonly mqtt: ReadonlyMap<number, string>;
   readonly http = new Map<number, string>();
 
@@ -26,7 +26,7 @@ export class ServingTogether implements AsyncDisposable {
     this.mqtt = mqtt;
   }
 
-  /** All serve when it resolves. */
+  /** Resolves when all nodes are serving. */
   static async start(
     nodes: readonly number[],
     set: Settings | ((node: number) => Settings) = {},
@@ -36,7 +36,7 @@ export class ServingTogether implements AsyncDisposable {
     return cluster;
   }
 
-  /** Nothing runs yet. */
+  /** Creates the cluster without starting any node. */
   static async prepare(nodes: readonly number[]): Promise<ServingTogether> {
     const grpc = new Map<number, string>();
     const mqtt = new Map<number, string>();
@@ -64,12 +64,12 @@ export class ServingTogether implements AsyncDisposable {
     this.http.set(node, http);
   }
 
-  /** `meta.peers`, as each node has it. */
+  /** The `meta.peers` setting of every node. */
   get peers(): Settings {
     return Object.fromEntries([...this.#grpc].map(([peer, address]) => [`meta.peers.${peer}`, address]));
   }
 
-  /** Where clients connect: host:port of each node. */
+  /** The MQTT host:port of each node. */
   get addresses(): string[] {
     return [...this.mqtt.values()];
   }

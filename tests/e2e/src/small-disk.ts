@@ -1,4 +1,4 @@
-// File systems of their own: in memory, to be filled to the last byte, and in a file, to be frozen. They need root.
+// Dedicated file systems: in-memory ones that can be filled, and file-backed ones that can be frozen. Requires root.
 
 import { spawnSync } from 'node:child_process';
 import { appendFileSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
@@ -22,19 +22,19 @@ export function unmount(path: string): void {
   run('umount', '-l', path);
 }
 
-/** Writes until nothing more fits. */
+/** Writes until the disk is full. */
 export function fill(file: string): void {
   writeFileSync(file, '');
   for (const size of [1 << 20, 1 << 16, 1 << 12, 1]) {
     try {
       for (;;) appendFileSync(file, Buffer.alloc(size));
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error; // of a file system call
+      if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error; // a file system error
     }
   }
 }
 
-/** A disk that can hang. Its image lies beside it. */
+/** Mounts a disk that can be frozen. Its image is stored next to the mount point. */
 export function mountFreezable(path: string): void {
   const image = `${path}.image`;
   writeFileSync(image, '');
@@ -43,7 +43,7 @@ export function mountFreezable(path: string): void {
   if (!isMounted) throw new Error(`${path} is no disk`);
 }
 
-/** From now on no write or sync returns, until the disk is thawed. A process that waits for one cannot be killed. */
+/** Blocks all writes and syncs until the disk is thawed. A blocked process cannot be killed. */
 export function freeze(path: string): void {
   if (!run('fsfreeze', '--freeze', path)) throw new Error(`${path} cannot be frozen`);
 }

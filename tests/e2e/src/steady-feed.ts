@@ -1,5 +1,5 @@
-// Presses that report all the time at QoS 1, one at each node, and a dashboard whose session is to get all of it. They
-// are stock clients that know all nodes, and connect to the next one when a connection ends.
+// A continuous QoS 1 feed with one publisher (a press) per node, and a dashboard whose session must receive everything.
+// All are stock clients that fail over to the next node.
 
 import { systemClock } from '@robustmq/stdx/clock';
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
@@ -7,7 +7,7 @@ import { cleanups, DASHBOARD } from './clients.js';
 
 const EVERY_MS = 20;
 
-/** So many have begun: what one has left unconfirmed may come to the next. */
+/** Numbers the feeds, because unacknowledged messages of one feed may be delivered to the next. */
 let feeds = 0;
 
 export class SteadyFeed {
@@ -17,7 +17,7 @@ export class SteadyFeed {
   readonly #feeding: readonly Promise<void>[];
   readonly #published: number[] = [];
   readonly #name = ++feeds;
-  /** How often each client has connected again: the presses, then the dashboard. */
+  /** The reconnect count of each client: the presses, then the dashboard. */
   readonly reconnects: number[];
   #state: 'feeds' | 'ends' = 'feeds';
   #session: 'kept' | 'lost' = 'kept';
@@ -39,8 +39,8 @@ export class SteadyFeed {
   }
 
   /**
-   * `addresses` has host:port of each node; the dashboard begins at the last. Who hears nothing for one and a half
-   * times `keepalive` seconds connects elsewhere.
+   * `addresses` has the host:port of each node, and the dashboard starts at the last one. A client fails over after 1.5
+   * times `keepalive` seconds without traffic.
    */
   static async start(addresses: readonly string[], keepalive = 2): Promise<SteadyFeed> {
     const from = (first: number) => [...addresses.slice(first), ...addresses.slice(0, first)];
@@ -54,7 +54,7 @@ export class SteadyFeed {
     return feed;
   }
 
-  /** Resolves when the dashboard has something of each press that was published after this call. */
+  /** Resolves when the dashboard has received a message that each press sent after this call. */
   async goesOn(): Promise<void> {
     const next = [...this.#published];
     const isThere = (press: number) => {
@@ -65,7 +65,7 @@ export class SteadyFeed {
     await this.#until(() => next.every((_, press) => isThere(press)));
   }
 
-  /** Resolves when the dashboard has everything that was acknowledged. Rejects when its session was lost meanwhile. */
+  /** Resolves when the dashboard has all acknowledged messages. Rejects if its session was lost. */
   async endsWhole(): Promise<void> {
     this.#state = 'ends';
     await Promise.all(this.#feeding);
@@ -91,7 +91,7 @@ export class SteadyFeed {
       const payload = this.#payload(number, i);
       const outcome = await press.publishAsync('plant/press', payload, { qos: 1 }).then(
         () => 'acknowledged',
-        () => 'refused', // with a reason code: it counts for nothing
+        () => 'refused', // rejected with a reason code, so not counted
       );
       if (outcome === 'acknowledged') this.#acknowledged.push(payload);
       await new Promise((resolve) => systemClock.setTimer(EVERY_MS, () => resolve(undefined)));
@@ -105,7 +105,7 @@ function connectTo(addresses: readonly string[], options: IClientOptions): MqttC
     return { host, port: Number(port), protocol: 'mqtt' as const };
   });
   const client = mqtt.connect({ ...options, servers, reconnectPeriod: 100, connectTimeout: 3_000 });
-  client.on('error', () => {}); // it connects again
+  client.on('error', () => {}); // it reconnects
   cleanups.push(() => client.endAsync(true).catch(() => {}));
   return client;
 }

@@ -1,4 +1,4 @@
-// A wire between two processes that can be cut: what one sends to the other passes through here.
+// A TCP proxy between two processes that can simulate network faults.
 
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
@@ -8,14 +8,18 @@ import { pause } from '@robustmq/stdx/pause';
 import { freePort } from './server-process.js';
 
 /**
- * `open`: bytes pass. `refused`: connections break, and nobody listens any more. `silent`: bytes stop, as if the cable
- * were out. `unanswered`: they pass to the target, and what it says does not come back. `unheard`: what it says comes
- * back, and they do not pass. `slow`: they come SLOW_MS later.
+ * The state of a proxy:
+ *   - `open`: bytes pass.
+ *   - `refused`: connections are closed, and new ones are refused.
+ *   - `silent`: no bytes pass, as with an unplugged cable.
+ *   - `unanswered`: bytes pass only to the target.
+ *   - `unheard`: bytes pass only from the target.
+ *   - `slow`: bytes are delayed by SLOW_MS.
  */
 export type WireState = 'open' | 'refused' | 'silent' | 'unanswered' | 'unheard' | 'slow';
 
 const SLOW_MS = 200;
-/** What a slow wire holds in each direction; beyond it the sender waits. */
+/** The buffer limit of a slow proxy in each direction. Beyond it, the sender is blocked. */
 const HELD_BYTES_MAX = 1024 * 1024;
 
 interface Pair {
@@ -39,7 +43,7 @@ export class TcpProxy {
     server.on('connection', (near) => this.#accept(near));
   }
 
-  /** `at` is where it listens; a free port of this machine when absent. */
+  /** `at` is the listen address. Default: a free local port. */
   static async open(targetPort: number, at?: { readonly host: string; readonly port: number }): Promise<TcpProxy> {
     const place = at ?? { host: '127.0.0.1', port: await freePort() };
     const server = createServer({ pauseOnConnect: true }).listen(place);
@@ -52,8 +56,8 @@ export class TcpProxy {
   }
 
   /**
-   * Changes the state of the proxy. Bytes held back while it was silent are delivered when it opens: late, as networks
-   * do.
+   * Changes the state of the proxy. Bytes buffered while it was silent are delivered late when it opens, as on a real
+   * network.
    */
   set(state: WireState): void {
     if (state === 'refused') this.#server.close();
@@ -73,7 +77,7 @@ export class TcpProxy {
 
   #accept(near: Socket): void {
     if (this.#state === 'refused') {
-      near.destroy(); // it came just before
+      near.destroy(); // accepted just before the change
       return;
     }
     const far = connect(this.#target, '127.0.0.1');
@@ -83,7 +87,7 @@ export class TcpProxy {
     this.#pairs.add(pair);
     for (const socket of [near, far]) {
       socket.setNoDelay(true);
-      socket.on('error', () => {}); // the close that follows ends the other side
+      socket.on('error', () => {}); // the following close event closes the other side
       socket.on('close', () => {
         near.destroy();
         far.destroy();
@@ -94,7 +98,7 @@ export class TcpProxy {
   }
 }
 
-/** Bytes keep their order, also where the delay changes while some are held. */
+/** Preserves byte order, even if the delay changes while bytes are buffered. */
 class Delay extends Transform {
   delayMs = 0;
   #heldBytes = 0;

@@ -1,4 +1,4 @@
-// A program on a real terminal: `script` of util-linux gives it one, and keys are typed as text.
+// Runs a program on a pseudo-terminal, using `script` from util-linux.
 
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,7 +9,7 @@ export class Terminal {
   readonly #closed: Promise<number | null>;
   #shown = '';
 
-  /** The command is one for the shell. */
+  /** `command` is a shell command. */
   constructor(command: string, { columns = 100, cwd = repositoryRoot } = {}) {
     const typed = `stty cols ${columns} rows 40; exec ${command}`;
     this.#child = spawn('script', ['--quiet', '--return', '--flush', '--command', typed, '/dev/null'], {
@@ -17,18 +17,18 @@ export class Terminal {
       env: { PATH: process.env['PATH'] ?? '', HOME: process.env['HOME'] ?? '', TERM: 'xterm', NO_COLOR: '1' },
     });
     this.#closed = once(this.#child, 'close').then(([code]) => code);
-    this.#child.stdin.on('error', () => {}); // it may end without reading
+    this.#child.stdin.on('error', () => {}); // it may exit without reading
     this.#child.stdout.on('data', (chunk) => {
       this.#shown += chunk;
     });
   }
 
-  /** What it shows, as lines without the blanks at their ends. */
+  /** The output lines, without trailing whitespace. */
   get lines(): string[] {
     return this.#shown.split(/\r?\n/).map((line) => line.trimEnd());
   }
 
-  /** Resolves when the text is shown; rejects with what is there when the program ends before. */
+  /** Resolves when the text is shown. Rejects with the output if the program exits first. */
   async shows(text: string): Promise<void> {
     const ended = this.#closed.then((code) => `ended with ${code}`);
     while (!this.#shown.includes(text)) {

@@ -1,4 +1,4 @@
-// A data directory as `kill -9` leaves it, and a look at what a server has of it.
+// Creates a data directory as `kill -9` leaves it, and checks what a server recovers from it.
 
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,22 +11,22 @@ const TOPICS = 4;
 const MESSAGES = 900;
 const STATES = 40;
 const LARGEST_BYTES = 12_000;
-/** The smallest that may be set: several are closed. */
+/** The minimum segment size, so that several segments are closed. */
 const SET = { 'journal.segment_bytes': '1048576' };
 const PASSWORD = 'correct horse';
 
-/** Every payload says which one it is, and how it goes on. */
+/** Returns a payload that contains its name, and whose remaining content is derived from it. */
 export function payloadOf(name: string): string {
   const length = (Number(name.replace(/\D/g, '')) * 7919) % LARGEST_BYTES;
   return `${name}:`.repeat(Math.ceil(length / (name.length + 1)) + 1);
 }
 
 export interface FoundData {
-  /** Messages that waited for the dashboard and did not come. */
+  /** Queued messages that the dashboard did not receive. */
   readonly missing: readonly string[];
-  /** Retained messages that are not there, or are older than the newest. */
+  /** Retained messages that are missing or stale. */
   readonly staleStates: readonly string[];
-  /** What nobody has sent; it must be empty. */
+  /** Messages that were never published. Must be empty. */
   readonly wrong: readonly string[];
   readonly hasSession: boolean;
   readonly hasUser: boolean;
@@ -57,7 +57,7 @@ export class UsedDirectory implements AsyncDisposable {
       for (const i of names) await client.publishAsync(`plant/${i % TOPICS}`, payloadOf(`m${i}`), { qos: 1 });
       for (let i = 0; i < STATES; i++)
         await client.publishAsync(`state/${i}`, payloadOf(`s${life * 100 + i}`), { qos: 1, retain: true });
-      // Damage of the last write cannot be told from one that a power failure tore.
+      // Corruption of the last write is indistinguishable from a torn write.
       for (let i = 0; i < 3; i++)
         await client.publishAsync('unread', Buffer.alloc(20_000, 'last'), { qos: 1, retain: true });
       await server.end(life === 2 ? 'SIGKILL' : 'SIGTERM');
@@ -84,7 +84,7 @@ export class UsedDirectory implements AsyncDisposable {
   }
 }
 
-/** Reads all that should be there, as the clients of the server do. */
+/** Reads all expected data through MQTT clients. */
 export async function lookAt(server: ServerProcess): Promise<FoundData> {
   const { mqtt: address } = await server.ready();
   const url = `mqtt://${address}`;
@@ -129,7 +129,7 @@ async function retainedStates(url: string, publisher: MqttClient): Promise<reado
   const inbox = received(client);
   await publisher.publishAsync('end', 'end', { qos: 1, retain: true });
   await client.subscribeAsync('state/#', { qos: 1 });
-  await client.subscribeAsync('end', { qos: 1 }); // it comes behind the others
+  await client.subscribeAsync('end', { qos: 1 }); // it arrives last
   const all = await inbox.until((payloads) => payloads.includes('end'));
   return all.filter((one) => one !== 'end');
 }

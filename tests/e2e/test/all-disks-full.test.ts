@@ -1,4 +1,4 @@
-// Three nodes that all serve clients, and whose disks become full one after the other. Needs root and mount.
+// Fills the disks of three active-active nodes one by one. Requires root and mount.
 
 import { rmSync } from 'node:fs';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
@@ -39,12 +39,12 @@ const LOOK_MS = 100;
     const health = () =>
       Promise.all(
         NODES.map(async (node) => {
-          // An idle connection may be closed just when it is used again.
+          // An idle connection may be closed just as it is reused.
           const answer = await fetch(`http://${cluster.http.get(node)}/health/ready`).catch(() => undefined);
           return { status: answer?.status, isFull: (await answer?.text())?.includes('rejects appends') };
         }),
       );
-    /** Resolves when those nodes are full, and those are ready. */
+    /** Resolves when the `full` nodes are full and the `ready` nodes are ready. */
     const until = async (full: readonly number[], ready: readonly number[]) => {
       const holds = async () =>
         (await health()).every(({ status, isFull }, at) => {

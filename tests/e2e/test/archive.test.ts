@@ -1,4 +1,4 @@
-// The archive that people download: small, complete, and it runs where it is unpacked, with nothing but Node.
+// The release archive is small and complete, and runs wherever it is unpacked with only Node installed.
 
 import { execFile } from 'node:child_process';
 import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
@@ -31,12 +31,12 @@ describe('the archive', () => {
     await rm(scratch, { recursive: true, force: true });
   });
 
-  it('is named after version, system and processor, and is under 10 MB', async () => {
+  it('is named after version, operating system and architecture, and is under 10 MB', async () => {
     expect(archive).toMatch(new RegExp(`/robustmq-\\d+\\.\\d+\\.\\d+-${process.platform}-${process.arch}\\.tar\\.gz$`));
     expect((await stat(archive)).size).toBeLessThan(10_000_000);
   });
 
-  it('holds the command, its configuration, and the licences', async () => {
+  it('contains the command, its configuration and the licences', async () => {
     expect(await readdir(home)).toEqual(
       expect.arrayContaining([
         'LICENSE',
@@ -57,7 +57,7 @@ describe('the archive', () => {
     }
   }, 30_000);
 
-  it('starts from any directory, through a link, and serves', async () => {
+  it('starts from any directory, through a symbolic link, and serves clients', async () => {
     const link = join(scratch, 'robust-server');
     await run('ln', ['-s', join(home, 'bin/robust-server'), link]);
     const server = new ServerProcess({ launcher: link, cwd: tmpdir(), dataPath: join(scratch, 'data') });
@@ -69,7 +69,7 @@ describe('the archive', () => {
   }, 30_000);
 
   it.each(['npm install', 'pnpm add'])(
-    '%s takes the package, without a network: commands and libraries',
+    '%s installs the package offline, with commands and libraries',
     async (install) => {
       const project = await mkdtemp(join(scratch, 'project-'));
       await writeFile(join(project, 'package.json'), '{"private": true, "type": "module"}');
@@ -92,7 +92,7 @@ describe('the archive', () => {
     90_000,
   );
 
-  it('the libraries by themselves name nothing that only this workspace understands', async () => {
+  it('the standalone libraries have no workspace-only references', async () => {
     const libraries = join(scratch, 'libraries');
     const files = await readdir(libraries);
     expect(files).toContainEqual(expect.stringMatching(/^robustmq-mqtt-broker-/));

@@ -1,5 +1,5 @@
-// What goes wrong before and at the start: one clear line with what, why and what to do, the documented exit code,
-// no stack trace, and nothing damaged. On the built artefact.
+// Startup errors of the built server. Each must produce one clear line (what, why and what to do) and the documented
+// exit code, with no stack trace and no damage to data.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -27,14 +27,14 @@ function start(options: ServerOptions): ServerProcess {
   return server;
 }
 
-/** Starts, expects it to end by itself, and returns what it said on stderr. */
+/** Starts the server, expects it to exit, and returns its stderr. */
 async function refused(options: ServerOptions): Promise<{ readonly code: number | null; readonly said: string }> {
   const server = start(options);
   const { code } = await server.exited;
   return { code, said: server.text.trim() };
 }
 
-/** One line, with the program in front, and no stack. */
+/** Expects one line, prefixed with the program name, and no stack trace. */
 function expectClear(said: string, ...parts: (string | RegExp)[]): void {
   expect(said).toMatch(/^robust-server: |^broker-only: /);
   expect(said.split('\n')).toHaveLength(1);
@@ -76,7 +76,7 @@ describe('the data directory', () => {
     expectClear(said, dataPath, String(holder.pid));
   }, 30_000);
 
-  it('of another format version, node or cluster; and it is left as it was', async () => {
+  it('of another format version, node or cluster, which is left unchanged', async () => {
     const dataPath = await directory();
     const first = start({ dataPath });
     await first.ready();
@@ -117,7 +117,7 @@ describe('the configuration', () => {
     expect(said).toMatch(/line 1|:1/);
   });
 
-  it('a key nobody knows, with the nearest one', async () => {
+  it('an unknown key, with the closest match', async () => {
     const { code, said } = await refused({ set: { 'mqtt.auth.anonimous': 'everywhere' } });
     expect(code).toBe(78);
     expectClear(said, 'mqtt.auth.anonimous', 'mqtt.auth.anonymous');
@@ -129,13 +129,13 @@ describe('the configuration', () => {
     expectClear(said, 'node_id');
   });
 
-  it('gRPC open to others without a secret', async () => {
+  it('gRPC exposed to the network without a secret', async () => {
     const { code, said } = await refused({ set: { 'grpc.bind': '0.0.0.0:0' } });
     expect(code).toBe(78);
     expectClear(said, 'grpc.secret');
   });
 
-  it('QUIC without its package, which is optional', async () => {
+  it('QUIC without its optional package', async () => {
     const quic = 'mqtt.listeners.quic';
     const set = { [`${quic}.bind`]: '127.0.0.1:0', [`${quic}.cert`]: 'cert.pem', [`${quic}.key`]: 'key.pem' };
     const { code, said } = await refused({ dataPath: await directory(), set });
@@ -169,7 +169,7 @@ describe('the machine', () => {
     expectClear(said, /native/);
   }, 20_000);
 
-  it('a meta node that cannot be reached', async () => {
+  it('an unreachable meta node', async () => {
     const { code, said } = await refused({
       app: 'broker-only',
       dataPath: await directory(),
@@ -180,7 +180,7 @@ describe('the machine', () => {
   }, 20_000);
 });
 
-describe('while it runs', () => {
+describe('at run time', () => {
   it('malformed MQTT closes that connection only', async () => {
     const server = start({ dataPath: await directory() });
     const { mqtt: address = '' } = await server.ready();
@@ -194,7 +194,7 @@ describe('while it runs', () => {
     ];
     for (const bytes of garbage) {
       const socket = tcpConnect(Number(port), host);
-      socket.on('error', () => {}); // a reset is as good as an end
+      socket.on('error', () => {}); // a reset counts as a close
       socket.write(bytes);
       socket.resume();
       await once(socket, 'close');
@@ -204,7 +204,7 @@ describe('while it runs', () => {
     expect(await server.end()).toBe(0);
   }, 30_000);
 
-  it('a stop is orderly, and refuses nothing it was asked for before', async () => {
+  it('a shutdown is graceful, and rejects no request received before it', async () => {
     const server = start({ dataPath: await directory() });
     await server.ready();
     expect(await server.end('SIGINT')).toBe(0);

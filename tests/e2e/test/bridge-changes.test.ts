@@ -35,7 +35,7 @@ it('a rolling change of the filter and the name loses no queued message', async 
   expect(listed[0]).toMatchObject({ name: 'cloud', state: 'orphaned', filters: ['plant/a/#'], isGrowing: false });
   expect((await bridges('discard', 'office')).stderr).toContain('not the queue of a renamed or removed bridge');
 
-  // with a stream, because the bridge may be there before the reader
+  // A stream is needed, because the bridge may connect before the reader.
   const cloud = new ServerProcess({ set: { 'mqtt.listeners.tcp.bind': target, 'mqtt.topics.streams': 'all plant/#' } });
   cleanups.push(() => cloud.end('SIGKILL'));
   await cloud.ready();

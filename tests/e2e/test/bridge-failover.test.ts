@@ -1,5 +1,5 @@
-// Three nodes serve together, and the one that has the bridge is killed in the middle of a backlog, again and again.
-// BRIDGE_KILLS=20 BRIDGE_MESSAGES=100000 makes a long run of it.
+// Repeatedly kills the node that owns the bridge, in a cluster of three, while it forwards a backlog. For a long run,
+// set BRIDGE_KILLS=20 BRIDGE_MESSAGES=100000.
 
 import { afterEach, expect, it } from '@jest/globals';
 import { cleanUp, cleanups, connect, connectToAny } from '../src/clients.js';
@@ -8,13 +8,13 @@ import { ServingTogether } from '../src/serving-together.js';
 
 const KILLS = Number(process.env['BRIDGE_KILLS'] ?? 1);
 const MESSAGES = Number(process.env['BRIDGE_MESSAGES'] ?? 1000);
-/** MQTT.js sends them again one after the other when it has another node. */
+/** MQTT.js resends these one at a time after a failover. */
 const UNDER_WAY = 20;
 const NODES = [1, 2, 3];
 
 afterEach(cleanUp);
 
-/** The node that has connected the bridge last. */
+/** Returns the node that connected the bridge most recently. */
 function ownerIn(cluster: ServingTogether): number {
   const times = NODES.map((node) => {
     const lines = cluster.serverOf(node).lines.filter(({ msg }) => msg.startsWith('a bridge is connected'));
@@ -24,7 +24,7 @@ function ownerIn(cluster: ServingTogether): number {
 }
 
 it(
-  'a killed owner of a bridge loses no message, and another node goes on in order',
+  'no message is lost when the owner of a bridge is killed, and another node continues in order',
   async () => {
     const cloud = new ServerProcess();
     cleanups.push(() => cloud.end('SIGKILL'));

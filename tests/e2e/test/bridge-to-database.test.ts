@@ -1,4 +1,4 @@
-// A bridge writes the messages of a stream to PostgreSQL, on the built artefact: each counts once, whoever is killed.
+// A bridge in the built server writes a stream to PostgreSQL. Each message is stored once, whichever process is killed.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

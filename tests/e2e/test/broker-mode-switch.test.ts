@@ -1,5 +1,5 @@
-// Three nodes of which one serves clients at a time. It is killed, and another one takes over; then all are to serve
-// together, and then one again, as the manual says how. Stock clients work with them throughout.
+// Three nodes start in active-standby mode, and fail over when the active one is killed. They then switch to
+// active-active and back, as the manual describes. Stock clients run throughout.
 
 import { afterEach, expect, it } from '@jest/globals';
 import { CheckedLoad } from '../src/checked-load.js';
@@ -11,16 +11,16 @@ const AT_ONCE = { 'mqtt.cluster.drain_delay_seconds': '0' };
 
 afterEach(cleanUp);
 
-it('one broker at a time, then all together, and back: no message and no session is lost', async () => {
+it('switching from active-standby to active-active and back loses no message and no session', async () => {
   await using cluster = await ServingTogether.prepare(NODES);
   const run = (node: number, brokers: 'one' | 'many') => {
-    cluster.run(node, { ...AT_ONCE, 'mqtt.cluster.brokers': brokers }).catch(() => {}); // it may never have its turn
+    cluster.run(node, { ...AT_ONCE, 'mqtt.cluster.brokers': brokers }).catch(() => {}); // it may never become active
   };
   const serves = async (node: number) => {
     await cluster.serverOf(node).ready();
     return node;
   };
-  /** One node after the other, the last one last: until then those that are through stand by. */
+  /** Restarts the nodes in order. The restarted nodes stand by until the last one is done. */
   const change = async (nodes: readonly number[], brokers: 'one' | 'many') => {
     for (const node of nodes) {
       await cluster.end(node, 'SIGTERM');
@@ -34,7 +34,7 @@ it('one broker at a time, then all together, and back: no message and no session
   for (const node of NODES) run(node, 'one');
   const first = await Promise.any(NODES.map(serves));
   expect(cluster.serverOf(first).transcript()).toContain('survive the loss of 1');
-  await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 200 }); // the nodes have one machine here
+  await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 200 }); // the nodes share one machine
   await load.goesOn();
   const others = NODES.filter((node) => node !== first);
   await cluster.end(first, 'SIGKILL');

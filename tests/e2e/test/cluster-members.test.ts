@@ -1,5 +1,4 @@
-// Brokers and the nodes they need: a broker that stands by says so, and brokers follow the metadata to new nodes. On
-// the built artefacts.
+// A standby broker reports its state, and brokers follow the metadata to new nodes. Uses the built servers.
 
 import { execFile } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -33,8 +32,8 @@ function start(node: number, options: ServerOptions): ServerProcess {
   return server;
 }
 
-describe('a broker that stands by', () => {
-  it('says for whom, and is healthy; clients are not sent there', async () => {
+describe('a standby broker', () => {
+  it('names the active broker and is healthy, but receives no clients', async () => {
     const grpc = `127.0.0.1:${await freePort()}`;
     const http = `127.0.0.1:${await freePort()}`;
     start(1, { set: { roles: 'meta,journal', 'grpc.bind': grpc } });
@@ -61,8 +60,8 @@ describe('a broker that stands by', () => {
   }, 90_000);
 });
 
-describe('a broker whose metadata nodes are replaced one after the other', () => {
-  it('goes on, also after a restart, when none of those in its configuration is left', async () => {
+describe('a broker whose metadata nodes are replaced one by one', () => {
+  it('keeps working, also after a restart, when none of its configured nodes remains', async () => {
     const endpoints = (await Promise.all([1, 2, 3].map(() => freePort()))).map((port) => `127.0.0.1:${port}`);
     const [first = '', second = '', third = ''] = endpoints;
     const node = (id: number, at: string, more: Readonly<Record<string, string>> = {}) =>
@@ -88,7 +87,7 @@ describe('a broker whose metadata nodes are replaced one after the other', () =>
     });
     await old.end('SIGKILL');
 
-    // A durable session is a change of the metadata.
+    // A persistent session requires a metadata write.
     const connect = async (address: string | undefined, clientId: string) => {
       const options = { clientId, clean: false, protocolVersion: 4, reconnectPeriod: 0 } as const;
       const client = await mqtt.connectAsync(`mqtt://${address}`, options);

@@ -63,7 +63,8 @@ const GUIDE = ['recovery', 'cluster']
   .join('\n');
 
 /**
- * Types a line of the guide at a node, with its own file, address and places in it. The lost ones are 2 and 3 there.
+ * Runs a command of the guide on a node, with that node's file, address and paths. In the guide, nodes 2 and 3 are
+ * lost.
  */
 async function type(line: string, node: number, peers: readonly number[]) {
   expect(GUIDE).toMatch(new RegExp(`^ *${line.replace(/[.+]/g, '\\$&')}( +#.*)?$`, 'm'));
@@ -98,14 +99,14 @@ function serving(nodes: readonly number[]): Promise<number> {
   );
 }
 
-/** All at once, each acknowledged. */
+/** Publishes all payloads concurrently, and waits for the acknowledgements. */
 async function publish(node: number, payloads: readonly number[]): Promise<void> {
   const feed = await connect(urlOf(node), { clientId: 'feed', reconnectPeriod: 0 });
   await Promise.all(payloads.map((payload) => feed.publishAsync('plant/press', String(payload), { qos: 1 })));
   await feed.endAsync();
 }
 
-/** What waited for a session, until all of it is there. */
+/** Receives the queued messages of a session until all have arrived. */
 async function fetchWaiting(node: number, payloads: readonly number[]): Promise<void> {
   const missing = new Set(payloads.map(String));
   const client = mqtt.connect(urlOf(node), DASHBOARD);
@@ -119,14 +120,14 @@ async function fetchWaiting(node: number, payloads: readonly number[]): Promise<
   await client.endAsync();
 }
 
-/** Resolves when every segment, those that grow included, lies on so many disks. */
+/** Resolves when every segment, including open ones, has this many replicas. */
 async function copied(node: number, copies: number): Promise<void> {
   const meta = connectMeta({ endpoints: [ports.get(node)?.grpc ?? ''] });
   cleanups.push(() => meta.close());
   const isCopied = async () => {
     const { kvs } = await meta.range({ prefix: 'journal/segments/' });
     const counts = kvs.map(({ value }) => JSON.parse(value.toString()).replicas.length);
-    return counts.every((count) => count >= copies || count === 0); // what is lost is on no disk
+    return counts.every((count) => count >= copies || count === 0); // lost segments have no replicas
   };
   const { revision } = await meta.range({ prefix: 'journal/segments/' });
   if (await isCopied()) return;
@@ -139,7 +140,7 @@ const numbers = (from: number, count: number) => Array.from({ length: count }, (
 const RECOVER = 'robust-server recover --config robust-server.toml';
 const THREE = [1, 2, 3];
 
-/** Three nodes, and a session that is away; resolves with the node that serves it. */
+/** Starts three nodes with an offline session, and resolves with the active node. */
 async function startThree(): Promise<number> {
   for (const node of THREE) start(node, THREE);
   const first = await serving(THREE);
@@ -149,8 +150,8 @@ async function startThree(): Promise<number> {
   return first;
 }
 
-describe('when most nodes are lost', () => {
-  it('one command brings MQTT back with all that is left; new nodes get copies, and then any one may go', async () => {
+describe('when a majority of nodes is lost', () => {
+  it('one command restores MQTT with the remaining data; new nodes get replicas, and then any one node may fail', async () => {
     await publish(await startThree(), numbers(0, MESSAGES));
     await Promise.all([lose(2), lose(3)]);
 
@@ -177,7 +178,7 @@ describe('when most nodes are lost', () => {
     await publish(next, [0]);
   }, 300_000);
 
-  it('a stopped node goes on too, also after meta repair; one that was lost and comes back is turned away', async () => {
+  it('a stopped node recovers too, also after meta repair; a lost node that returns is rejected', async () => {
     await publish(await startThree(), numbers(0, 100));
     const alive = await type(`${RECOVER} --lost 2,3`, 1, THREE);
     expect(alive).toMatchObject({ code: 64, stderr: expect.stringContaining('is reachable at') });
@@ -195,8 +196,8 @@ describe('when most nodes are lost', () => {
   }, 180_000);
 });
 
-describe('when a node is alone', () => {
-  it('two others join it, it starts again beside them, and then any one may go', async () => {
+describe('a single node', () => {
+  it('is joined by two others and restarts as a member, and then any one node may fail', async () => {
     const first = start(1, [1]);
     await first.ready();
     const dashboard = await connect(urlOf(1), DASHBOARD);
@@ -215,7 +216,7 @@ describe('when a node is alone', () => {
 });
 
 describe('when all nodes are lost', () => {
-  it('a new one has what was in the snapshot, and every message that a journal has', async () => {
+  it('a new node has the contents of the snapshot, and every message that remains in a journal', async () => {
     const first = await startThree();
     await publish(first, numbers(0, 100));
     expect(await type('etcdctl --endpoints=HOST:1228 snapshot save metadata.snapshot', 1, THREE)).toMatchObject({
@@ -235,7 +236,7 @@ describe('when all nodes are lost', () => {
     await fetchWaiting(4, numbers(0, 200));
     await publish(4, numbers(200, 100));
     await fetchWaiting(4, numbers(200, 100));
-    await start(5, [4, 5], { 'meta.join': 'true' }).ready(); // it serves beside node 4
+    await start(5, [4, 5], { 'meta.join': 'true' }).ready(); // it serves together with node 4
     await copied(4, 2);
   }, 180_000);
 });

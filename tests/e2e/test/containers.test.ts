@@ -18,7 +18,7 @@ const read = (path: string) => readFileSync(join(repositoryRoot, path), 'utf8');
 interface Service {
   readonly environment: Readonly<Record<string, string>>;
   readonly ports?: readonly string[];
-  /** None for a node that keeps nothing. */
+  /** Absent for a stateless node. */
   readonly volumes?: readonly string[];
   readonly build: { readonly context: string; readonly dockerfile: string };
 }
@@ -26,7 +26,7 @@ interface Service {
 const compose = (path: string) =>
   parse(read(path), { merge: true }) as { services: Record<string, Service>; volumes: Record<string, null> };
 
-/** What `config print` prints. */
+/** The output of `config print`. */
 interface PrintedConfig {
   readonly node_id: number;
   readonly advertise_host: string;
@@ -39,7 +39,7 @@ interface PrintedConfig {
   readonly grpc: { readonly bind: string };
 }
 
-const printed = (toml: string) => parseToml(toml) as unknown as PrintedConfig; // the settings this file looks at
+const printed = (toml: string) => parseToml(toml) as unknown as PrintedConfig; // the settings that this file checks
 
 function environmentOf(service: Service): Record<string, string> {
   const values = Object.entries(service.environment);
@@ -48,7 +48,7 @@ function environmentOf(service: Service): Record<string, string> {
   );
 }
 
-/** What `config print` makes of a service's environment. */
+/** Returns the output of `config print` for a service's environment. */
 async function configOf(service: Service) {
   const { code, stdout, stderr } = await runCommand(['config', 'print'], { env: environmentOf(service) });
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
@@ -85,7 +85,7 @@ for (const path of ['docker/compose.yaml', 'docker/compose.cluster.yaml']) {
     const { services, volumes } = compose(path);
 
     for (const [name, service] of Object.entries(services)) {
-      it(`${name} is built from the Dockerfile, keeps its data, and has a configuration that is accepted`, async () => {
+      it(`${name} is built from the Dockerfile, persists its data, and has a valid configuration`, async () => {
         expect(service.build).toEqual({ context: '..', dockerfile: 'docker/Dockerfile' });
         for (const volume of service.volumes ?? []) {
           const [source = '', target] = volume.split(':');
@@ -103,7 +103,7 @@ for (const path of ['docker/compose.yaml', 'docker/compose.cluster.yaml']) {
   });
 }
 
-it('the nodes of the cluster know each other and differ in their id', async () => {
+it('the cluster nodes list each other as peers and have distinct ids', async () => {
   const configs = await Promise.all(Object.values(compose('docker/compose.cluster.yaml').services).map(configOf));
   expect(configs.map((config) => config.node_id)).toEqual([1, 2, 3]);
   for (const config of configs) {
@@ -112,7 +112,7 @@ it('the nodes of the cluster know each other and differ in their id', async () =
   }
 });
 
-it('the nodes of the cluster serve together with their environment, at addresses of this machine', async () => {
+it('the cluster nodes all serve clients with their environment, on local addresses', async () => {
   const services = Object.values(compose('docker/compose.cluster.yaml').services);
   const nodes = services.map(({ environment }) => Number(environment['ROBUSTMQ_NODE_ID']));
   const cluster = await ServingTogether.prepare(nodes);

@@ -1,4 +1,4 @@
-// What a client publishes at one node, for a client that is connected to another and whose session ends with it.
+// Delivery from a publisher on one node to a clean session on another node.
 
 import { afterEach, expect, it } from '@jest/globals';
 import { cleanUp, cleanups, connect } from '../src/clients.js';
@@ -6,7 +6,7 @@ import { ServingTogether } from '../src/serving-together.js';
 
 afterEach(cleanUp);
 
-it('the largest message that a client may send arrives', async () => {
+it('a message of the maximum size is delivered', async () => {
   const cluster = await ServingTogether.start([1, 2]);
   cleanups.push(async () => cluster[Symbol.asyncDispose]());
   const device = await connect(cluster.urlOf(2), { clientId: 'device', reconnectPeriod: 0 });

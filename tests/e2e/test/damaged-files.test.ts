@@ -1,5 +1,5 @@
-// One file of a used data directory is damaged, a hundred times at places that a seed draws: the built server starts,
-// at once or after `repair`, misses what that has named and nothing else, and serves nothing that nobody has sent.
+// Damages one file of a used data directory at a time, at positions chosen by a seed. The built server must start,
+// directly or after `repair`, lose only the data that `repair` reported, and serve no message that was never published.
 
 import { rm } from 'node:fs/promises';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
@@ -9,7 +9,7 @@ import { DAMAGES, type Damage, damageOneFile } from '../src/damaged-file.js';
 import { runCommand, ServerProcess } from '../src/server-process.js';
 import { type FoundData, lookAt, UsedDirectory } from '../src/used-directory.js';
 
-/** Of each kind of damage. */
+/** Attempts per kind of damage. */
 const TRIES = Number(process.env['DAMAGED_FILES_TRIES'] ?? 2);
 const SEED = process.env['DAMAGED_FILES_SEED'] ?? 'damaged files';
 
@@ -35,7 +35,7 @@ async function repair(dataPath: string, ...more: string[]): Promise<Report> {
   return JSON.parse(stdout);
 }
 
-/** Data that is missing although no report names it, and data that is there although no client has sent it. */
+/** Returns the data that is missing but unreported, and the data that is present but was never published. */
 function faultsOf(found: FoundData, { lostMessages, lostKeys }: Pick<Report, 'lostMessages' | 'lostKeys'>): string[] {
   const named = (isWanted: (shard: string) => boolean) =>
     lostMessages.filter(({ shard }) => isWanted(shard)).reduce((sum, { from, to }) => sum + to - from, 0);

@@ -1,4 +1,4 @@
-// Files of one node of three are damaged while it is down. What the others have is copied back to it.
+// Damages files of one stopped node in a cluster of three. Its data is replicated back from its peers.
 
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ afterEach(cleanUp);
 
 const MESSAGES = Array.from({ length: 300 }, (_, i) => `message ${i}`);
 
-/** Three nodes with a session that waits at them, of which node 3 was killed. */
+/** Starts three nodes with an offline session, and kills node 3. */
 async function withoutNode3(): Promise<ServingTogether> {
   const cluster = await ServingTogether.start([1, 2, 3]);
   cleanups.push(() => cluster[Symbol.asyncDispose]());
@@ -25,7 +25,7 @@ async function withoutNode3(): Promise<ServingTogether> {
   return cluster;
 }
 
-/** Changes eight bytes in the middle of what was written. */
+/** Changes eight bytes in the middle of the written data. */
 async function damage(path: string): Promise<void> {
   const bytes = await readFile(path);
   const middle = Math.floor(bytes.findLastIndex((byte) => byte !== 0) / 2);
@@ -50,7 +50,7 @@ async function repair(cluster: ServingTogether) {
   return { code, report: JSON.parse(stdout) };
 }
 
-it('fills the journal of a member from the others', async () => {
+it('restores the journal of a member from its peers', async () => {
   const cluster = await withoutNode3();
   await damage(join(cluster.pathOf(3), 'journal/wal/0000000001.wal'));
   await expect(cluster.run(3)).rejects.toThrow(`robust-server repair --data-path ${cluster.pathOf(3)}`);
@@ -71,7 +71,7 @@ it('fills the journal of a member from the others', async () => {
   expect(new Set(found)).toEqual(new Set(MESSAGES));
 }, 600_000);
 
-it('does not repair the votes of a member, and says what to do', async () => {
+it('does not repair the Raft votes of a member, and explains what to do', async () => {
   const cluster = await withoutNode3();
   await damage(join(cluster.pathOf(3), 'meta/raft-log/0000000001.wal'));
   await expect(cluster.run(3)).rejects.toThrow(`robust-server repair --data-path ${cluster.pathOf(3)}`);

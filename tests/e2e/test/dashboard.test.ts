@@ -1,5 +1,5 @@
-// The first two minutes with the dashboard: the link on the first screen logs in, a message is published, and the page
-// says who got it. On the built server.
+// First use of the dashboard on the built server: the link in the startup banner logs in, a message is published, and
+// the page shows its recipients.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -14,7 +14,7 @@ const ANY_PORTS = ['grpc', 'http', 'mqtt.listeners.tcp', 'mqtt.listeners.ws'].ma
   (key) => `--set ${key}.bind=127.0.0.1:0`,
 );
 
-it('one click logs in, and a message shows who got it', async () => {
+it('one click logs in, and a published message shows its recipients', async () => {
   const dataPath = await mkdtemp(join(tmpdir(), 'robustmq-dashboard-'));
   const server = new Terminal(`${SERVER} start --data-path ${dataPath} ${ANY_PORTS.join(' ')}`);
   let client: mqtt.MqttClient | undefined;

@@ -73,7 +73,7 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
       await root.run(fromManual(start));
     await root.run('systemctl start robustmq-backup && robust-server backup check --from /var/backups/robustmq');
 
-    // The next version ships another default configuration, which must not cause a question.
+    // The next version ships another default configuration, which must not cause a prompt.
     const before = await root.run(SERVER_PID);
     await root.run(`dpkg-deb --raw-extract ${deb} /tmp/next && cd /tmp
       sed -i 's/^Version: .*/&+1/' next/DEBIAN/control && echo '# changed' >> next/usr/share/robustmq/robust-server.toml

@@ -1,4 +1,4 @@
-// A server that is started while the disk of its journal is full to the last byte. Needs root and mount.
+// Starts a server whose journal disk is completely full. Requires root and mount.
 
 import { rmSync, statSync } from 'node:fs';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
@@ -25,7 +25,7 @@ interface Place {
   readonly filler: string;
 }
 
-/** A disk in memory, of the server's journal only or of all it has. */
+/** Mounts an in-memory disk for the journal only, or for all data. */
 async function mountDisk(content: 'the journal' | 'everything'): Promise<Place> {
   const scratch = await mkdtemp(join(tmpdir(), 'robustmq-full-'));
   cleanups.push(() => rm(scratch, { recursive: true, force: true }));
@@ -39,7 +39,7 @@ async function mountDisk(content: 'the journal' | 'everything'): Promise<Place> 
   return { dataPath, journal, filler: join(disk, 'filler') };
 }
 
-/** With reserves that leave room for messages on so small a disk. */
+/** Uses reserves that leave space for messages on such a small disk. */
 function start({ dataPath, journal }: Place, set: Readonly<Record<string, string>> = {}): ServerProcess {
   const reserves = { 'journal.disk_reserve_bytes': '10000000', 'meta.disk_reserve_bytes': '1000000' };
   const server = new ServerProcess({ dataPath, set: { 'journal.data_dirs': journal, ...reserves, ...set } });
@@ -47,7 +47,7 @@ function start({ dataPath, journal }: Place, set: Readonly<Record<string, string
   return server;
 }
 
-/** All of it: what makes a start on a full disk possible. */
+/** Returns whether the ballast, which makes startup on a full disk possible, is complete. */
 function hasBallast(directory: string): boolean {
   return statSync(join(directory, 'ballast'), { throwIfNoEntry: false })?.size === 8 * 1024 * 1024;
 }
@@ -62,7 +62,7 @@ async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
     ['SIGKILL', 'the journal'],
     ['SIGKILL', 'everything'],
   ] as const)(
-    'starts after %s with %s on it, hands out what it has, says what is wrong, and takes messages again when there is space',
+    'starts after %s with %s on it, delivers stored messages, reports the problem, and accepts messages once there is space',
     async (signal, content) => {
       const place = await mountDisk(content);
       const first = start(place);
@@ -100,7 +100,7 @@ async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
     90_000,
   );
 
-  it('says which disk and how much it needs when it cannot start', async () => {
+  it('reports the disk and the required space when it cannot start', async () => {
     const place = await mountDisk('the journal');
     fill(place.filler);
     const server = start(place);
@@ -112,7 +112,7 @@ async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
     await start(place).ready();
   }, 60_000);
 
-  it('says so of the metadata, whose reserve nothing may be written into', async () => {
+  it('reports the space that the metadata needs, including its disk reserve', async () => {
     const place = await mountDisk('everything');
     const first = start(place);
     await first.ready();

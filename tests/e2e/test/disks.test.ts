@@ -1,5 +1,4 @@
-// A broker whose journal has two disks, one of which dies or is not there: it says which, and goes on. On the built
-// artefact.
+// The built server with two journal disks. If one fails or is missing, the server names it and continues.
 
 import { spawnSync } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rename, rm } from 'node:fs/promises';
@@ -21,7 +20,7 @@ async function publish(url: string, text: string): Promise<void> {
   await device.endAsync();
 }
 
-/** Connects as the dashboard; resolves with all that came once every topic has said `text`. */
+/** Connects as the dashboard, and resolves with all messages once `text` has arrived on every topic. */
 function receivedUntil(url: string, text: string): Promise<string[]> {
   const client = mqtt.connect(url, DASHBOARD);
   cleanups.push(() => client.endAsync(true).catch(() => {}));
@@ -36,10 +35,10 @@ function receivedUntil(url: string, text: string): Promise<string[]> {
 }
 
 const run = (command: string, ...args: string[]) => spawnSync(command, args).status === 0;
-// EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH: from then on everything fails with EIO.
+// EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH makes all further I/O fail with EIO.
 const DIE = 'import fcntl,os,struct,sys; fcntl.ioctl(os.open(sys.argv[1],os.O_RDONLY),0x8004587D,struct.pack("I",2))';
 
-/** A file system of its own at the path; false where none can be made. */
+/** Mounts a dedicated file system at the path. Returns false if that is not possible. */
 function mountDisk(path: string): boolean {
   const image = `${path}.image`;
   const made = run('truncate', '-s', '300M', image) && run('mkfs.ext4', '-q', '-F', image);
@@ -48,7 +47,7 @@ function mountDisk(path: string): boolean {
   return true;
 }
 
-/** Which of the disks has the messages: a shard is written on one at a time. */
+/** Returns the disk that has the messages. A shard is written to one disk at a time. */
 async function diskWith(text: string, disks: readonly string[]): Promise<string> {
   for (const disk of disks)
     for (const entry of await readdir(disk, { recursive: true, withFileTypes: true }))
@@ -56,10 +55,10 @@ async function diskWith(text: string, disks: readonly string[]): Promise<string>
   throw new Error(`no disk has ${text}`);
 }
 
-/** The server may remove a file between the listing and the reading. */
+/** The server may remove a file after it was listed. */
 const readIfThere = (path: string) => readFile(path).catch(() => '');
 
-/** Until it is acknowledged: what a device does. */
+/** Retries until the message is acknowledged, as a device would. */
 async function publishPatiently(device: MqttClient, topic: string, text: string): Promise<void> {
   for (;;) {
     const isTaken = await device.publishAsync(topic, text, { qos: 1 }).then(
@@ -72,7 +71,7 @@ async function publishPatiently(device: MqttClient, topic: string, text: string)
 }
 
 describe('a broker with two disks', () => {
-  it('takes every message again after one of them died, and keeps its clients', async () => {
+  it('accepts all messages again after one disk fails, and keeps its clients connected', async () => {
     const scratch = await mkdtemp(join(tmpdir(), 'robustmq-disks-'));
     cleanups.push(() => rm(scratch, { recursive: true, force: true }));
     const disks = ['disk1', 'disk2'].map((name) => join(scratch, name));
@@ -109,7 +108,7 @@ describe('a broker with two disks', () => {
     expect(await server.end()).toBe(0);
   }, 120_000);
 
-  it('names the one that is missing, and goes on without what only that had when it is given up', async () => {
+  it('names a missing disk, and continues without its unreplicated data once it is declared lost', async () => {
     const scratch = await mkdtemp(join(tmpdir(), 'robustmq-disks-'));
     cleanups.push(() => rm(scratch, { recursive: true, force: true }));
     const disks = ['disk1', 'disk2'].map((name) => join(scratch, name));

@@ -1,5 +1,5 @@
-// What documents point to is there, and the files that they print are ones that the programs take. Commands are typed
-// by manual.test.ts, programs are run by quick-starts.test.ts and by the tests of the broker.
+// Checks that links in the documents resolve, and that the programs accept the example files. manual.test.ts runs the
+// commands; quick-starts.test.ts and the broker tests run the example programs.
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -19,7 +19,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
-/** The anchors of a page, as GitHub makes them of its headings. */
+/** Returns the anchors that GitHub generates from the headings of a page. */
 function anchorsOf(page: string): string[] {
   const headings = [
     ...read(page)
@@ -35,7 +35,7 @@ function anchorsOf(page: string): string[] {
   );
 }
 
-it('links lead to pages and headings that are there', () => {
+it('links point to existing pages and headings', () => {
   const pages = execFileSync('git', ['ls-files', '*.md'], { cwd: repositoryRoot, encoding: 'utf8' }).trim().split('\n');
   const broken = pages
     .filter((page) => existsSync(join(repositoryRoot, page)))
@@ -54,10 +54,10 @@ it('links lead to pages and headings that are there', () => {
   expect(broken).toEqual([]);
 });
 
-/** The program for which the page prints its files. */
+/** Returns the program to which the example files of a page apply. */
 const programOf = (page: string) => (page === 'docs/split-roles.md' ? 'broker-only' : 'robust-server');
 
-describe('a configuration is one that the server takes', () => {
+describe('the server accepts each configuration', () => {
   it.each(inLanguage('toml').map(({ page, text }, index) => [page, index, text] as const))(
     '%s, %i',
     async (...args) => {
@@ -70,11 +70,11 @@ describe('a configuration is one that the server takes', () => {
   );
 });
 
-it('JSON is JSON', () => {
+it('JSON examples are valid', () => {
   expect(inLanguage('json').map(({ text }) => typeof JSON.parse(text))).not.toContain('string');
 });
 
-it('HAProxy starts also while the name of a node is unknown', () => {
+it('HAProxy starts even if the name of a node does not resolve', () => {
   const page = blocks.find(({ text }) => text.includes('option httpchk'))?.text ?? '';
   expect(page).toContain('node3.example.net');
   if (spawnSync('haproxy', ['-v']).error !== undefined) {

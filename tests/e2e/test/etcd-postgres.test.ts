@@ -1,4 +1,4 @@
-// The recipe for three brokers on etcd and PostgreSQL, as the manual prints it, with its backup and restore.
+// Runs the manual's recipe for three brokers on etcd and PostgreSQL, including backup and restore.
 
 import { spawnSync } from 'node:child_process';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -109,7 +109,7 @@ afterEach(cleanUp);
     expect(await expectDelivery('after a restore of both')).toContain('queued before the backup');
 
     const left = commandsIn(repositoryRoot, PAGE).filter((command) => !reader.typed.has(`${PAGE}: ${command}`));
-    expect(left).toEqual(['npm install -g pg@^8']); // installWith() stands for it
+    expect(left).toEqual(['npm install -g pg@^8']); // installWith() replaces this step
     const others = commandsIn(repositoryRoot, BACKUP_PAGE).filter((command) => !/^(robust-server|cp) /.test(command));
     expect(others.filter((command) => !reader.typed.has(`${BACKUP_PAGE}: ${command}`))).toEqual([]);
   },

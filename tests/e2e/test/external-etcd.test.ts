@@ -1,4 +1,4 @@
-// A node whose metadata is in a real etcd: no Raft, and the same promises.
+// A node that stores its metadata in a real etcd instead of the built-in Raft gives the same guarantees.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -37,7 +37,7 @@ describeEtcd('robust-server with meta.backend = "etcd"', () => {
     await rm(root, { recursive: true, force: true });
   });
 
-  it('keeps what it acknowledged over kill -9, of itself and of etcd', async () => {
+  it('preserves acknowledged messages across kill -9 of the server and of etcd', async () => {
     const dataPath = join(root, 'kill');
     const start = () => new ServerProcess({ dataPath, set: { ...settings, cluster_name: 'kill' } });
     const first = start();
@@ -67,13 +67,13 @@ describeEtcd('robust-server with meta.backend = "etcd"', () => {
       });
     });
     await all;
-    // Topics hash to shards, and order holds within one.
+    // Topics are hashed to shards, and order is guaranteed only within a shard.
     expect(received.sort()).toEqual(Array.from({ length: 20 }, (_, i) => `value ${i}`).sort());
     await Promise.all(clients.splice(0).map((client) => client.endAsync(true).catch(() => {})));
     expect(await second.end()).toBe(0);
   }, 60_000);
 
-  it('rides over an etcd that is away for a while', async () => {
+  it('survives a temporary etcd outage', async () => {
     const server = new ServerProcess({ dataPath: join(root, 'away'), set: { ...settings, cluster_name: 'away' } });
     const { mqtt: at, http } = await server.ready();
     const publisher = await connect(`mqtt://${at}`);
@@ -84,7 +84,7 @@ describeEtcd('robust-server with meta.backend = "etcd"', () => {
     await publisher.publishAsync('live/1', 'x', { qos: 1 });
     expect(await live).toBe('live/1');
     const ready = async () => (await fetch(`http://${http}/health/ready`)).status;
-    while ((await ready()) !== 503); // who asks often hears first what was seen last
+    while ((await ready()) !== 503); // frequent requests first get the cached result
     etcd.spawn();
     await etcd.answers();
     await connect(`mqtt://${at}`, { clientId: 'after', clean: false });
@@ -93,7 +93,7 @@ describeEtcd('robust-server with meta.backend = "etcd"', () => {
     expect(await server.end()).toBe(0);
   }, 60_000);
 
-  it('keeps access rules there as well, and clusters apart', async () => {
+  it('stores access rules in etcd too, and isolates clusters', async () => {
     const flags = (cluster: string) =>
       Object.entries({ ...settings, cluster_name: cluster }).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
     expect(await runCommand(['acl', 'set', '10-all', 'allow all #', ...flags('one')])).toMatchObject({ code: 0 });
@@ -102,7 +102,7 @@ describeEtcd('robust-server with meta.backend = "etcd"', () => {
     expect(await listed('two')).toMatchObject({ code: 0, stdout: '' });
   }, 30_000);
 
-  it('refuses a data directory whose metadata it kept itself before', async () => {
+  it('rejects a data directory that was used with built-in metadata', async () => {
     const dataPath = join(root, 'moved');
     const embedded = new ServerProcess({ dataPath });
     await embedded.ready();
@@ -112,7 +112,7 @@ describeEtcd('robust-server with meta.backend = "etcd"', () => {
     expect(moved.transcript()).toContain('was created with meta.backend embedded, not etcd');
   }, 30_000);
 
-  it('says what to do when etcd cannot be reached', async () => {
+  it('explains what to do when etcd is unreachable', async () => {
     const set = { 'meta.backend': 'etcd', 'meta.etcd.endpoints': '127.0.0.1:1', 'start.deadline_ms': '1000' };
     const lost = new ServerProcess({ dataPath: join(root, 'lost'), set });
     expect((await lost.exited).code).not.toBe(0);

@@ -1,4 +1,4 @@
-// What an operator types about the nodes that keep records, against a running server. On the built artefact.
+// Runs the `journal` commands against the built server.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,7 @@ import { runCommand, ServerProcess } from '../src/server-process.js';
 
 afterEach(cleanUp);
 
-it('journal nodes, drain and serve say what a node has, and what becomes of it', async () => {
+it('journal nodes, drain and serve report the data and the state of a node', async () => {
   const dataPath = await mkdtemp(join(tmpdir(), 'robustmq-care-'));
   cleanups.push(() => rm(dataPath, { recursive: true, force: true }));
   const server = new ServerProcess({ dataPath });

@@ -1,5 +1,5 @@
-// kill -9 under load: of one node five times, and of each of three that serve together. To do it fifty times, or as
-// often as you say: `node tests/e2e/kill-cycles.mjs`.
+// kill -9 under load: five times for a single node, and once for each node of a cluster of three. For longer runs use
+// `node tests/e2e/kill-cycles.mjs`.
 
 import { expect, it } from '@jest/globals';
 import { runKillCycles } from '../src/kill-cycles.js';
@@ -8,7 +8,7 @@ it.each([
   { nodes: 1, cycles: 5 },
   { nodes: 3, cycles: 3 },
 ])(
-  'loses nothing acknowledged, repeats nothing at QoS 2 and keeps the order: $cycles kills, nodes: $nodes',
+  'loses no acknowledged message, duplicates none at QoS 2 and preserves order: $cycles kills, nodes: $nodes',
   async (each) => {
     const report = await runKillCycles({ ...each, seed: 1 });
     expect(report).toMatchObject({ refused: 0, faults: [] });

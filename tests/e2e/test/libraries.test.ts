@@ -1,5 +1,4 @@
-// The package `robustmq` has the libraries as bundles without dependencies: what they load themselves comes from
-// inside.
+// The `robustmq` package contains the libraries as self-contained bundles without dependencies.
 
 import { execFile } from 'node:child_process';
 import fs from 'node:fs/promises';
@@ -30,7 +29,7 @@ async function run(program: string): Promise<string> {
   return (await node).stdout;
 }
 
-it('A broker in a directory needs nothing beside the package', async () => {
+it('A broker with a data directory needs only the package', async () => {
   const program = `
     import { createBroker } from './lib/packages/mqtt-broker.js';
     const broker = await createBroker({ directory: 'data' });
@@ -66,7 +65,7 @@ it('A copy of the directory of a closed broker has its sessions, queued and reta
   expect(await run(withBroker('backup/mqtt-data', receive))).toBe('up 1\n');
 }, 120_000);
 
-it('Its types are whole: a strict program that checks them compiles, and gets no `any`', async () => {
+it('Its types are complete: a strict program that checks them compiles, and gets no `any`', async () => {
   const program = `
     import { createServer } from 'node:net';
     import { createBroker } from './lib/types/mqtt-broker.js';

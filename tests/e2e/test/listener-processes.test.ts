@@ -1,5 +1,5 @@
-// A server of several processes (mqtt.processes) loses some of them, and all of them. On the built artefact, and on a
-// version of Node whose processes can share a port.
+// Kills some or all processes of a multi-process server (mqtt.processes). Uses the built server and a Node version
+// whose processes can share a port.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -80,7 +80,7 @@ onNode24(
     expect(faults).toEqual([]);
     expect(acknowledged).toBeGreaterThan(0);
 
-    // A stop of the whole group, as by a terminal or a service manager.
+    // Signal the whole process group, as a terminal or a service manager does.
     for (const pid of await childrenOf(server)) process.kill(pid, 'SIGTERM');
     expect(await server.end('SIGTERM')).toBe(0);
     expect(server.lines.filter(({ msg }) => msg.startsWith('listener process'))).toEqual([]);

@@ -16,13 +16,13 @@ import { blocksIn, Typed } from '../src/manual.js';
 import { freePort, repositoryRoot, runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
-/** Nodes have addresses of their own here and the same ports, as on machines of their own. */
+/** The nodes use the same ports on different addresses, as they would on separate machines. */
 const isPossible = process.platform === 'linux' && spawnSync('haproxy', ['-v']).error === undefined;
 if (!isPossible) process.stderr.write('skipped: it needs Linux, and HAProxy (apt-get install haproxy)\n');
 
 afterEach(cleanUp);
 
-/** As Debian has them, but for seconds instead of the 50 after which it closes a connection where nothing is sent. */
+/** Debian's defaults, except that the idle timeout is a few seconds instead of 50. */
 const DEFAULTS = `
 defaults
   mode http
@@ -31,7 +31,7 @@ defaults
   timeout server 2000
 `;
 
-/** Stands in the place of the names and ports of the page. */
+/** Replaces the host names and ports of the page. */
 interface Addresses {
   readonly front: string;
   readonly mqttPort: number;
@@ -52,7 +52,7 @@ async function startBalancer({ front, mqttPort, httpPort }: Addresses): Promise<
   return balancer;
 }
 
-/** How the first connection ends that does: with the reason that the broker gives, or without a word. */
+/** Resolves when the first connection closes, with the broker's reason code if it sent one. */
 function firstEnd(clients: readonly MqttClient[]): Promise<number | 'cut'> {
   const ends = clients.map(
     (client) =>
@@ -63,7 +63,7 @@ function firstEnd(clients: readonly MqttClient[]): Promise<number | 'cut'> {
   return Promise.race(ends);
 }
 
-/** A client that connects from this address, and does not come again. */
+/** Connects a client from this address, without automatic reconnects. */
 async function connectFrom(localAddress: string, front: string): Promise<MqttClient> {
   const [host, port] = front.split(':');
   const open = () => createConnection({ host, port: Number(port), localAddress });
@@ -89,7 +89,7 @@ async function connectFrom(localAddress: string, front: string): Promise<MqttCli
     const brokers = async () => (await runCommand(['brokers', 'list', '--data-path', cluster.pathOf(3)])).stdout;
     while ((await brokers()).includes(' 0 clients')) silent.push(await connectFrom('127.0.0.9', front));
     expect((await runCommand(['clients', 'list', '--data-path', cluster.pathOf(3)])).stdout).toContain('127.0.0.9');
-    await using load = await CheckedLoad.start([front], 1, { pauseMs: 200 }); // the nodes have one machine here
+    await using load = await CheckedLoad.start([front], 1, { pauseMs: 200 }); // the nodes share one machine
     await load.goesOn();
 
     const left = firstEnd(silent);

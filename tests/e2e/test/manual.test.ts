@@ -1,5 +1,5 @@
-// Every command that the manual prints is typed here, in the order in which a reader meets it, with what the artefact
-// has: its copy of the manual, and its programs. What cannot be typed says why.
+// Runs every command of the manual in reading order, using the manual and the programs in the release archive. Each
+// skipped command has a reason.
 
 import { execFile } from 'node:child_process';
 import { cp, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
@@ -12,7 +12,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { blocksIn, commandsIn, pagesIn, Reader, type Typed } from '../src/manual.js';
 import { freePort, repositoryRoot } from '../src/server-process.js';
 
-/** Commands that are not typed here, by how they begin, or by their page. */
+/** Commands that are not run here, by prefix or by page. */
 const NOT_TYPED = {
   'docs/split-roles.md: ': 'split-roles.test.ts',
   'docs/backup.md: ': 'backup.test.ts, backup-s3.test.ts, etcd-postgres.test.ts, libraries.test.ts',
@@ -95,7 +95,7 @@ async function arrive(name: string, more: Readonly<Record<string, string>> = {})
   return directory;
 }
 
-/** Begins a command that goes on until the end of the test. */
+/** Starts a command that runs until the end of the test. */
 function begin(...args: Parameters<Reader['begin']>): Typed {
   const one = reader.begin(...args);
   open.push(one);
@@ -104,20 +104,20 @@ function begin(...args: Parameters<Reader['begin']>): Typed {
 
 const READY = /"msg":"ready"/;
 
-/** Runs a command of the test's own until its end. */
+/** Runs a command that is not in the manual to completion. */
 function run(line: string): Typed {
   const one = reader.run(line);
   open.push(one);
   return one;
 }
 
-/** Publishes again until a subscriber has it: nobody tells when a subscription stands. */
+/** Republishes until the subscriber receives the message, because nothing signals that it has subscribed. */
 async function untilHeard(subscriber: Typed, pattern: RegExp, publish: () => Promise<unknown>): Promise<void> {
   do await publish();
   while (!pattern.test(subscriber.output));
 }
 
-/** The file that a page has the reader write. */
+/** Writes the configuration file that a page shows. */
 async function writeSettings(directory: string, page: string, about: string): Promise<void> {
   const block = blocksIn(root, page).find(({ language, text }) => language === 'toml' && text.includes(about));
   await writeFile(join(directory, 'robust-server.toml'), block?.text ?? '');
@@ -200,7 +200,7 @@ it('Disks and benchmarks: losses, and a load', async () => {
   expect(await reader.type('docs/contributing/benchmarking.md', 'robust-bench', { own })).toMatch(/lost +0\n/);
 }, 60_000);
 
-it('Dashboard: a link, a question, and the HTTP API', async () => {
+it('Dashboard: a link, a query, and the HTTP API', async () => {
   const page = 'docs/dashboard.md';
   await arrive('dashboard');
   await run('exec robust-server start').until(READY);
@@ -213,7 +213,7 @@ it('Dashboard: a link, a question, and the HTTP API', async () => {
     expect(await reader.type(page, command, { own })).toContain(answer);
 }, 60_000);
 
-/** Addresses of this machine that nobody else uses: on Linux all that begin with 127 are its own. */
+/** Private loopback addresses. On Linux, all of 127.0.0.0/8 is local. */
 const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 100) % 250}.`;
 
 (process.platform === 'linux' ? describe : describe.skip)('Cluster', () => {
@@ -257,11 +257,11 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
 
   async function untilDrained(node: number): Promise<void> {
     const drained = `node ${node} is drained: nothing is left`;
-    // The nodes need the processor that a look takes.
+    // Poll slowly, because each poll takes CPU time from the nodes.
     while (!(await reader.type(PAGE, 'robust-server journal nodes')).includes(drained)) await pause(systemClock, 500);
   }
 
-  it('three machines; a node is taken away, and one is replaced', async () => {
+  it('three machines; one node is removed, and one is replaced', async () => {
     const nodes = [await startNode(1), await startNode(2), await startNode(3)];
     await Promise.any(nodes.map((node) => node.until(READY)));
     await reader.type(PAGE, 'robust-server users add ann', { input: 'PASSWORD\n' });
@@ -284,7 +284,7 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
   }, 300_000);
 });
 
-it('Etcd: metadata in it', async () => {
+it('Etcd: external metadata', async () => {
   await arrive('etcd');
   const at = `http://127.0.0.1:${ports.etcd}`;
   const listen = `--listen-client-urls=${at} --advertise-client-urls=${at} --listen-peer-urls=http://127.0.0.1:0`;
@@ -295,7 +295,7 @@ it('Etcd: metadata in it', async () => {
     await reader.type('docs/etcd.md', command, { own, input: 'PASSWORD\nPASSWORD\n' });
 }, 60_000);
 
-it('Bridges: those of a Mosquitto go on here', async () => {
+it('Bridges: migrating Mosquitto bridges', async () => {
   const page = 'docs/bridges.md';
   const directory = await arrive('bridges');
   await writeFile(join(directory, 'mosquitto.conf'), 'connection cloud\naddress 127.0.0.1:1\ntopic sensors/# out 1\n');
@@ -348,7 +348,7 @@ persistence_location ${location}
   await run('mosquitto_pub -t plant/1 -m anonymous').until(/not authori[sz]ed/);
 }, 90_000);
 
-it('no command is left out', () => {
+it('every command is covered', () => {
   const typed = new Set(readers.flatMap((one) => [...one.typed]));
   const all = pagesIn(root).flatMap((page) => commandsIn(root, page).map((command) => [page, command] as const));
   const left = all.filter(

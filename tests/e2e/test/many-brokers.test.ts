@@ -1,4 +1,4 @@
-// Three nodes that all serve clients, with stock clients on different ones, and one that is killed.
+// Three active-active nodes with stock clients on different nodes. One node is killed.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -25,7 +25,7 @@ function mosquittoSub(address: string | undefined, args: readonly string[]): Chi
   return child;
 }
 
-it('three nodes are one service, and it outlives one of them', async () => {
+it('three nodes form one service, which survives the loss of one', async () => {
   const cluster = await startAll([1, 2, 3]);
 
   // A subscriber on each node, a publisher on another.
@@ -44,12 +44,11 @@ it('three nodes are one service, and it outlives one of them', async () => {
   const press = await connect(cluster.urlOf(1), { clientId: 'press', reconnectPeriod: 0 });
   await Promise.all(['1', '2', '3'].map((payload) => press.publishAsync('plant/press', payload, { qos: 2 })));
   expect(await onDashboard.until(({ length }) => length === 3)).toEqual(['1', '2', '3']);
-  expect(displayed.filter((line) => /^[123]$/.test(line))).toEqual(['1', '2', '3']); // PUBCOMP comes when it has them
+  expect(displayed.filter((line) => /^[123]$/.test(line))).toEqual(['1', '2', '3']); // PUBCOMP is sent once it has them
   await press.publishAsync('plant/state', 'on', { qos: 1, retain: true });
   await onDashboard.until(({ length }) => length === 4);
 
-  // One client has an exclusive filter to itself, on whichever node; a delayed message outlives the node that has
-  // accepted it.
+  // An exclusive filter has one owner across all nodes. A delayed message outlives the node that accepted it.
   await press.subscribeAsync('$exclusive/jobs', { qos: 1 });
   const rival = await connect(cluster.urlOf(3), { clientId: 'rival', protocolVersion: 5, reconnectPeriod: 0 });
   await expect(rival.subscribeAsync('$exclusive/jobs')).rejects.toMatchObject({ packet: { granted: [0x97] } });
@@ -58,20 +57,20 @@ it('three nodes are one service, and it outlives one of them', async () => {
   const will = { topic: 'plant/device', payload: Buffer.from('device is gone'), qos: 2, retain: false } as const;
   await connect(cluster.urlOf(3), { clientId: 'device', reconnectPeriod: 0, will });
 
-  // Node 3 dies: acknowledged messages wait meanwhile, and the session goes on at another node.
+  // Node 3 dies. Acknowledged messages are queued, and the session resumes on another node.
   await cluster.end(3, 'SIGKILL');
   await press.publishAsync('plant/press', '4', { qos: 1 });
   const afterDeath = await resume(cluster.urlOf(2));
   await afterDeath.until((payloads) => ['4', 'later', 'device is gone'].every((payload) => payloads.includes(payload)));
   const others = afterDeath.payloads.filter((payload) => payload !== '4' && payload !== 'on');
-  expect(others.sort()).toEqual(['device is gone', 'later']); // it had those before at QoS 2
+  expect(others.sort()).toEqual(['device is gone', 'later']); // it received the earlier ones at QoS 2
   const state = mosquittoSub(cluster.mqtt.get(1), ['-t', 'plant/state', '-C', '1']);
   const [first] = await new Promise<string[]>((resolve) => {
     createInterface({ input: state.stdout as NodeJS.ReadableStream }).once('line', (line) => resolve([line]));
   });
   expect(first).toBe('on');
 
-  // The client comes to a third place while it is connected: it has one connection.
+  // The client connects to a third node while it is still connected. Only one connection remains.
   const closed = new Promise<number>((resolve) => {
     afterDeath.client.once('disconnect', ({ reasonCode = 0 }) => resolve(reasonCode));
   });
@@ -80,10 +79,10 @@ it('three nodes are one service, and it outlives one of them', async () => {
   const { stdout } = await runCommand(['status', '--data-path', cluster.pathOf(1)]);
   expect(JSON.parse(stdout).brokers).toEqual({ here: 1, nodes: [1, 2], silent: [], drained: [] });
 
-  // All nodes that are left report the dead one, until it is given up.
+  // All remaining nodes report the dead node until it is declared lost.
   const silentNodes = async (node: number) =>
     JSON.parse((await runCommand(['status', '--data-path', cluster.pathOf(node)])).stdout).silentNodes;
-  while ((await silentNodes(2)).length === 0); // its registration runs out, and somebody notices
+  while ((await silentNodes(2)).length === 0); // until its registration expires and a peer notices
   expect(await silentNodes(2)).toMatchObject([{ node: 3, since: expect.any(String) }]);
   const run = async (...words: readonly string[]) =>
     (await runCommand([...words, '--data-path', cluster.pathOf(1)])).stdout;
@@ -93,7 +92,7 @@ it('three nodes are one service, and it outlives one of them', async () => {
   expect(await silentNodes(2)).toEqual([]);
 }, 90_000);
 
-it('a shared subscription is one for all nodes, and what a dead one had goes to others', async () => {
+it('a shared subscription spans all nodes, and the messages of a dead node go to other members', async () => {
   const cluster = await startAll([1, 2, 3]);
   const jobs = Array.from({ length: 30 }, (_, n) => String(n));
   const done: string[] = [];
@@ -131,7 +130,7 @@ it('a shared subscription is one for all nodes, and what a dead one had goes to 
   await allDone;
 }, 90_000);
 
-it('a node that is to stop is not ready at once, and takes clients for a while; asked again, it goes on in order', async () => {
+it('a stopping node is unready at once but accepts clients for a while; a second stop command waits for the shutdown', async () => {
   const cluster = await startAll([1, 2], { 'mqtt.cluster.drain_delay_seconds': '15' });
   await connect(cluster.urlOf(1), { clientId: 'press', reconnectPeriod: 0 });
   const server = cluster.serverOf(1);
@@ -139,14 +138,15 @@ it('a node that is to stop is not ready at once, and takes clients for a while; 
   const first = stop();
   await server.waitFor(({ msg }) => msg === 'SIGTERM: stopping');
   expect((await fetch(`http://${cluster.http.get(1)}/health/ready`)).status).toBe(503);
-  await connect(cluster.urlOf(1), { clientId: 'late', reconnectPeriod: 0 }); // from a load balancer that has not asked
+  // from a load balancer that has not checked yet
+  await connect(cluster.urlOf(1), { clientId: 'late', reconnectPeriod: 0 });
   const second = await stop();
   expect(second.stdout).toBe(`process ${server.pid} is already stopping …\nstopped\n`);
   expect((await first).stdout).toBe(`stopping process ${server.pid} …\nstopped\n`);
   expect(await server.exited).toEqual({ code: 0, signal: null });
 }, 90_000);
 
-it('an operator empties nodes and fills them again, from any of them, and no client comes twice', async () => {
+it('an operator drains and resumes nodes from any node, and no client reconnects twice', async () => {
   const cluster = await startAll([1, 2, 3], {
     'mqtt.cluster.drain_delay_seconds': '0',
     'mqtt.cluster.redirect': 'broker.example.net',
@@ -164,7 +164,7 @@ it('an operator empties nodes and fills them again, from any of them, and no cli
   );
   expect(await run(3, 'clients', 'list', '--matching', 'dash')).toMatch(/^dashboard from .* on node 1$/m);
 
-  // Drained, and back.
+  // Drain the node, then resume it.
   const said = new Promise((resolve) => dashboard.once('disconnect', resolve));
   expect(await run(3, 'brokers', 'drain', '1')).toMatch(/^node 1 is draining/);
   expect(await said).toMatchObject({ reasonCode: 0x9c, properties: { serverReference: 'broker.example.net' } });
@@ -179,7 +179,7 @@ it('an operator empties nodes and fills them again, from any of them, and no cli
   );
   await oneLeaves;
 
-  // Stopped.
+  // Stop the node.
   const older = await connect(cluster.urlOf(1), { clientId: 'older', protocolVersion: 4, reconnectPeriod: 0 });
   const last = await connect(cluster.urlOf(1), DASHBOARD);
   const allLeave = Promise.all([closed(older), closed(last)]);
@@ -189,7 +189,7 @@ it('an operator empties nodes and fills them again, from any of them, and no cli
   await after.client.publishAsync('plant/press', '2', { qos: 1 });
   expect(await after.until(({ length }) => length === 1)).toEqual(['2']);
   expect(await stopped).toBe(0);
-  expect(await run(2, 'brokers', 'list')).not.toContain('node 1'); // it was told to
+  expect(await run(2, 'brokers', 'list')).not.toContain('node 1'); // as instructed
   const kicked = closed(after.client);
   expect(await run(2, 'clients', 'kick', 'dashboard')).toMatch(/^dashboard from .* on node 3 is disconnected\n$/);
   await kicked;

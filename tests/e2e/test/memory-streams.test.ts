@@ -1,4 +1,4 @@
-// Where messages lie by topic filter: sensors/# in memory, everything else in the journal, on the built artefact.
+// Storage by topic filter in the built server: sensors/# in memory, everything else in the journal.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,7 @@ import { freePort, ServerProcess } from '../src/server-process.js';
 
 afterEach(cleanUp);
 
-/** Connects as the dashboard and resolves with what came, in order of topics, once all of `wanted` has. */
+/** Connects as the dashboard, and resolves with the messages, sorted by topic, once all of `wanted` have arrived. */
 function messagesUntil(url: string, wanted: readonly string[]): Promise<string[]> {
   const client = mqtt.connect(url, DASHBOARD);
   cleanups.push(() => client.endAsync(true).catch(() => {}));
@@ -25,7 +25,7 @@ function messagesUntil(url: string, wanted: readonly string[]): Promise<string[]
 }
 
 describe('streams with store=memory', () => {
-  it('are gone after a kill -9, the rest is there, and the session goes on in both', async () => {
+  it('are lost after kill -9 while other messages survive, and the session continues for both', async () => {
     const dataPath = await mkdtemp(join(tmpdir(), 'robustmq-e2e-'));
     cleanups.push(() => rm(dataPath, { recursive: true, force: true }));
     const port = await freePort();

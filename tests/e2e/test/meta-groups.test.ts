@@ -1,4 +1,4 @@
-// A server whose sessions, and offsets of consumer groups, are in Raft groups of their own.
+// A server that stores sessions and consumer group offsets in separate Raft groups.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { connectMeta, type GroupName } from '@robustmq/meta-raft/client';
 import mqtt from 'mqtt';
 import { ServerProcess } from '../src/server-process.js';
 
-it('keeps what it acknowledged over kill -9, with each kind of metadata where it belongs', async () => {
+it('preserves acknowledged data across kill -9, with each kind of metadata in its own group', async () => {
   const dataPath = await mkdtemp(join(tmpdir(), 'robustmq-groups-'));
   const start = () => new ServerProcess({ dataPath, set: { 'meta.groups': 'metadata,mqtt,offset' } });
   const first = start();

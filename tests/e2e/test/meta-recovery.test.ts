@@ -1,5 +1,5 @@
-// How a metadata cluster begins, and begins again: --bootstrap, and meta repair after two of three nodes are lost for
-// good. On the built artefacts.
+// Forming and recovering a metadata cluster with the built servers: --bootstrap, and meta repair after the permanent
+// loss of two nodes out of three.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -42,7 +42,7 @@ function clientOf(endpoint: string): MetaClient {
 }
 
 describe('start --bootstrap', () => {
-  it('makes a cluster of one node at once, and says what the others have to do; without it a node waits', async () => {
+  it('forms a single-node cluster at once and explains how others join; without it a node waits', async () => {
     const endpoints = (await Promise.all([1, 2].map(() => freePort()))).map((port) => `127.0.0.1:${port}`);
     const [first = '', second = ''] = endpoints;
     const peers = { 'meta.peers.1': first, 'meta.peers.2': second };
@@ -63,7 +63,7 @@ describe('start --bootstrap', () => {
 });
 
 describe('meta repair', () => {
-  it('makes a survivor serve again, with all it had, and take a new node in', async () => {
+  it('lets a surviving node serve again with all its data, and accept a new node', async () => {
     const endpoints = (await Promise.all([1, 2, 3, 4].map(() => freePort()))).map((port) => `127.0.0.1:${port}`);
     const [first = '', second = '', , fourth = ''] = endpoints;
     const peers = Object.fromEntries(endpoints.slice(0, 3).map((endpoint, i) => [`meta.peers.${i + 1}`, endpoint]));
@@ -90,7 +90,7 @@ describe('meta repair', () => {
     await start(4, joining).ready();
     expect(await clientOf(fourth).get('kept')).toMatchObject({ value: Buffer.from('x') });
 
-    // One of the lost nodes was not lost after all: it ends, and says why.
+    // One of the lost nodes returns. It exits and reports why.
     const back = start(1, { ...peers, 'grpc.bind': first });
     expect((await back.exited).code).not.toBe(0);
     expect(back.transcript()).toContain('was removed from the cluster');

@@ -1,4 +1,4 @@
-// What Prometheus sees of the all-in-one server, and that the reference knows all of it.
+// The Prometheus metrics of robust-server, all of which must be in the reference.
 
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -32,7 +32,7 @@ it('every metric has a row in docs/reference/metrics.md', async () => {
   expect(missing).toEqual([]);
 });
 
-it('names follow Prometheus: counters end in _total, times are in seconds', () => {
+it('names follow Prometheus conventions: counters end in _total, times are in seconds', () => {
   const counters = [...exposed.matchAll(/^# TYPE (\S+) counter/gm)].map(([, name = '']) => name);
   expect(counters.filter((name) => !name.endsWith('_total'))).toEqual([]);
   expect(exposed.match(/^# TYPE \S+_total (gauge|histogram)$/gm)).toBeNull();

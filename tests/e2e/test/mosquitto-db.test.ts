@@ -202,7 +202,7 @@ async function openHandshakes(publisher: MqttClient) {
     expect(await late.until((all) => all.length > 0)).toEqual(['second']);
   }, 120_000);
 
-  it('refuses a truncated file and creates no data directory', async () => {
+  it('rejects a truncated file and creates no data directory', async () => {
     const stopMosquitto = await startMosquitto();
     await (await connect('client')).client.subscribeAsync('t');
     await stopMosquitto();

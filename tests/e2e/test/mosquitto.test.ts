@@ -1,5 +1,5 @@
-// Debian's mosquitto_pub and mosquitto_sub against the built artefact. `.ci/run` installs them; where they are
-// absent these tests are skipped, and say so.
+// Runs Debian's mosquitto_pub and mosquitto_sub against the built server. `.ci/run` installs them; without them these
+// tests are skipped with a notice.
 
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -28,9 +28,9 @@ if (!installed)
 
   const nextPort = () => cluster.addresses[connections++ % nodes.length]?.replace(/^.*:/, '') ?? '';
 
-  /** Starts a subscriber for `count` messages; `subscribed` resolves when the broker has granted it. */
+  /** Starts a subscriber for `count` messages. `subscribed` resolves on SUBACK. */
   function subscribe(args: readonly string[], count: number) {
-    // The output of mosquitto_sub goes to a pipe, and must not wait in a buffer until the process ends.
+    // mosquitto_sub would buffer its piped output until it exits.
     const child = spawn('stdbuf', [
       '-oL',
       'mosquitto_sub',
@@ -73,14 +73,14 @@ if (!installed)
     }
   }
 
-  it('gets the retained message', async () => {
+  it('receives the retained message', async () => {
     await publish(['-q', '1', '-r', '-t', 'mosquitto/retained', '-m', 'the newest']);
     expect(await subscribe(['-q', '1', '-t', 'mosquitto/retained'], 1).done).toEqual([
       'mosquitto/retained 1 1 the newest',
     ]);
   }, 20_000);
 
-  it('finds in its session what was published while it was away', async () => {
+  it('receives the messages queued while its session was offline', async () => {
     const session = ['-c', '-i', 'mosquitto-session', '-q', '1', '-t', 'mosquitto/queue/#'];
     const first = subscribe(session, 1);
     await first.subscribed;
@@ -92,7 +92,7 @@ if (!installed)
     );
   }, 30_000);
 
-  it('sees the will of a client that is killed', async () => {
+  it('receives the will of a killed client', async () => {
     const watcher = subscribe(['-q', '1', '-t', 'mosquitto/will'], 1);
     await watcher.subscribed;
     const doomed = spawn('stdbuf', [

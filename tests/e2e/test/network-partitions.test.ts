@@ -1,6 +1,6 @@
-// Three nodes that all serve clients, and links between them that break in each way that links do; a node that stands
-// still for a moment, and two that die. Nothing that was acknowledged is lost, what is to come once and in order does,
-// and all serve again afterwards. A client that comes to another node meanwhile has one connection in the end.
+// Three active-active nodes under every kind of link failure, a brief pause of one node, and the death of two. No
+// acknowledged message is lost, the order and exactly-once guarantees hold, and all nodes serve again afterwards. A
+// client that moves to another node during a fault ends up with one connection.
 
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { connectMeta } from '@robustmq/meta-raft/client';
@@ -18,7 +18,7 @@ const NODES = [1, 2, 3];
 const TAKEN_OVER = /a broker has stopped or is partitioned: its sessions are taken over/;
 const GIVES_UP = /its peers have taken over from this broker, or may have/;
 const SERVES_AGAIN = /this node serves clients again/;
-/** For a client that comes again while it is connected. */
+/** A client that reconnects while it is still connected. */
 const TRAVELLER = { ...DASHBOARD, clientId: 'traveller' };
 
 let cluster: ServingTogether;
@@ -53,13 +53,13 @@ beforeEach(() => {
 
 afterEach(cleanUp);
 
-/** Resolves when one of the nodes has said so since the test began. */
+/** Resolves when one of the nodes has logged a matching line since the test started. */
 async function said(nodes: readonly number[], what: RegExp): Promise<void> {
   const isNews = (line: LogLine) => !past.has(line) && what.test(line.msg);
   await Promise.any(nodes.map((node) => cluster.serverOf(node).waitFor(isNews)));
 }
 
-/** By age, as the metadata has them. All serve. */
+/** Returns the brokers by age, according to the metadata. All of them are serving. */
 async function brokers(): Promise<readonly { readonly node: number; readonly epoch: number }[]> {
   const meta = connectMeta({ endpoints: [cluster.grpcOf(1)] });
   cleanups.push(() => meta.close());
@@ -77,7 +77,7 @@ async function nodesByAge(): Promise<readonly [number, number, number]> {
   return [first, second, third];
 }
 
-/** It knows all nodes, and asks for little: the nodes have one machine here. */
+/** Starts a light load on all nodes, because they share one machine. */
 async function startLoad(keepalive = 60): Promise<CheckedLoad> {
   const load = await CheckedLoad.start(cluster.addresses, ++loads, { pauseMs: 500, keepalive });
   cleanups.push(async () => load[Symbol.asyncDispose]());
@@ -85,12 +85,12 @@ async function startLoad(keepalive = 60): Promise<CheckedLoad> {
   return load;
 }
 
-/** How often those clients have connected again that began at these nodes. */
+/** Returns the reconnect counts of the clients that first connected to these nodes. */
 function reconnectsOf(load: CheckedLoad, nodes: readonly number[]): number {
   return Math.max(...nodes.flatMap((node) => load.reconnectsFrom(cluster.mqtt.get(node) ?? '')));
 }
 
-/** Resolves when the client is connected once more, first of all at this node, and not any more where it was. */
+/** Connects the client again, trying this node first, and resolves when its old connection has closed. */
 async function travel(older: MqttClient, node: number): Promise<MqttClient> {
   const isLeft = new Promise<void>((resolve) => older.once('close', () => resolve()));
   const others = cluster.addresses.filter((address) => address !== cluster.mqtt.get(node));
@@ -110,7 +110,10 @@ interface Cut {
   readonly isMeant: (link: Link) => boolean;
 }
 
-/** The others take over from a node whose links are cut, and keep their clients; it serves again when all are open. */
+/**
+ * Checks that the peers take over from a partitioned node and keep their clients, and that the node serves again after
+ * healing.
+ */
 async function cutOff(node: number, others: readonly number[], { load, state, isMeant }: Cut): Promise<void> {
   links.set(state, isMeant);
   await Promise.all([said(others, TAKEN_OVER), said([node], GIVES_UP)]);
@@ -122,7 +125,7 @@ async function cutOff(node: number, others: readonly number[], { load, state, is
 }
 
 it.each(['unanswered', 'unheard', 'silent', 'refused'] as const)(
-  'links to one node that are %s: the others take over from it',
+  'links to one node are %s: its peers take over',
   async (state) => {
     const load = await startLoad();
     const [node, ...others] = await nodesByAge();
@@ -133,7 +136,7 @@ it.each(['unanswered', 'unheard', 'silent', 'refused'] as const)(
   },
 );
 
-it('two nodes that do not reach each other: the younger broker gives up, and the clients of the others stay', async () => {
+it('two nodes cannot reach each other: the younger broker steps down, and the other clients stay connected', async () => {
   const load = await startLoad();
   const [first, second, third] = await nodesByAge();
   const older = await connect(cluster.urlOf(second), TRAVELLER);
@@ -143,21 +146,21 @@ it('two nodes that do not reach each other: the younger broker gives up, and the
   expect(newer.connected).toBe(true);
 });
 
-it('a node that reaches the other brokers and not the metadata: they take over from it', async () => {
+it('a node reaches the other brokers but not the metadata: they take over from it', async () => {
   const load = await startLoad();
   const [first, second, third] = await nodesByAge();
   const isMeant = ({ from, to, port }: Link) => port === 'metadata' && (from === second || to === second);
   await cutOff(second, [first, third], { load, state: 'silent', isMeant });
 });
 
-it('slow links between all nodes: everybody goes on', async () => {
+it('slow links between all nodes: service continues', async () => {
   const load = await startLoad();
   const before = await brokers();
   const older = await connect(cluster.urlOf(1), TRAVELLER);
   links.set('slow', () => true);
   const newer = await travel(older, 2);
   await load.allGoOn();
-  await load.allGoOn(); // by then each broker has been asked several times whether it is heard
+  await load.allGoOn(); // enough time for several heartbeats to each broker
   links.set('open', () => true);
   await endsWell(load);
   expect(reconnectsOf(load, NODES)).toBe(0);
@@ -165,7 +168,7 @@ it('slow links between all nodes: everybody goes on', async () => {
   expect(await brokers()).toEqual(before);
 });
 
-it('a node that stands still for 5 s: its clients connect once more at most, and nobody takes over', async () => {
+it('a node pauses for 5 s: its clients reconnect at most once, and there is no failover', async () => {
   const load = await startLoad(3);
   const before = await brokers();
   const older = await connect(cluster.urlOf(3), TRAVELLER);
@@ -179,7 +182,7 @@ it('a node that stands still for 5 s: its clients connect once more at most, and
   expect(await brokers()).toEqual(before);
 });
 
-it('two nodes die: the third stops serving after 15 s, and goes on with the first that is back', async () => {
+it('two nodes die: the third stops serving after 15 s, and resumes when one of them returns', async () => {
   const load = await startLoad();
   await Promise.all([1, 2].map((node) => cluster.end(node, 'SIGKILL')));
   links.set('refused', ({ to }) => to !== 3);

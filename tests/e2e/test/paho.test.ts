@@ -1,12 +1,12 @@
-// Debian's python3-paho-mqtt against the built artefact: src/paho_checks.py has the checks. `.ci/run` installs it;
-// where it is absent these tests are skipped, and say so.
+// Runs the checks in src/paho_checks.py with Debian's python3-paho-mqtt against the built server. `.ci/run` installs
+// Paho; without it these tests are skipped with a notice.
 
 import { execFile, spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from '@jest/globals';
 import { ServingTogether } from '../src/serving-together.js';
 
-/** Debian's own Python first: it sees Debian's packages whatever else is in the path. */
+/** Prefer Debian's Python, which finds Debian's packages regardless of PATH. */
 const python = ['/usr/bin/python3', 'python3'].find(
   (command) => spawnSync(command, ['-c', 'import paho.mqtt.client']).status === 0,
 );

@@ -1,5 +1,5 @@
-// A broker that stands still for longer than its lease, and goes on when others have taken over: it acknowledges
-// nothing that they do not have. On the built artefacts.
+// A built broker is paused for longer than its lease, and resumes after a failover. It must not acknowledge any message
+// that its successor does not have.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { afterAll, afterEach, describe, expect, it } from '@jest/globals';
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { freePort, type ReadyAddresses, type ServerOptions, ServerProcess } from '../src/server-process.js';
 
-/** One broker at a time. */
+/** Active-standby mode. */
 const ALONE = { 'mqtt.cluster.brokers': 'one' };
 
 const scratch: string[] = [];
@@ -33,7 +33,7 @@ const durable = (clientId: string): IClientOptions => ({
 
 function connecting({ mqtt: address }: ReadyAddresses, options: IClientOptions): MqttClient {
   const client = mqtt.connect(`mqtt://${address}`, { keepalive: 0, reconnectPeriod: 0, ...options });
-  client.on('error', () => {}); // a connection that breaks is part of the test
+  client.on('error', () => {}); // broken connections are expected
   clients.push(client);
   return client;
 }
@@ -44,11 +44,11 @@ async function connect(broker: ReadyAddresses, options: IClientOptions): Promise
   return client;
 }
 
-/** Publishes at QoS 1 and 2; what is acknowledged is noted when it is. */
+/** Publishes at QoS 1 and 2, and records each acknowledgement. */
 class Publisher {
   readonly topic: string;
   readonly acknowledged: string[] = [];
-  /** Every answer to a PUBLISH since it was last emptied, whatever it says. */
+  /** Every response to a PUBLISH since the list was last cleared, including errors. */
   answers: string[] = [];
   readonly closed: Promise<unknown>;
   readonly #client: MqttClient;
@@ -76,7 +76,7 @@ class Publisher {
   }
 }
 
-/** What waits for a session of a topic; a message behind it says when that is over. */
+/** Returns the queued messages of a session on a topic. A final marker message signals the end. */
 async function resume(broker: ReadyAddresses, clientId: string, topic: string): Promise<string[]> {
   const client = connecting(broker, durable(clientId));
   const received: string[] = [];
@@ -101,7 +101,7 @@ afterAll(async () => {
   await Promise.all(scratch.map((path) => rm(path, { recursive: true, force: true })));
 });
 
-/** `paused` is the broker and stands still; `takesOver` resolves with where the next one is reached. */
+/** `paused` is the broker to pause. `takesOver` resolves with the addresses of its successor. */
 async function expectNothingLost(
   paused: { readonly server: ServerProcess; readonly at: ReadyAddresses },
   takesOver: () => Promise<ReadyAddresses>,
@@ -111,7 +111,7 @@ async function expectNothingLost(
   await sensor.endAsync();
   const publishers: Publisher[] = [];
   for (const protocolVersion of [4, 5] as const)
-    for (const topic of ['line/1', 'later/1']) // nobody wants the second: it is acknowledged without a disk
+    for (const topic of ['line/1', 'later/1']) // the second has no subscriber, so it is not stored
       publishers.push(
         new Publisher(await connect(paused.at, { clientId: `${topic} ${protocolVersion}`, protocolVersion }), topic),
       );
@@ -122,11 +122,12 @@ async function expectNothingLost(
 
   paused.server.signal('SIGSTOP');
   const next = await takesOver();
-  // Known to the new broker only: the old one would acknowledge what it takes for a message that nobody wants.
+  // Only the new broker knows this session. The old broker would acknowledge its messages as having no subscribers.
   const late = await connect(next, durable('late'));
   await late.subscribeAsync('later/#', { qos: 2 });
   await late.endAsync();
-  for (const publisher of publishers) publisher.publish(20).catch(() => {}); // some learn that their connection is gone
+  // some notice that their connection has closed
+  for (const publisher of publishers) publisher.publish(20).catch(() => {});
   paused.server.signal('SIGCONT');
 
   await Promise.all(publishers.map(({ closed }) => closed));
@@ -140,12 +141,12 @@ async function expectNothingLost(
   );
 }
 
-describe('a broker that was stopped for longer than its lease', () => {
+describe('a broker that was paused for longer than its lease', () => {
   it.each([
     ['another one works on the journal', ALONE, 'node 2 is the active broker'],
     ['brokers that serve together do', {}, 'node 2 is the only active broker'],
   ])(
-    'acknowledges nothing when it goes on and %s, and serves again when that one has ended',
+    'acknowledges nothing when it resumes and %s, and serves again when that broker has stopped',
     async (_, others, said) => {
       const grpc = `127.0.0.1:${await freePort()}`;
       await start({ set: { roles: 'meta,journal', 'grpc.bind': grpc } });
@@ -163,7 +164,7 @@ describe('a broker that was stopped for longer than its lease', () => {
     120_000,
   );
 
-  it('nor does one whose node carries metadata and journal as well', async () => {
+  it('acknowledges nothing either if its node also runs the metadata and the journal', async () => {
     const ports = await Promise.all([freePort(), freePort(), freePort()]);
     const peers = Object.fromEntries(ports.map((port, i) => [`meta.peers.${i + 1}`, `127.0.0.1:${port}`]));
     const nodes = await Promise.all(

@@ -1,5 +1,5 @@
-// The programs in the READMEs of the packages, and those of the embedding guide, run as they are written there: outside
-// the repository, with the packages that people install.
+// Runs the example programs of the package READMEs and the embedding guide verbatim, outside the repository, with the
+// packaged libraries.
 
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -31,7 +31,7 @@ async function programsIn(page: string): Promise<string[]> {
   return [...text.matchAll(/```[jt]s\n([\s\S]*?)```/g)].map(([, program = '']) => program);
 }
 
-/** The program in the README of the package that has these words; the first one without any. */
+/** Returns the first program in the package's README that contains `words`. */
 async function programOf(name: string, words = ''): Promise<string> {
   const found = (await programsIn(`packages/${name}/README.md`)).find((program) => program.includes(words));
   if (found === undefined) throw new Error(`the README of ${name} has no program with ${words}`);
@@ -45,7 +45,7 @@ async function write(program: string): Promise<string> {
   return file;
 }
 
-/** Returns what the program printed. */
+/** Returns the output of the program. */
 async function run(program: string): Promise<string> {
   return (await promisify(execFile)(process.execPath, [await write(program)], { cwd: directory })).stdout;
 }
@@ -66,7 +66,7 @@ it('meta-raft on several nodes, and its clients', async () => {
     spawn(process.execPath, [node, String(at + 1)], { cwd: directory, stdio: ['ignore', 'pipe', 'inherit'] }),
   );
   try {
-    await Promise.all(nodes.map(({ stdout }) => once(stdout, 'data'))); // it says that it is ready
+    await Promise.all(nodes.map(({ stdout }) => once(stdout, 'data'))); // it reports that it is ready
     expect(await run(here(await programOf('meta-raft', 'connectMeta')))).toBe('');
     const etcd = (await programOf('meta-raft', 'connectEtcd')).replace('127.0.0.1:2379', `127.0.0.1:${ports[0]}`);
     expect(await run(etcd)).toContain("key: 'from'");
@@ -90,7 +90,7 @@ it('stdx', async () => {
   expect(await run(await programOf('stdx'))).toBe('one second later, without waiting\n');
 }, 60_000);
 
-it('wal, and without the checkpoint the second run prints the frames of the first', async () => {
+it('wal; without the checkpoint the second run prints the frames of the first', async () => {
   const program = await programOf('wal');
   const forgetful = program.replace(/^await wal\.checkpoint.*$/m, '');
   expect(await run(forgetful)).toBe('');
@@ -98,11 +98,11 @@ it('wal, and without the checkpoint the second run prints the frames of the firs
   expect(await run(program)).not.toContain('hello');
 }, 60_000);
 
-/** On any free port, which it prints: the usual one may be taken here. */
+/** Makes the program listen on a free port and print it, because the default port may be in use. */
 const anywhere = (program: string) =>
   `${program.replace('port: 1883', 'port: 0')}\nconsole.log('ready:', broker.addresses[0]?.url);\n`;
 
-/** Runs a broker that goes on running, as long as `use` takes; gives what it printed before it said where it is. */
+/** Runs a broker for the duration of `use`, and returns what it printed before its address. */
 async function serve(program: string, use: (url: string) => Promise<void>): Promise<string> {
   const child = spawn(process.execPath, [await write(program)], {
     cwd: directory,
@@ -131,7 +131,7 @@ async function device(url: string): Promise<void> {
   await client.endAsync();
 }
 
-it('mqtt-broker, which can be connected to, and started again', async () => {
+it('mqtt-broker, which accepts connections and can be restarted', async () => {
   const program = await programOf('mqtt-broker');
   expect(await serve(anywhere(program), device)).toBe('sensors/1 21.5\n');
   expect(await serve(anywhere(program), device)).toBe('sensors/1 21.5\n');
@@ -139,11 +139,11 @@ it('mqtt-broker, which can be connected to, and started again', async () => {
 
 async function programOfGuide(about: string): Promise<string> {
   const found = (await programsIn('docs/embed.md')).find((program) => program.includes(about)) ?? '';
-  // the guide has the package `robustmq`, in which the packages of this repository are
+  // The guide uses the `robustmq` package, which bundles the packages of this repository.
   return found.replaceAll("'robustmq'", "'@robustmq/mqtt-broker'").replaceAll("'robustmq/", "'@robustmq/");
 }
 
-it('a broker on a disk, inside a program, has everything again when it is started again', async () => {
+it('an embedded broker with a data directory recovers everything after a restart', async () => {
   const program = anywhere(await programOfGuide('startJournal'));
   expect(await serve(program, async () => {})).toBe('0 retained messages are there\n');
   expect(await serve(program, async () => {})).toBe('1 retained messages are there\n');

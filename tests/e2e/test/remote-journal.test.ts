@@ -1,5 +1,4 @@
-// A broker that keeps nothing of its own: what it acknowledged is in the journal of another node. On the built
-// artefacts.
+// A stateless broker that stores acknowledged messages in the journal of another node. Uses the built servers.
 
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -36,7 +35,7 @@ async function connect(address: string | undefined, clientId: string): Promise<M
   return client;
 }
 
-/** The payloads that arrive at a client, until there are as many. */
+/** Resolves with the payloads once the client has received this many. */
 function arrivals(client: MqttClient, number: number): Promise<string[]> {
   return new Promise((resolve) => {
     const payloads: string[] = [];
@@ -47,7 +46,7 @@ function arrivals(client: MqttClient, number: number): Promise<string[]> {
   });
 }
 
-/** Resumes a session; what waits for it comes before anything could be asked. */
+/** Resumes a session. Its queued messages arrive immediately after CONNACK. */
 async function resume(address: string | undefined, clientId: string, number: number): Promise<string[]> {
   const client = mqtt.connect(`mqtt://${address}`, {
     clientId,
@@ -76,7 +75,7 @@ const journalNode = async () => {
   };
 };
 
-/** One broker at a time. */
+/** Active-standby mode. */
 const ALONE = { 'mqtt.cluster.brokers': 'one' };
 
 afterEach(async () => {
@@ -88,8 +87,8 @@ afterAll(async () => {
   await Promise.all(scratch.map((path) => rm(path, { recursive: true, force: true })));
 });
 
-describe('a broker without the role journal', () => {
-  it('keeps nothing of its own: another one with an empty directory goes on after kill -9', async () => {
+describe('a broker without the journal role', () => {
+  it('is stateless: another broker with an empty directory continues after kill -9', async () => {
     const { options, broker } = await journalNode();
     start(options);
     const first = start(broker(2, await directory()));
@@ -115,7 +114,7 @@ describe('a broker without the role journal', () => {
     expect(await readdir(place)).not.toContain('journal');
   }, 90_000);
 
-  it('loses nothing it acknowledged when the journal node is killed meanwhile and comes back', async () => {
+  it('loses no acknowledged message when the journal node is killed and restarted', async () => {
     const { options, broker } = await journalNode();
     const journal = start(options);
     const server = start(broker(2, await directory()));
@@ -132,7 +131,7 @@ describe('a broker without the role journal', () => {
       const settled = payloads.map((payload) =>
         press.publishAsync('line/1', payload, { qos: 1 }).then(
           () => acknowledged.push(payload),
-          () => {}, // refused with a reason code: it counts for nothing
+          () => {}, // rejected with a reason code, so not counted
         ),
       );
       await Promise.all(settled);
@@ -151,10 +150,10 @@ describe('a broker without the role journal', () => {
     const seen = await resume(address, 'sensor', acknowledged.length);
     const kept = new Set(seen);
     expect(acknowledged.filter((payload) => !kept.has(payload))).toEqual([]);
-    expect(kept.size).toBe(seen.length); // nothing twice: the client said of none that it is a repetition
+    expect(kept.size).toBe(seen.length); // no duplicates, because the client resent nothing
   }, 90_000);
 
-  it('waits while another one is at work, and says so', async () => {
+  it('waits while another broker is active, and reports that', async () => {
     const { options, broker } = await journalNode();
     start(options);
     const first = start(broker(2, await directory(), ALONE));

@@ -1,5 +1,4 @@
-// Nodes that come for others, and nodes that nobody comes for: the cluster grows, has its nodes replaced, and shrinks
-// to one. On the built artefacts.
+// A cluster of built servers grows, has its nodes replaced, and shrinks to one node.
 
 import { execFile } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -46,7 +45,7 @@ async function etcdctl(node: number, ...args: readonly string[]): Promise<void> 
   await promisify(execFile)('etcdctl', [`--endpoints=${addressOf(node)}`, ...args], { env });
 }
 
-/** Nodes that keep metadata only; resolves when the node votes. */
+/** Adds a metadata-only node, and resolves when it is a voter. */
 async function joinMetadata(node: number, others: readonly number[]): Promise<void> {
   const joined = start(node, [...others, node], { app: 'meta-only', set: { 'meta.join': 'true' } });
   await joined.waitFor(({ msg }) => msg === 'this node is a voting member now');
@@ -58,15 +57,16 @@ async function replaceLost(lost: number, by: number, others: readonly number[]):
   await joinMetadata(by, others);
 }
 
-/** Only the node that leads takes the order. */
+/** Only the current leader accepts the request. */
 const lead = (node: number, members: readonly number[]) =>
   Promise.any(members.map((member) => etcdctl(member, 'move-leader', String(node))));
 
-it('nodes join and replace others while the metadata is led by a node that itself joined later', async () => {
+it('nodes join and replace others while the metadata leader is a node that joined later itself', async () => {
   await start(1, [1], { app: 'meta-only' }).ready();
   const meta = connectMeta({ endpoints: [addressOf(1)] });
   cleanups.push(() => meta.close());
-  // The first message to a node that joins has 256 KiB of the log: it does not come to where the leader joined.
+  // The first message to a joining node carries 256 KiB of the log, which must end before the entry that added the
+  // leader.
   for (let i = 0; i < 16; i++) await meta.put(`history/${i}`, Buffer.alloc(100_000, 'x'));
   await joinMetadata(2, [1]);
   await lead(2, [1]);
@@ -77,7 +77,7 @@ it('nodes join and replace others while the metadata is led by a node that itsel
   expect((await meta.range({ prefix: 'history/' })).count).toBe(16);
 }, 300_000);
 
-it('three nodes become one without a drain, and every message is acknowledged', async () => {
+it('three nodes shrink to one without a drain, and every message is acknowledged', async () => {
   const all = [1, 2, 3];
   const [first] = await Promise.all(all.map((node) => start(node, all).ready()));
   const url = `mqtt://${first?.mqtt}`;

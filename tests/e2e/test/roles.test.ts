@@ -1,5 +1,5 @@
-// The roles apart: a broker that keeps nothing finds its metadata by gRPC; three metadata nodes form one cluster and
-// outlive the loss of one. On the built artefacts.
+// Separate roles in the built servers: a stateless broker reaches its metadata over gRPC, and three metadata nodes form
+// a cluster that survives the loss of one.
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -45,8 +45,8 @@ afterAll(async () => {
   await Promise.all(scratch.map((path) => rm(path, { recursive: true, force: true })));
 });
 
-describe('a broker apart from its metadata', () => {
-  it('finds it by gRPC, serves clients, and both are registered', async () => {
+describe('a broker with remote metadata', () => {
+  it('connects to it over gRPC and serves clients, and both nodes are registered', async () => {
     const meta = await start({ app: 'meta-only' });
     const { grpc = '' } = await meta.ready();
     const broker = await start({
@@ -75,11 +75,11 @@ describe('a broker apart from its metadata', () => {
 
     await meta.end('SIGKILL');
     const ready = async () => (await fetch(`http://${httpAddress}/health/ready`)).status;
-    while ((await ready()) !== 503); // it must tell the truth about its metadata within a few heartbeats
+    while ((await ready()) !== 503); // it must report the metadata state within a few heartbeats
     expect(await broker.end()).toBe(0);
   }, 60_000);
 
-  it('stays ready with another one while the metadata stands still for both, and QoS 1 goes between them', async () => {
+  it('and its peer stay ready while the metadata is stalled, and exchange QoS 1 messages', async () => {
     const meta = await start({ app: 'meta-only' });
     const { grpc = '' } = await meta.ready();
     const set = { roles: 'broker,journal', 'meta.peers.1': grpc, 'mqtt.cluster.bind': '127.0.0.1:0' };
@@ -108,7 +108,7 @@ describe('a broker apart from its metadata', () => {
     await exchange('before');
 
     meta.signal('SIGSTOP');
-    /** Every answer says that the node is ready; the last one, whether the metadata knows of it. */
+    /** Every response must report the node as ready. The last one must show the expected metadata state. */
     const untilMetadata = async (are: 'missing' | 'there') => {
       for (const { http } of addresses)
         for (let seen = ''; seen !== are; await new Promise((resolve) => setTimeout(resolve, 50))) {
@@ -136,7 +136,7 @@ describe('a broker apart from its metadata', () => {
 });
 
 describe('three metadata nodes', () => {
-  it('form one cluster, and go on when one is killed', async () => {
+  it('form one cluster, and continue when one is killed', async () => {
     const ports = await Promise.all([freePort(), freePort(), freePort()]);
     const endpoints = ports.map((port) => `127.0.0.1:${port}`);
     const peers = Object.fromEntries(endpoints.map((endpoint, i) => [`meta.peers.${i + 1}`, endpoint]));
@@ -162,7 +162,7 @@ describe('three metadata nodes', () => {
 });
 
 describe('stop and status', () => {
-  it('find the server of a configuration, and say when there is none', async () => {
+  it('find the server for a configuration, and report when none is running', async () => {
     const dataPath = await directory();
     const server = await start({ dataPath });
     const { http = '' } = await server.ready();
@@ -183,7 +183,7 @@ describe('stop and status', () => {
     expect(gone.stderr).toMatch(/^robust-server: no response from http:\/\/127\.0\.0\.1/);
   }, 40_000);
 
-  it('commands for a stopped server leave the one alone that listens at the address of the file', async () => {
+  it('commands for a stopped server do not affect another server at the configured address', async () => {
     const [dataPath, stopped] = [await directory(), await directory()];
     const server = await start({ dataPath });
     const { http, grpc } = await server.ready();

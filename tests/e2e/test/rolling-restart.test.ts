@@ -1,4 +1,4 @@
-// Three nodes that all serve clients are restarted one after the other, while stock clients work with them.
+// A rolling restart of three active-active nodes under load from stock clients.
 
 import { expect, it } from '@jest/globals';
 import { CheckedLoad } from '../src/checked-load.js';
@@ -6,10 +6,10 @@ import { ServingTogether } from '../src/serving-together.js';
 
 const NODES = [1, 2, 3];
 
-it('a rolling restart: each client connects once more for a node that stops, and no message is lost', async () => {
+it('a rolling restart: each client reconnects once per stopping node, and no message is lost', async () => {
   const set = { 'mqtt.cluster.drain_delay_seconds': '0' };
   await using cluster = await ServingTogether.start(NODES, set);
-  await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 50 }); // the nodes have one machine here
+  await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 50 }); // the nodes share one machine
   for (const node of NODES) {
     await load.goesOn();
     const before = load.reconnects;

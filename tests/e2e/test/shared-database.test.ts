@@ -1,4 +1,4 @@
-// Three nodes that all serve clients, with their messages in one PostgreSQL or one Redis.
+// Three active-active nodes that store their messages in one PostgreSQL or one Redis.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,5 +1,4 @@
-// What signals do to a server that runs: SIGHUP reads the configuration again, SIGUSR1 and SIGUSR2 nothing. On the
-// built artefact.
+// Signal handling in the built server: SIGHUP reloads the configuration, and SIGUSR1 and SIGUSR2 are ignored.
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -28,7 +27,7 @@ async function connect(address: string | undefined, clientId = `client-${clients
   return client;
 }
 
-/** The next line that begins so. */
+/** Resolves with the next log line that has this prefix. */
 async function nextSaid(server: ServerProcess, beginning: string): Promise<string> {
   const seen = new Set(server.lines);
   const line = await server.waitFor((candidate) => !seen.has(candidate) && candidate.msg.startsWith(beginning));
@@ -36,7 +35,7 @@ async function nextSaid(server: ServerProcess, beginning: string): Promise<strin
 }
 
 describe('SIGHUP', () => {
-  it('puts in force what can change, names the rest, keeps every client, and refuses a broken file whole', async () => {
+  it('applies reloadable settings, names the others, keeps all clients, and rejects an invalid file entirely', async () => {
     const config = join(directory, 'server.toml');
     await writeFile(config, '[mqtt.acl]\ndefault = "allow"\n');
     const server = new ServerProcess({ dataPath: join(directory, 'data'), args: ['--config', config] });
@@ -74,7 +73,7 @@ describe('SIGHUP', () => {
 });
 
 describe('SIGUSR1 and SIGUSR2', () => {
-  it('open no debugger and end nothing', async () => {
+  it('neither open a debugger nor stop the server', async () => {
     const server = new ServerProcess({ dataPath: join(directory, 'data') });
     running.push(server);
     const { mqtt: address } = await server.ready();
@@ -89,7 +88,7 @@ describe('SIGUSR1 and SIGUSR2', () => {
   }, 60_000);
 });
 
-it('the launcher of a clone becomes the server, so that SIGKILL reaches it', async () => {
+it('the launcher in a clone replaces itself with the server, so that SIGKILL reaches it', async () => {
   const server = new ServerProcess({ launcher: join(repositoryRoot, 'bin/robust-server'), dataPath: directory });
   running.push(server);
   const client = await connect((await server.ready()).mqtt);

@@ -1,6 +1,5 @@
-// What happens to one node of three that all serve clients, while these go on: its disk is full, its clock is wrong, or
-// it stands still. And processes that do not belong there come. Nothing that was acknowledged is lost, and the logs of
-// both sides say why.
+// Faults on one of three active-active nodes while clients run: a full disk, a wrong clock, a pause, and foreign
+// processes that try to join. No acknowledged message is lost, and both sides log the cause.
 
 import { rmSync } from 'node:fs';
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -25,12 +24,12 @@ async function prepare(): Promise<ServingTogether> {
   return cluster;
 }
 
-/** Resolves when each of the nodes has said so, in a line of its log. */
+/** Resolves when each of the nodes has logged a matching line. */
 async function said(cluster: ServingTogether, nodes: readonly number[], what: RegExp): Promise<void> {
   await Promise.all(nodes.map((node) => cluster.serverOf(node).waitFor((line) => what.test(JSON.stringify(line)))));
 }
 
-/** Resolves when one of them has. */
+/** Resolves when any of the nodes has logged a matching line. */
 async function saidByOne(cluster: ServingTogether, nodes: readonly number[], what: RegExp): Promise<void> {
   await Promise.any(nodes.map((node) => said(cluster, [node], what)));
 }
@@ -116,7 +115,7 @@ it('a clock that is an hour ahead', async () => {
   await feed.endsWhole();
 }, 180_000);
 
-it('a node that stands still, and goes on when the others have taken over', async () => {
+it('a node that pauses, and resumes after its peers have taken over', async () => {
   const cluster = await prepare();
   await Promise.all(NODES.map((node) => cluster.run(node)));
   const feed = await SteadyFeed.start(cluster.addresses);
@@ -130,7 +129,7 @@ it('a node that stands still, and goes on when the others have taken over', asyn
   await feed.endsWhole();
 }, 180_000);
 
-it('processes that do not belong there: each is told why, and the cluster as well', async () => {
+it('foreign processes are rejected, and both they and the cluster log the reason', async () => {
   const secret = { 'grpc.secret': 'the secret of this cluster' };
   const cluster = await prepare();
   await Promise.all(NODES.map((node) => cluster.run(node, secret)));
@@ -150,7 +149,7 @@ it('processes that do not belong there: each is told why, and the cluster as wel
     const isTold = server
       .waitFor((line) => stranger.told.test(JSON.stringify(line)))
       .catch(() => {
-        expect(server.text).toMatch(stranger.told); // it has ended
+        expect(server.text).toMatch(stranger.told); // it has exited
       });
     await Promise.all([isTold, saidByOne(cluster, NODES, stranger.said)]);
     await server.end('SIGKILL');
@@ -182,12 +181,12 @@ it('processes that do not belong there: each is told why, and the cluster as wel
 interface Stranger {
   readonly launcher?: string;
   readonly set?: Readonly<Record<string, string>>;
-  /** What it is told, and what one of the cluster says. */
+  /** The error that the foreign process receives, and the message that a cluster node logs. */
   readonly told: RegExp;
   readonly said: RegExp;
 }
 
-/** A copy of the build that speaks the protocol of before. Resolves with its launcher. */
+/** Creates a copy of the build that uses the previous protocol version. Resolves with its launcher. */
 async function earlierVersion(directory: string): Promise<string> {
   const home = join(directory, 'earlier');
   await cp(join(repositoryRoot, 'apps/robust-server/dist'), home, { recursive: true });

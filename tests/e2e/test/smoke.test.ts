@@ -1,5 +1,5 @@
-// The main job, on the built artefact with a client no one here wrote (MQTT.js): it starts, stock clients use it,
-// and it survives kill -9 with nothing acknowledged lost.
+// Smoke test of the built server with MQTT.js: it starts, serves stock clients, and survives kill -9 without losing an
+// acknowledged message.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -32,7 +32,7 @@ interface Received {
   readonly retain: boolean;
 }
 
-/** Collects from now on; `count(n)` resolves with the first n. */
+/** Collects messages from now on. `count(n)` resolves with the first n. */
 function collect(client: MqttClient) {
   const received: Received[] = [];
   let look = () => {};
@@ -91,7 +91,7 @@ describe('publish and receive', () => {
     }
   }
 
-  it('speaks MQTT 3.1 as well', async () => {
+  it('supports MQTT 3.1 as well', async () => {
     const client = await connect(url('tcp'), { protocolVersion: 3, protocolId: 'MQIsdp' });
     const inbox = collect(client);
     await client.subscribeAsync('old/timer', { qos: 1 });
@@ -99,7 +99,7 @@ describe('publish and receive', () => {
     expect((await inbox.count(1))[0]?.payload).toBe('still here');
   }, 20_000);
 
-  it('keeps the retained message of a topic for those who come later', async () => {
+  it('delivers the retained message of a topic to later subscribers', async () => {
     const publisher = await connect(url('tcp'));
     await publisher.publishAsync('door/front', 'open', { qos: 1, retain: true });
     await publisher.publishAsync('door/front', 'closed', { qos: 1, retain: true });
@@ -109,7 +109,7 @@ describe('publish and receive', () => {
     expect(await inbox.count(1)).toEqual([{ topic: 'door/front', payload: 'closed', qos: 1, retain: true }]);
   }, 20_000);
 
-  it('publishes the will of a connection that drops', async () => {
+  it('publishes the will of a dropped connection', async () => {
     const watcher = await connect(url('tcp'), { protocolVersion: 5 });
     const inbox = collect(watcher);
     await watcher.subscribeAsync('wills/#', { qos: 1 });
@@ -122,7 +122,7 @@ describe('publish and receive', () => {
 });
 
 describe('kill -9 in the middle of a feed', () => {
-  it('loses nothing that was acknowledged, keeps its order, and remembers sessions and retained messages', async () => {
+  it('loses no acknowledged message, preserves order, and recovers sessions and retained messages', async () => {
     const dataPath = await dataDirectory();
     const tcpPort = await freePort();
     const set = { 'mqtt.listeners.tcp.bind': `127.0.0.1:${tcpPort}` };
@@ -143,7 +143,7 @@ describe('kill -9 in the middle of a feed', () => {
     const feed = sensorFeed(10_000, 'kill -9');
     const acknowledged = new Set<number>();
     const publisher = await connect(url, { clientId: 'gateway', clean: false, reconnectPeriod: 100 });
-    publisher.on('error', () => {}); // the server goes away in the middle: MQTT.js reconnects and sends again
+    publisher.on('error', () => {}); // MQTT.js reconnects and resends after the kill
     await publisher.publishAsync('status/gateway', 'running', { qos: 1, retain: true });
 
     const second = await publishThroughKill({
@@ -196,7 +196,7 @@ interface KillRun {
   readonly restart: () => ServerProcess;
 }
 
-/** Publishes the feed with 100 messages under way; kills the server halfway, restarts it, goes on to the end. */
+/** Publishes the feed with 100 messages in flight, and kills and restarts the server halfway through. */
 async function publishThroughKill({ publisher, feed, acknowledged, first, restart }: KillRun): Promise<ServerProcess> {
   let server = first;
   let killed: Promise<void> | undefined;
@@ -218,7 +218,10 @@ async function publishThroughKill({ publisher, feed, acknowledged, first, restar
   return server;
 }
 
-/** Redelivery may repeat a message, never reorder: the first arrivals of a topic rise. [MQTT-4.6.0-6] */
+/**
+ * Redelivery may duplicate messages but never reorder them, so the first arrivals on a topic are ascending.
+ * [MQTT-4.6.0-6]
+ */
 function expectOrderWithinTopics(received: readonly Received[]): void {
   const newest = new Map<string, number>();
   const seen = new Set<number>();

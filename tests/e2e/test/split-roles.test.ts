@@ -1,5 +1,5 @@
-// meta-only and broker-only as a cluster of their own, and the way there from three equal nodes and back, as the manual
-// has it. On the built artefacts, with stock clients that publish all the time.
+// A cluster of meta-only and broker-only, and the manual's migration from three identical nodes and back. Uses the
+// built servers, with stock clients that publish continuously.
 
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ import { SteadyFeed } from '../src/steady-feed.js';
 const META = [1, 2, 3];
 const BROKERS = [4, 5];
 const NODES = [...META, ...BROKERS];
-/** Between two looks at how far the cluster is: the nodes need the processor that a look takes. */
+/** The poll interval. Each poll takes CPU time from the nodes. */
 const LOOK_MS = 500;
 
 let directory = '';
@@ -70,7 +70,7 @@ it('three meta-only and two broker-only serve clients, and lose nothing when one
   expect(stopped).toMatchObject({ code: 0, stderr: '' });
 }, 240_000);
 
-/** Resolves when each message is on both brokers, as `status` says. */
+/** Resolves when `status` reports every message as replicated to both brokers. */
 async function untilCopied(http: string | undefined): Promise<void> {
   for (;;) {
     const response = await fetch(`http://${http}/status`);
@@ -81,11 +81,11 @@ async function untilCopied(http: string | undefined): Promise<void> {
 }
 
 const PAGE = 'docs/split-roles.md';
-/** Addresses of this machine that nobody else uses: on Linux all that begin with 127 are its own. */
+/** Private loopback addresses. On Linux, all of 127.0.0.0/8 is local. */
 const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 100) % 250}.`;
 const addressOf = (node: number) => `${LOOPBACK}${node + 20}`;
 
-/** A reader who types the commands of the page at a node, which has the file of the page. */
+/** Returns a reader that runs the page's commands on a node, with the page's configuration file. */
 async function sitAt(node: number): Promise<Reader> {
   const place = join(directory, String(node));
   await mkdir(place);

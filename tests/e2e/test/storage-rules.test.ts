@@ -1,5 +1,4 @@
-// Messages of some topics in another storage, here a real Redis: what is acknowledged is delivered, whoever dies in
-// between. On the built artefacts.
+// The built servers store some topics in a real Redis. Acknowledged messages are delivered, whichever process dies.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -50,7 +49,7 @@ class Redis {
     if (this.#process) await once(this.#process, 'exit');
   }
 
-  /** Empty while it does not serve. */
+  /** Returns an empty string while Redis is unavailable. */
   ask(...command: readonly string[]): string {
     return spawnSync('redis-cli', ['-p', `${this.port}`, ...command], { encoding: 'utf8' }).stdout.trim();
   }
@@ -70,7 +69,7 @@ async function connect(address: string | undefined, options: IClientOptions): Pr
   return client;
 }
 
-/** What waits for the reader, until there is as much. */
+/** Resolves with the reader's queued messages once this many have arrived. */
 async function fetched(address: string | undefined, number: number): Promise<string[]> {
   const client = mqtt.connect(`mqtt://${address}`, SESSION);
   clients.push(client);

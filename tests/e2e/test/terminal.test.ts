@@ -1,5 +1,5 @@
-// What a person meets on a terminal: the first screen, whose commands work as typed, `status` in words, a password that
-// is asked for twice. On the built artefact and a real terminal.
+// The built server on a real terminal: the startup banner and its commands, the text output of `status`, and password
+// confirmation.
 
 import { existsSync } from 'node:fs';
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
@@ -37,7 +37,7 @@ function open(command: string): Terminal {
 }
 
 describe('a server on a terminal', () => {
-  it('shows a few lines, and a command that adds a user as it stands there', async () => {
+  it('shows a short banner, with a command to add a user that works as printed', async () => {
     const dataPath = await directory();
     const server = open(`${SERVER} start --data-path ${dataPath} ${ANY_PORTS.join(' ')}`);
     await server.shows('it works');
@@ -75,7 +75,7 @@ describe('a server on a terminal', () => {
     expect(server.lines.filter((line) => line.includes('closed'))).toEqual([]);
   }, 60_000);
 
-  it('shows its steps with log.level = debug', async () => {
+  it('shows its startup steps with log.level = debug', async () => {
     const server = open(
       `${SERVER} start --data-path ${await directory()} ${ANY_PORTS.join(' ')} --set log.level=debug`,
     );
@@ -85,7 +85,7 @@ describe('a server on a terminal', () => {
 });
 
 describe('a password', () => {
-  it('that is not the same twice is not taken', async () => {
+  it('is rejected if the confirmation differs', async () => {
     const dataPath = await directory();
     const server = new ServerProcess({ dataPath });
     cleanups.push(() => server.end('SIGKILL'));
@@ -125,7 +125,7 @@ describe('clients', () => {
 });
 
 describe('a cluster', () => {
-  it('says whom a start waits for, and who is the broker when a node stands by', async () => {
+  it('reports the nodes that startup waits for, and the active broker on a standby node', async () => {
     const ports = [await freePort(), await freePort()];
     const peers = Object.fromEntries(ports.map((port, at) => [`meta.peers.${at + 1}`, `127.0.0.1:${port}`]));
     const node = async (id: number) => {
@@ -152,7 +152,7 @@ describe('a cluster', () => {
     await standsBy.server.waitFor(({ msg }) => msg.includes('is on standby'));
     const { mqtt: address } = await active.server.ready();
     let status = await standsBy.status();
-    while (!status.first?.includes('(')) status = await standsBy.status(); // it looks for the address once a second
+    while (!status.first?.includes('(')) status = await standsBy.status(); // it polls for the address once a second
     expect(status).toEqual({ code: 0, first: `standby; node ${ready} is the active broker (${address})` });
     expect(await standsBy.server.end()).toBe(0);
     const client = await mqtt.connectAsync(`mqtt://${address}`, { reconnectPeriod: 0 });

@@ -1,5 +1,5 @@
-// Old segments in an object store, on the built artefact and a real store: what was acknowledged comes back from there,
-// and whatever is wrong with the store is said.
+// Tiered storage with the built server and a real object store. Acknowledged messages are read back from the store, and
+// store failures are reported.
 
 import { mkdtemp, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -60,7 +60,7 @@ const payloadOf = (n: number) => `${n} ${FILLER}`;
   const bytesOnDisk = async (name: string) => {
     const directory = join(scratch, name, 'journal/segments');
     const names = (await readdir(directory)).filter((file) => file.endsWith('.log'));
-    // A segment may be removed between the two calls: it counts nothing.
+    // A segment that is removed between the two calls counts as empty.
     const sizes = await Promise.all(
       names.map((file) =>
         stat(join(directory, file)).then(
@@ -72,7 +72,7 @@ const payloadOf = (n: number) => `${n} ${FILLER}`;
     return sizes.reduce((sum, size) => sum + size, 0);
   };
 
-  it('takes what moved back from there after kill -9: to a durable session, and to who replays', async () => {
+  it('reads offloaded messages after kill -9, for a persistent session and for a replay', async () => {
     const server = start('moves');
     const { mqtt: address, http } = await server.ready();
     const sensor = await connect(address, durable('reader'));
@@ -80,7 +80,7 @@ const payloadOf = (n: number) => `${n} ${FILLER}`;
     await sensor.endAsync();
     const writer = await connect(address, { clientId: 'writer' });
     const messages = await publish(writer, http, { closed: 4 }); // the newest closed segment stays on the disk
-    // Files are written behind the log: at first there is nothing on the disk because nothing has come there.
+    // Segment files are written after the WAL, so an empty disk does not yet mean that they were offloaded.
     await until('uploaded', async () => (await counted(http, 'journal_tier_uploaded_bytes_total')) > 2.5 * MiB);
     await until('removed', async () => messages * FILLER.length - (await bytesOnDisk('moves')) > 2.5 * MiB);
     await server.end('SIGKILL');
@@ -124,7 +124,7 @@ const payloadOf = (n: number) => `${n} ${FILLER}`;
       /SignatureDoesNotMatch .*; check the credentials/,
     ],
   ])(
-    'ends the start with %s, and says what to do',
+    'fails startup with %s, and explains what to do',
     async (_, wrong, expected) => {
       const server = start('refused', wrong);
       expect(await server.exited).toMatchObject({ code: 78 });
@@ -134,7 +134,7 @@ const payloadOf = (n: number) => `${n} ${FILLER}`;
     60_000,
   );
 
-  it('goes on without a store that hangs or refuses, at the start and later, and catches up when it is back', async () => {
+  it('continues while the store hangs or rejects requests, at startup and later, and catches up when it recovers', async () => {
     store.pause('paused');
     const server = start('outage');
     const { mqtt: address, http } = await server.ready();
@@ -152,7 +152,7 @@ const payloadOf = (n: number) => `${n} ${FILLER}`;
     await store.takeSecret('usual');
     store.pause('paused');
     const replayed = received(address, { clientId: 'replay' }, { messages, filter: '$replay/earliest/sensors/#' });
-    await writer.publishAsync('state', 'on', { qos: 1, retain: true }); // who waits for the store is alone
+    await writer.publishAsync('state', 'on', { qos: 1, retain: true }); // only the reader of the store is blocked
     store.pause('running');
     expect(await replayed).toEqual(payloads({ from: 0, to: messages }));
 
@@ -168,7 +168,7 @@ const payloadOf = (n: number) => `${n} ${FILLER}`;
     return client;
   }
 
-  /** The payloads in the order they came, once there are as many as were published. */
+  /** Resolves with the payloads in arrival order, once all published messages have arrived. */
   function received(
     address: string | undefined,
     options: IClientOptions,
@@ -199,8 +199,8 @@ const payloads = ({ from, to }: { readonly from: number; readonly to: number }):
   Array.from({ length: to - from }, (_, n) => payloadOf(from + n));
 
 /**
- * Until the server has closed so many segments since it started. Each gets as large as it is when the metadata answers,
- * so the number of messages differs: that of the next one is returned, and all before it are acknowledged.
+ * Publishes until the server has closed this many segments since startup. Segment sizes depend on metadata latency, so
+ * the message count varies. Returns the number of the next message; all earlier ones are acknowledged.
  */
 async function publish(
   writer: MqttClient,
@@ -216,7 +216,7 @@ async function publish(
   return next;
 }
 
-/** Fails sooner than the test, so that it says what did not come true. */
+/** Times out before the test does, so that the error names the unmet condition. */
 async function until(what: string, isTrue: () => Promise<boolean>): Promise<void> {
   const endsMs = performance.now() + 60_000;
   while (!(await isTrue())) {
@@ -225,7 +225,7 @@ async function until(what: string, isTrue: () => Promise<boolean>): Promise<void
   }
 }
 
-/** What a counter of the server says. */
+/** Returns the value of a server counter. */
 async function counted(http: string | undefined, name: string): Promise<number> {
   const metrics = await (await fetch(`http://${http}/metrics`)).text();
   return Number(new RegExp(`^${name}\\S* (\\d+)$`, 'm').exec(metrics)?.[1]);

@@ -1,7 +1,7 @@
-// Three nodes of an earlier version, where one serves all clients, are replaced one after the other by the built server
-// on the same data directories, while stock clients work with them. The first of them goes back to the earlier version,
-// and is updated again. When all are updated there is no way back. build-earlier.mjs makes that version; where it
-// cannot, this test is skipped, and says so.
+// A rolling upgrade of three active-standby nodes from an earlier version to the built server, on the same data
+// directories and under load from stock clients. The first node is rolled back and upgraded again. Once all nodes are
+// upgraded, a rollback is impossible. If build-earlier.mjs cannot build the earlier version, this test is skipped with
+// a notice.
 
 import { afterEach, expect, it } from '@jest/globals';
 import { CheckedLoad, outcomeOf } from '../src/checked-load.js';
@@ -11,9 +11,9 @@ import { freePort, ServerProcess } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const NODES = [1, 2, 3];
-/** A node that stops sends its clients away at once. */
+/** A node that shuts down disconnects its clients at once. */
 const AT_ONCE = { 'mqtt.cluster.drain_delay_seconds': '0' };
-/** The version whose clusters and data must go on in this one. */
+/** The release whose clusters and data must keep working. */
 const EARLIER = '5789f08';
 
 const launcher = launcherOf(EARLIER) ?? '';
@@ -41,7 +41,7 @@ async function firstToRefuse(start: () => readonly EarlierNode[]): Promise<Serve
   for (let starts = 1; ; starts++) {
     const servers = start().map(({ server }) => server);
     const first = await Promise.any(servers.map((server) => server.exited.then(() => server)));
-    await Promise.all(servers.map((server) => server.end('SIGKILL'))); // alone, the other one has no metadata
+    await Promise.all(servers.map((server) => server.end('SIGKILL'))); // a lone node has no metadata quorum
     if ((await first.exited).code !== UNAVAILABLE || starts === STARTS_MAX) return first;
   }
 }
@@ -85,12 +85,12 @@ async function firstToRefuse(start: () => readonly EarlierNode[]): Promise<Serve
       await client.endAsync();
     };
     await leaveMessage('before');
-    await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 200 }); // the nodes have one machine here
+    await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 200 }); // the nodes share one machine
     await load.goesOn();
 
     const update = async ({ node, server }: EarlierNode) => {
       await server.end('SIGTERM');
-      // It stands by, and may be put back.
+      // The upgraded node is a standby, and can be rolled back.
       cluster.run(node, { ...AT_ONCE, 'http.bind': http.get(node) ?? '' }).catch(() => {});
       await load.goesOn();
       await leaveMessage(`${waiting.length} after the update of node ${node}`);
@@ -103,7 +103,7 @@ async function firstToRefuse(start: () => readonly EarlierNode[]): Promise<Serve
     await load.goesOn();
     await untilReplicated(http.values());
     const next = firstToServe([putBack, second]);
-    await update(serving); // one of the earlier version takes its place
+    await update(serving); // a node of the earlier version takes over
     const last = await next;
     await update(last === second ? putBack : second);
     await update(last);
@@ -112,7 +112,7 @@ async function firstToRefuse(start: () => readonly EarlierNode[]): Promise<Serve
     for (const node of NODES) await connect(cluster.urlOf(node), { reconnectPeriod: 0 });
     expect((await load.end()).faults).toEqual([]);
 
-    // From here on the earlier program refuses, and changes nothing.
+    // From here on, the earlier server refuses to start and changes nothing.
     await Promise.all(NODES.map((node) => cluster.end(node, 'SIGTERM')));
     const majority = NODES.slice(1);
     const refusing = await firstToRefuse(() => majority.map(startEarlier));

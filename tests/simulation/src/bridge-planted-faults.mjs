@@ -5,7 +5,7 @@ const RELAY = 'packages/bridges/src/mqtt/message-relay.ts';
 export const BRIDGE_PLANTED_FAULTS = [
   {
     name: 'ack-before-other-side',
-    what: 'a message is acknowledged here before the other side has it',
+    what: 'a message is acknowledged locally before the target has it',
     file: RELAY,
     changes: [
       [
@@ -16,7 +16,7 @@ export const BRIDGE_PLANTED_FAULTS = [
   },
   {
     name: 'packet-id-used-again',
-    what: 'an acknowledgement is taken for that of another message with an equal packet id',
+    what: 'an acknowledgement is matched to another message with the same packet id',
     file: RELAY,
     changes: [
       [
@@ -31,13 +31,13 @@ export const BRIDGE_PLANTED_FAULTS = [
   },
   {
     name: 'new-before-repeated',
-    what: 'after a break new messages leave before those that are sent again',
+    what: 'after a reconnect, new messages are sent before resent ones',
     file: RELAY,
     changes: [['if (this.#blocked.length === 0 && this.#mayForward(packet))', 'if (!packet.dup)']],
   },
   {
     name: 'error-is-refusal',
-    what: 'an error of the other side is taken for a refusal of the message',
+    what: 'an error of the target is treated as a rejection of the message',
     from: 2,
     file: RELAY,
     changes: [
@@ -50,7 +50,7 @@ export const BRIDGE_PLANTED_FAULTS = [
   },
   {
     name: 'backlog-unsubscribed',
-    what: 'a filter that leaves the configuration is unsubscribed, with what is queued for it',
+    what: 'a filter that is removed from the configuration is unsubscribed, and its queued messages are lost',
     file: 'packages/bridges/src/queue/reconcile-subscriptions.ts',
     changes: [
       [
@@ -61,7 +61,7 @@ export const BRIDGE_PLANTED_FAULTS = [
   },
   {
     name: 'retained-deletion-left-out',
-    what: 'the deletion of a retained message is not passed on',
+    what: 'the deletion of a retained message is not forwarded',
     file: RELAY,
     changes: [
       [

@@ -7,33 +7,33 @@ const ROLES = 'packages/roles/src';
 export const BROKER_PLANTED_FAULTS = [
   {
     name: 'loses-cut-frames',
-    what: 'the server forgets the beginning of a frame that a listener process has sent in two pieces',
+    what: 'the server drops the start of a frame that a listener process has sent in two chunks',
     file: `${BROKER}/processes/ipc-frames.ts`,
     changes: [['if (at < chunk.length) this.#rest = chunk.subarray(at);', '']],
   },
   {
     name: 'acknowledges-before-stored',
-    what: 'a message is acknowledged while its append is under way',
+    what: 'a message is acknowledged while its append is in flight',
     from: 3,
     file: `${BROKER}/publish/publish-path.ts`,
     changes: [['link.acks.push(publication);', 'link.acks.answer(packet.packetId, packet.qos, ReasonCode.success);']],
   },
   {
     name: 'reads-before-claimed',
-    what: 'a broker reads what is stored before the storage refuses the one before it',
+    what: 'a broker reads the stored state before its predecessor is fenced',
     from: 32,
     file: `${ROLES}/start/fenced-broker-start.ts`,
     changes: [['await one.claim(epoch, onFenced);', 'void one.claim(epoch, onFenced).catch(() => {});']],
   },
   {
     name: 'will-after-disconnect',
-    what: 'a will is published although its client said good-bye',
+    what: 'a will is published although its client sent DISCONNECT',
     file: `${BROKER}/session-lifecycle/session-registry.ts`,
     changes: [["if (reason.keepsWill === 'no') this.#wills.discard(session);", '']],
   },
   {
     name: 'will-without-producer',
-    what: 'a will that is tried again is another one to storage',
+    what: 'storage treats a retried will as a new one',
     from: 6,
     file: `${BROKER}/will/will-publisher.ts`,
     changes: [
@@ -45,20 +45,20 @@ export const BROKER_PLANTED_FAULTS = [
   },
   {
     name: 'trims-what-is-needed',
-    what: 'messages are removed that sessions have not read',
+    what: 'messages are trimmed before sessions have read them',
     file: `${BROKER}/session/cursor-committer.ts`,
     changes: [['await this.#lower(lowest, { owners: this.#owners.sessions(), onLag });', 'void onLag;']],
   },
   {
     name: 'forgets-packet-ids',
-    what: 'a broker that takes over does not know which packets of QoS 2 were published',
+    what: 'a broker that takes over does not know which QoS 2 packets were published',
     from: 30,
     file: `${BROKER}/publish/publish-path.ts`,
     changes: [["message.qos === 2 && session?.lifetime === 'durable' ?", 'message.qos < 0 ?']],
   },
   {
     name: 'ends-sessions-of-the-connected',
-    what: 'a session whose client was connected at a kill counts as left long ago',
+    what: 'a session that was connected during a kill is treated as long offline',
     from: 3,
     file: `${BROKER}/session-lifecycle/session-registry.ts`,
     changes: [

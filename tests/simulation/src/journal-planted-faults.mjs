@@ -6,14 +6,14 @@ const JOURNAL = 'packages/journal-engine/src';
 export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'no-incarnation',
-    what: 'a replica is a node, whatever disk it has: an emptied one goes on as the old one',
+    what: 'a replica is identified by node instead of disk, so an emptied disk counts as the old one',
     from: 8,
     file: `${JOURNAL}/model/replica-placement.ts`,
     changes: [['return a.node === b.node && a.incarnation === b.incarnation;', 'return a.node === b.node;']],
   },
   {
     name: 'wiped-votes-zero',
-    what: 'a disk that was replaced votes for the one before it',
+    what: 'a replacement disk votes for its predecessor',
     from: 15,
     file: `${JOURNAL}/cluster/node-replica-server.ts`,
     changes: [
@@ -25,7 +25,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   },
   {
     name: 'fence-in-memory',
-    what: 'a fence is answered before it is in the synced WAL, and never gets there',
+    what: 'a fence is acknowledged without ever being synced to the WAL',
     from: 63,
     file: `${JOURNAL}/replica/replica-store.ts`,
     changes: [
@@ -38,7 +38,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   },
   {
     name: 'ack-before-sync',
-    what: 'a replica acknowledges what it has accepted, not what is synced',
+    what: 'a replica acknowledges accepted data before it is synced',
     file: `${JOURNAL}/replica/replica-store.ts`,
     changes: [
       [
@@ -49,7 +49,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   },
   {
     name: 'ack-before-quorum',
-    what: 'an append is acknowledged when the writer alone has it',
+    what: 'an append is acknowledged when only the writer has it',
     file: `${JOURNAL}/replication/quorum-writer.ts`,
     changes: [
       [
@@ -60,21 +60,21 @@ export const JOURNAL_PLANTED_FAULTS = [
   },
   {
     name: 'resends-in-one-message',
-    what: 'all that a follower lacks is sent as one message, however much it is',
+    what: 'the whole backlog of a follower is sent as one message, regardless of size',
     from: 3,
     file: `${JOURNAL}/replication/follower-sender.ts`,
     changes: [['if (bytes > 0 && bytes + buffer.length > messageBytes) {', 'if (bytes < 0) {']],
   },
   {
     name: 'no-tail-copy',
-    what: 'a segment is closed at an end that one disk has',
+    what: 'a segment is closed at an end offset that only one disk has',
     from: 6,
     file: `${JOURNAL}/recovery/writer-takeover.ts`,
     changes: [['for (let position = range.from; position < to; ) {', 'for (let position = to; position < to; ) {']],
   },
   {
     name: 'trusts-own-copy',
-    what: 'a writer that restarts goes on from its own copy of its open segment',
+    what: 'a restarted writer continues from its own replica of its open segment',
     from: 84,
     file: `${JOURNAL}/recovery/writer-takeover.ts`,
     changes: [
@@ -86,7 +86,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   },
   {
     name: 'index-before-data',
-    what: 'an index entry is made for a batch that is not durable',
+    what: 'an index entry is created for a batch that is not durable',
     file: `${JOURNAL}/replica/local-replica.ts`,
     changes: [
       [
@@ -97,7 +97,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   },
   {
     name: 'commits-while-frozen',
-    what: 'appends are acknowledged behind the end that is being told to meta',
+    what: 'appends are acknowledged past the end offset that is being reported to the metadata service',
     file: `${JOURNAL}/replication/quorum-writer.ts`,
     changes: [
       [
@@ -108,27 +108,27 @@ export const JOURNAL_PLANTED_FAULTS = [
   },
   {
     name: 'forgets-copies',
-    what: 'a checkpoint does not say how far the copies of other nodes were durable',
+    what: 'a checkpoint omits the durable offsets of replicas for other nodes',
     from: 2,
     file: `${JOURNAL}/disk/segment-flusher.ts`,
     changes: [['for (const { segment } of this.#deps.replicas.unfinished()) add(segment);', 'void add;']],
   },
   {
     name: 'takes-the-change-of-another',
-    what: 'a writer that asks meta again takes the epoch of the node that overtook it for its own',
+    what: 'a writer that retries a metadata request mistakes the epoch of its successor for its own',
     file: `${JOURNAL}/recovery/writer-takeover.ts`,
     changes: [['epoch: found.record.epoch + 1, writer: this.#writer }', 'epoch: found.record.epoch + 1 }']],
   },
   {
     name: 'trusts-the-store',
-    what: 'a segment is taken to be in the object store because the store said so',
+    what: 'a segment counts as offloaded on the response of the object store alone',
     from: 11,
     file: `${JOURNAL}/tier/segment-uploader.ts`,
     changes: [["if ((await this.#verify(segment, location)) === 'damaged') return 'damaged';", '']],
   },
   {
     name: 'frees-before-it-is-stored',
-    what: 'files go although the record does not say that the object store has them',
+    what: 'files are deleted although the metadata does not record them as offloaded',
     file: `${JOURNAL}/tier/tiering-scheduler.ts`,
     changes: [
       ['!stays && segment.tier !== undefined', '!stays'],
@@ -137,14 +137,14 @@ export const JOURNAL_PLANTED_FAULTS = [
   },
   {
     name: 'claims-only-in-meta',
-    what: 'a claim of one of several writers does not reach the record of the shard',
+    what: 'a claim by one of several writers is not stored in the shard record',
     from: 4,
     file: `${JOURNAL}/shard/writer-fencing.ts`,
     changes: [['if (isClaimed(record, claim)) return undefined;', 'if (claim.writer) return undefined;']],
   },
   {
     name: 'claims-before-it-settled',
-    what: 'a writer has claimed a shard while appends of the one before are under way',
+    what: 'a claim completes while appends of the previous writer are in flight',
     from: 23,
     file: `${JOURNAL}/shard/writer-fencing.ts`,
     changes: [
@@ -154,14 +154,14 @@ export const JOURNAL_PLANTED_FAULTS = [
   },
   {
     name: 'compares-the-committed-end',
-    what: 'an append that depends on the end does not see what is under way',
+    what: 'an append that is conditional on the log end ignores appends in flight',
     from: 4,
     file: `${JOURNAL}/shard/shard-log.ts`,
     changes: [['assertEnd(this.id, this.#nextOffset, ifEnd)', 'assertEnd(this.id, this.committedEnd, ifEnd)']],
   },
   {
     name: 'waits-for-a-disk-that-hangs',
-    what: 'the others are not told of a disk on which a write does not return',
+    what: 'peers are not notified of a disk on which a write hangs',
     file: `${JOURNAL}/disk/hang-detector.ts`,
     changes: [['if (this.#beganMs === beganMs) this.#state.hang(this.#reason(beganMs));', 'void beganMs;']],
   },

@@ -10,7 +10,7 @@ const SERVICE = 'packages/meta-raft/src/service';
 export const PLANTED_FAULTS = [
   {
     name: 'ack-before-durable',
-    what: 'votes and acknowledgements leave before what they promise is written',
+    what: 'votes and acknowledgements are sent before their state is persisted',
     from: 5,
     file: `${CORE}/unstable-write-tracker.ts`,
     changes: [
@@ -22,7 +22,7 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'unconditional-truncation',
-    what: 'a late, shorter append shortens the log',
+    what: 'a late, shorter append truncates the log',
     from: 6,
     file: `${CORE}/raft-log.ts`,
     changes: [
@@ -43,7 +43,7 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'compares-only-index',
-    what: 'the longer log wins an election, whatever its last term',
+    what: 'the longer log wins an election, regardless of its last term',
     from: 955,
     file: `${CORE}/raft-log.ts`,
     changes: [
@@ -55,14 +55,14 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'counts-pre-votes',
-    what: 'a late grant of a pre-vote counts as a vote',
+    what: 'a late pre-vote grant counts as a vote',
     from: 3,
     file: `${CORE}/candidate.ts`,
     changes: [['if (response.type !== expected || role.votes', 'if (role.votes']],
   },
   {
     name: 'quorum-of-half',
-    what: 'a majority is one short',
+    what: 'the quorum is one too small',
     file: `${CORE}/quorum/majority.ts`,
     changes: [
       [
@@ -80,20 +80,20 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'ignores-outgoing-half',
-    what: 'a joint configuration commits by its incoming half alone',
+    what: 'a joint configuration commits with a quorum of its incoming voters alone',
     from: 141,
     file: `${CORE}/quorum/joint.ts`,
     changes: [['return Math.min(incoming, majorityReached(voters.votersOutgoing, reachedBy));', 'return incoming;']],
   },
   {
     name: 'commit-not-capped',
-    what: 'a heartbeat tells a follower to commit what its log was never seen to hold',
+    what: 'a heartbeat lets a follower commit past its match index',
     file: `${CORE}/replicate.ts`,
     changes: [['commitIndex: Math.min(state.log.commitIndex, progress.match),', 'commitIndex: state.log.commitIndex,']],
   },
   {
     name: 'reads-without-quorum',
-    what: 'a leader confirms a read without asking anybody',
+    what: 'a leader confirms a read without contacting a quorum',
     from: 22,
     file: `${CORE}/leader.ts`,
     changes: [
@@ -112,21 +112,21 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'read-index-lost-on-the-wire',
-    what: 'a follower that asks from where it may read is answered over the wire with the beginning of the log',
+    what: 'the read index that a follower requests is decoded as 0',
     from: 17,
     file: 'packages/meta-raft/src/transport/peer-message-codec.ts',
     changes: [['readIndex: body.value.readIndex,', 'readIndex: 0,']],
   },
   {
     name: 'silent-to-passed-terms',
-    what: 'nobody tells a leader that it was succeeded, nor a candidate that its term has passed',
+    what: 'leaders and candidates with a stale term are not notified of the new term',
     from: 362,
     file: `${CORE}/handle-message.ts`,
     changes: [['respondToStaleTerm(state, message);\n    return;', 'return;']],
   },
   {
     name: 'two-pending-changes',
-    what: 'a change of the membership begins while another, or the first entry of the term, is not applied',
+    what: 'a membership change starts before the previous one, or the first entry of the term, is applied',
     from: 23,
     file: `${CORE}/leader.ts`,
     changes: [
@@ -135,7 +135,7 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'removed-leader-stays',
-    what: 'a leader that was removed goes on leading',
+    what: 'a removed leader does not step down',
     from: 29,
     file: `${CORE}/leader.ts`,
     changes: [
@@ -147,7 +147,7 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'incarnation-unchecked',
-    what: 'a node that lost its disk takes part again under its old id',
+    what: 'a node that lost its disk rejoins under its old id',
     from: 3,
     file: `${DRIVER}/peer-incarnations.ts`,
     changes: [
@@ -161,20 +161,20 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'founds-alone',
-    what: 'a fresh node founds a cluster of its own',
+    what: 'a fresh node bootstraps a cluster of its own',
     file: `${DRIVER}/startup-recovery.ts`,
     changes: [['voters: [...founders].sort((a, b) => a - b)', 'voters: [node]']],
   },
   {
     name: 'snapshot-keeps-old-state',
-    what: 'an installed snapshot does not replace the state in memory',
+    what: 'an installed snapshot does not replace the in-memory state',
     from: 2,
     file: `${STORAGE}/persistent-state-machine.ts`,
     changes: [['    this.#state = next;\n', '    this.#state.leases.all();\n']],
   },
   {
     name: 'purges-ahead-of-state',
-    what: 'the log is cut before the state that covers it is durable',
+    what: 'the log is compacted before the state that covers it is durable',
     from: 13,
     file: `${DRIVER}/ready-executor.ts`,
     changes: [
@@ -186,7 +186,7 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'snapshot-outcome-lost',
-    what: 'the core is not told what became of a snapshot: the follower waits for ever',
+    what: 'the result of a snapshot transfer is not reported to the core, so the follower waits forever',
     from: 73,
     file: `${CORE}/raft.ts`,
     changes: [
@@ -198,7 +198,7 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'state-synced-now-and-then',
-    what: 'the state is synced before the log is cut only, which does not reach the former log file of its database',
+    what: 'the state is synced only before log compaction, which misses the previous log file of its database',
     from: 2,
     file: `${STORAGE}/level-state-store.ts`,
     changes: [
@@ -211,7 +211,7 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'header-before-data',
-    what: 'the applied index is written apart from its data',
+    what: 'the applied index is written separately from its data',
     from: 164,
     file: `${STORAGE}/level-state-store.ts`,
     changes: [
@@ -223,7 +223,7 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'nested-in-two-changes',
-    what: 'a transaction inside another is a change of its own',
+    what: 'a nested transaction is applied as a separate change',
     file: `${STATE}/transaction.ts`,
     changes: [
       [
@@ -234,7 +234,7 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'clock-in-apply',
-    what: 'what a command does depends on the clock of the replica',
+    what: 'the result of a command depends on the clock of the replica',
     file: `${STATE}/kv-state-machine.ts`,
     changes: [
       [
@@ -245,7 +245,7 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'stale-leader-renews',
-    what: 'a lease is kept alive without finding out whether this node still leads',
+    what: 'a lease is renewed without confirming leadership',
     from: 102,
     file: `${SERVICE}/replicated-state-access.ts`,
     changes: [
@@ -257,14 +257,14 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'damaged-log-is-cut',
-    what: 'a log that is damaged in its middle is taken for one that was torn there, and cut',
+    what: 'corruption in the middle of the log is treated as a torn write, and truncated',
     from: 100_265, // few seeds flip a bit that matters, and the database has not seen, before the power goes
     file: 'packages/wal/src/frame-scanner.ts',
     changes: [['if (header.sequence - header.groupIndex > sequence)', 'if (header.sequence < 0)']],
   },
   {
     name: 'writes-behind-torn-record',
-    what: 'a database that found no space is written on, behind a record it will lose',
+    what: 'a database is written to after running out of space, past a record that it will lose',
     from: 13,
     file: `${STORAGE}/reopen-after-disk-full.ts`,
     changes: [
@@ -276,28 +276,28 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'leads-with-hung-disk',
-    what: 'a leader whose disk hangs goes on leading',
+    what: 'a leader whose disk hangs does not step down',
     from: 73,
     file: `${DRIVER}/multi-raft.ts`,
     changes: [['nowMs - oldestMs > diskStallMs;', 'nowMs - oldestMs > diskStallMs * 1e9;']],
   },
   {
     name: 'sync-error-ignored',
-    what: 'a write that failed counts as made',
+    what: 'a failed write counts as successful',
     from: 9,
     file: `${DRIVER}/multi-raft.ts`,
     changes: [['if (error) this.#failAll(error);\n        else for', 'for']],
   },
   {
     name: 'watch-skips-compacted',
-    what: 'a watch that fell behind what is kept goes on as if nothing was missing',
+    what: 'a watch that lags behind the retained history silently skips changes',
     from: 69,
     file: `${STATE}/watch-hub.ts`,
     changes: [['if (this.#nextRevision < store.compactedRevision) {', 'if (this.#nextRevision < 0) {']],
   },
   {
     name: 'retries-apply-twice',
-    what: 'a repeated write is not recognised',
+    what: 'a retried write is not deduplicated',
     from: 3,
     file: `${SERVICE}/replicated-state-access.ts`,
     changes: [
@@ -309,7 +309,7 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'strands-proposals',
-    what: 'who proposed is not told that leadership was lost, nor that the time is over',
+    what: 'a proposer is not notified of lost leadership or of a timeout',
     from: 446,
     file: `${DRIVER}/pending-proposals.ts`,
     changes: [
@@ -322,7 +322,7 @@ export const PLANTED_FAULTS = [
   },
   {
     name: 'paused-peer-never-probed',
-    what: 'a follower whose appends were lost is never sent another',
+    what: 'lost appends to a follower are never retried',
     from: 2,
     file: `${CORE}/progress.ts`,
     changes: [['    this.lastActiveTick = tick;\n    this.#resume();', '    this.lastActiveTick = tick;']],

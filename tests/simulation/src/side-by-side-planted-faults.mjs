@@ -8,21 +8,21 @@ const MIGRATION = `${BROKER}/session-lifecycle/migration`;
 export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'adopts-before-refused',
-    what: 'sessions are taken over from a broker that storage does not refuse yet',
+    what: 'sessions are adopted from a broker that is not fenced yet',
     from: 63,
     file: `${CLUSTER}/broker-membership.ts`,
     changes: [['await storage.fence({ writer', 'if (epoch < 0) await storage.fence({ writer']],
   },
   {
     name: 'handshakes-die-with-their-machine',
-    what: 'what was under way at QoS 2 is forgotten with the machine that had the session',
+    what: 'in-flight QoS 2 state is lost with the machine that owned the session',
     from: 1018,
     file: `${MIGRATION}/session-receiver.ts`,
     changes: [['recovered: recovered.get(clientId) });', 'recovered: undefined });']],
   },
   {
     name: 'floor-not-lowered',
-    what: 'the log is trimmed of what a session needs that has just come',
+    what: 'the log is trimmed past the cursor of a session that has just arrived',
     from: 12,
     file: `${CLUSTER}/log-trim-watermarks.ts`,
     changes: [
@@ -38,14 +38,14 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'handed-out-over-a-gap',
-    what: 'a broker hands out its own messages before those of others that lie before them',
+    what: 'a broker dispatches its own messages before earlier messages of its peers',
     seconds: 1,
     file: `${BROKER}/log/ordered-log-dispatcher.ts`,
     changes: [['if (at.offset === dispatched.endOf(at.shard)) {', 'if (at.offset >= dispatched.endOf(at.shard)) {']],
   },
   {
     name: 'will-without-producer',
-    what: 'a will that two brokers publish comes twice',
+    what: 'a will that two brokers publish is delivered twice',
     from: 6,
     file: `${BROKER}/will/will-publisher.ts`,
     changes: [
@@ -57,7 +57,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'lent-messages-lost',
-    what: 'what members at a broker that died had not acknowledged goes to nobody',
+    what: 'unacknowledged messages of group members on a dead broker are not redelivered',
     from: 27,
     file: `${BROKER}/shared-subscriptions/remote-members.ts`,
     changes: [
@@ -69,7 +69,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'group-begins-anew',
-    what: 'the next broker that hands out for a group forgets what waited',
+    what: 'the next coordinator of a share group loses the queued messages',
     from: 34,
     file: `${BROKER}/shared-subscriptions/group-coordinator.ts`,
     changes: [
@@ -79,13 +79,13 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'exclusive-for-two',
     from: 5,
-    what: 'an exclusive filter is free whoever has it',
+    what: 'an exclusive filter is granted although another client owns it',
     file: `${CLUSTER}/exclusive-subscription-locks.ts`,
     changes: [['return !this.#deps.others.mayAct(holder.broker) &&', 'return']],
   },
   {
     name: 'suback-before-confirmed',
-    what: 'SUBACK comes before the other brokers know the filter',
+    what: 'SUBACK is sent before the peers know the filter',
     seconds: 1,
     from: 3,
     file: `${CLUSTER}/filter-announcer.ts`,
@@ -93,7 +93,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'puback-before-confirmed',
-    what: 'PUBACK comes before the brokers of connected subscribers have the message',
+    what: 'PUBACK is sent before the brokers of connected subscribers have the message',
     seconds: 1,
     file: `${CLUSTER}/forward-to-peers.ts`,
     changes: [
@@ -105,7 +105,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'filters-taken-back-early',
-    what: 'the old broker of a session takes its filters back before all know those of the new one',
+    what: 'the old broker of a session withdraws its filters before the new broker has announced them to all peers',
     seconds: 1,
     from: 3,
     file: `${MIGRATION}/session-fetcher.ts`,
@@ -113,7 +113,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'given-before-settled',
-    what: 'a session is given away while messages of its client are on their way to storage',
+    what: 'a session migrates while messages of its client are still being stored',
     seconds: 1,
     file: `${MIGRATION}/session-sender.ts`,
     changes: [
@@ -123,7 +123,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'record-without-revision',
-    what: 'the record of a session is written whoever has written it meanwhile',
+    what: 'a session record is overwritten regardless of concurrent writes',
     from: 2,
     file: `${BROKER}/session/session-store.ts`,
     changes: [
@@ -135,14 +135,14 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'late-write-is-anothers',
-    what: 'a broker takes its own write for that of another one when the metadata applies it late',
+    what: 'a broker mistakes its own write for that of a peer when the metadata applies it late',
     from: 31,
     file: `${BROKER}/session/session-record-writer.ts`,
     changes: [['const DOUBTFUL_ATTEMPTS = 2;', 'const DOUBTFUL_ATTEMPTS = 1;']],
   },
   {
     name: 'repeated-frames-count',
-    what: 'what is sent again after a broken connection is applied again',
+    what: 'messages resent after a broken connection are applied twice',
     from: 11,
     seconds: 1,
     file: `${CLUSTER}/peer-connection.ts`,
@@ -157,7 +157,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'frames-of-the-dead',
-    what: 'what a broker sends that is off the list is still applied',
+    what: 'messages from a deregistered broker are still applied',
     from: 158,
     seconds: 1,
     file: `${CLUSTER}/peer-connection-pool.ts`,
@@ -165,7 +165,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'expired-removed-blindly',
-    what: 'an expired retained message is removed although another one has taken its place',
+    what: 'an expired retained message is removed although a newer one has replaced it',
     from: 6,
     seconds: 1,
     file: `${BROKER}/log/compacted-shard-cache.ts`,
@@ -173,7 +173,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'retained-not-awaited',
-    what: 'a subscription does not wait for messages that clients of other brokers are retaining',
+    what: 'a subscription does not wait for retained messages in flight on other brokers',
     seconds: 1,
     from: 19,
     file: `${BROKER}/retained/retained-store.ts`,
@@ -181,7 +181,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'older-retained-last',
-    what: 'a subscriber that has a new message gets the retained one of before behind it',
+    what: 'a subscriber receives an older retained message after a new message',
     from: 15,
     seconds: 1,
     file: `${BROKER}/retained/paged-retained-delivery.ts`,
@@ -189,7 +189,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'both-give-up',
-    what: 'of two CONNECTs with one client id none goes on',
+    what: 'neither of two concurrent CONNECTs with one client id succeeds',
     seconds: 1,
     file: `${CLUSTER}/session-takeover.ts`,
     changes: [
@@ -201,14 +201,14 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'cursor-without-generation',
-    what: 'the broker that had a session moves its place in the log when another one has it',
+    what: 'the previous owner of a session moves its cursor after a migration',
     seconds: 1,
     file: `${BROKER}/session/cursor-committer.ts`,
     changes: [['const { consumer, generation } = owner;', 'const { consumer } = owner; const generation = undefined;']],
   },
   {
     name: 'registration-by-wall-clock',
-    what: 'a broker compares the end of its registration with another clock, and does not listen to the others',
+    what: 'a broker checks the expiry of its registration against the wrong clock, and ignores its peers',
     from: 31,
     file: `${CLUSTER}/broker-membership.ts`,
     changes: [
@@ -225,14 +225,14 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   },
   {
     name: 'log-of-the-dead-stays',
-    what: 'the session log of a broker that has ended is never removed',
+    what: 'the session log of a stopped broker is never removed',
     seconds: 5,
     file: `${MIGRATION}/orphan-session-adoption.ts`,
     changes: [['await logs.remove(epoch);', 'void logs;']],
   },
   {
     name: 'retained-elsewhere-missed',
-    what: 'a broker misses some of the messages that clients of others retain',
+    what: 'a broker misses some retained messages that were published on its peers',
     seconds: 5,
     file: `${BROKER}/log/compacted-shard-cache.ts`,
     changes: [

@@ -11,9 +11,9 @@ import { reportsOf } from './run-simulation.js';
 const SEEDS = 8;
 const MINUTES = 60_000;
 
-describe('brokers that serve together, under chaos', () => {
+describe('active-active brokers under chaos', () => {
   it(
-    `keep what they promise for ${SEEDS} seeds`,
+    `keep their guarantees for ${SEEDS} seeds`,
     async () => {
       const { run, reports } = await reportsOf<BrokerSimulationReport>('--many-brokers', '--seeds', String(SEEDS));
       expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
@@ -24,6 +24,6 @@ describe('brokers that serve together, under chaos', () => {
   );
 });
 
-describe('a fault put into brokers that serve together', () => {
+describe('a fault planted in active-active brokers', () => {
   eachIsFound(SIDE_BY_SIDE_PLANTED_FAULTS, { simulation: ['--many-brokers', '--seconds', '15'], seeds: 100 });
 });

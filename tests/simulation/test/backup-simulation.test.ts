@@ -23,6 +23,6 @@ describe('a backup of brokers under chaos', () => {
   );
 });
 
-describe('a fault put into the backup', () => {
+describe('a fault planted in the backup', () => {
   eachIsFound(BACKUP_PLANTED_FAULTS, { simulation: ['--backups'], seeds: 300 });
 });

@@ -11,9 +11,9 @@ import { reportsOf } from './run-simulation.js';
 const SEEDS = 6;
 const MINUTES = 60_000;
 
-describe('brokers that follow one another, under chaos', () => {
+describe('active-standby brokers under chaos', () => {
   it(
-    `keep what they promise for ${SEEDS} seeds, and do the same twice`,
+    `keep their guarantees for ${SEEDS} seeds, deterministically`,
     async () => {
       const { run, reports } = await reportsOf<BrokerSimulationReport>('--brokers', '--seeds', String(SEEDS));
       expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
@@ -28,6 +28,6 @@ describe('brokers that follow one another, under chaos', () => {
   );
 });
 
-describe('a fault put into brokers', () => {
+describe('a fault planted in active-standby brokers', () => {
   eachIsFound(BROKER_PLANTED_FAULTS, { simulation: ['--brokers'], seeds: 200 });
 });

@@ -7,7 +7,7 @@ const MINUTES = 60_000;
 
 describe('the replicated journal under chaos', () => {
   it(
-    `keeps what it promises for ${SEEDS} seeds of 5 simulated seconds, and does the same twice`,
+    `keeps its guarantees for ${SEEDS} seeds of 5 simulated seconds, deterministically`,
     async () => {
       const { run, reports } = await reportsOf<JournalSimulationReport>(
         '--journal',
@@ -49,7 +49,7 @@ describe('the replicated journal under chaos', () => {
     15 * MINUTES,
   );
 
-  it('keeps it for seeds that showed a rare fault', async () => {
+  it('keeps its guarantees for seeds that exposed a rare bug', async () => {
     // Files of a disk that came back stayed on it.
     expect(await simulate('--journal', '--from', '310163', '--seeds', '1')).toMatchObject({ code: 0 });
   });

@@ -23,6 +23,6 @@ describe('a single broker that restarts, under chaos', () => {
   );
 });
 
-describe('a fault put into a single broker', () => {
+describe('a fault planted in a single broker', () => {
   eachIsFound(ONE_BROKER_PLANTED_FAULTS, { simulation: ['--one-broker'], seeds: 200 });
 });

@@ -17,7 +17,7 @@ interface Search {
  */
 export function eachIsFound(faults: readonly PlantedFault[], { simulation, seeds }: Search): void {
   it(
-    'is what is found: the program that has them finds nothing while none is chosen',
+    'causes no violation while it is disabled',
     async () => {
       expect(await simulate(...simulation, '--plant', 'none', '--seeds', '1')).toMatchObject({ code: 0 });
     },
@@ -25,7 +25,7 @@ export function eachIsFound(faults: readonly PlantedFault[], { simulation, seeds
   );
   for (const { name, what, from = 1, seconds } of faults) {
     it(
-      `is found: ${what}`,
+      `is detected: ${what}`,
       async () => {
         const { code, lines } = await simulate(
           ...[...simulation, '--plant', name, '--until', 'violation'],

@@ -14,7 +14,7 @@ function ownersOfOne() {
   return { violations, write, remove };
 }
 
-it('lets a broker go on with a session that it was given back, and the other one no more', () => {
+it('lets a broker continue a session that was returned to it, and excludes the other broker', () => {
   const { violations, write } = ownersOfOne();
   write({ at: 1, since: 10, epoch: 10 });
   write({ at: 2, since: 11, epoch: 11 });
@@ -25,7 +25,7 @@ it('lets a broker go on with a session that it was given back, and the other one
   expect(violations).toHaveLength(1);
 });
 
-it('finds a broker that writes a session that it has lost', () => {
+it('detects a broker that writes a session that it no longer owns', () => {
   const { violations, write } = ownersOfOne();
   write({ at: 1, since: 10, epoch: 10 });
   write({ at: 2, since: 11, epoch: 11 });
@@ -33,7 +33,7 @@ it('finds a broker that writes a session that it has lost', () => {
   expect(violations).toHaveLength(1);
 });
 
-it('finds two brokers that both have a session since the same turn', () => {
+it('detects two brokers that own a session in the same generation', () => {
   const { violations, write } = ownersOfOne();
   write({ at: 1, since: 10, epoch: 10 });
   write({ at: 2, since: 10, epoch: 10 });
@@ -41,7 +41,7 @@ it('finds two brokers that both have a session since the same turn', () => {
   expect(violations).toHaveLength(1);
 });
 
-it('lets a new session begin under a lower turn than that of the broker that ended the one before', () => {
+it('lets a new session start with a lower generation than that of the broker that ended the previous one', () => {
   const { violations, write, remove } = ownersOfOne();
   write({ at: 1, since: 12, epoch: 12 });
   remove();
@@ -49,7 +49,7 @@ it('lets a new session begin under a lower turn than that of the broker that end
   expect(violations).toEqual([]);
 });
 
-it('finds a broker that writes a session that another one has ended', () => {
+it('detects a broker that writes a session that another broker has ended', () => {
   const { violations, write, remove } = ownersOfOne();
   write({ at: 1, since: 10, epoch: 10 });
   write({ at: 2, since: 11, epoch: 11 });

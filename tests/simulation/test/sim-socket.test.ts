@@ -30,7 +30,7 @@ async function connected() {
 }
 
 describe('a connection between simulated machines', () => {
-  it('keeps the order of bytes over a cut and a pause', async () => {
+  it('preserves byte order across a partition and a pause', async () => {
     const { world, network, other, heard, end } = await connected();
     network.cut((from) => from === 1);
     end.write(Buffer.from('a'));
@@ -45,7 +45,7 @@ describe('a connection between simulated machines', () => {
     expect(heard.other.join('')).toBe('ab');
   });
 
-  it('brings what a process had written when it was killed, and then its end', async () => {
+  it('delivers the bytes that a killed process had written, and then the close', async () => {
     const { world, network, one, heard, end } = await connected();
     end.write(Buffer.from('last'));
     network.ended(one, 'process');
@@ -54,7 +54,7 @@ describe('a connection between simulated machines', () => {
     expect(heard).toEqual({ one: [], other: ['last', 'closed'] });
   });
 
-  it('is silent when the processes at both ends are gone', async () => {
+  it('is silent when the processes at both ends have exited', async () => {
     const { world, network, one, other, end } = await connected();
     end.write(Buffer.from('last'));
     for (const host of [one, other]) {
@@ -67,7 +67,7 @@ describe('a connection between simulated machines', () => {
     expect(world.events).toBe(events);
   });
 
-  it('is refused where nobody listens', async () => {
+  it('is refused if nothing listens on the port', async () => {
     const { world, network, one } = await connected();
     const dialled = network.dial({ from: one, to: 2, port: PORT + 1 });
     await world.runUntil(1_000);

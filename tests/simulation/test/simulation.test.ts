@@ -7,7 +7,7 @@ const MINUTES = 60_000;
 
 describe('the metadata service under chaos', () => {
   it(
-    `keeps what it promises for ${SEEDS} seeds of 60 simulated seconds, and does the same twice`,
+    `keeps its guarantees for ${SEEDS} seeds of 60 simulated seconds, deterministically`,
     async () => {
       const { run, reports } = await reportsOf<MetaSimulationReport>('--seeds', String(SEEDS), '--jobs', '2');
       expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);

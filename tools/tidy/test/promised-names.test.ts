@@ -50,13 +50,13 @@ function exportsOf(path: string): string[] {
   });
 }
 
-describe('names that others use are still there', () => {
+describe('released names still exist', () => {
   it.each(Object.entries<string[]>(promised.exports))('exports of %s', (door, names) => {
     const today = exportsOf(sourceOf(door));
     expect(names.filter((name) => !today.includes(name))).toEqual([]);
   });
 
-  it('settings, and the default addresses among them', () => {
+  it('settings, including the default addresses', () => {
     const rows = read('docs/reference/configuration.md').split('\n');
     const rowOf = (name: string) => rows.find((row) => row.includes(`\`${name}\``) && /^(\||#)/.test(row));
     expect(promised.settings.filter((name: string) => rowOf(name) === undefined)).toEqual([]);

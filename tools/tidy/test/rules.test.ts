@@ -13,13 +13,13 @@ const rules = (findings: readonly { rule: string }[]) => findings.map((finding) 
 describe('sizes', () => {
   const long = `export function long(): void {\n  if (a) {\n${'    step();\n'.repeat(80)}  }\n}\n`;
 
-  it('refuses a function beyond the limit and says where it begins', () => {
+  it('rejects a function over the limit and reports its first line', () => {
     expect(checkSizes(file(`// head\n${long}`))).toEqual([
       expect.objectContaining({ rule: 'function-lines', line: 2 }),
     ]);
   });
 
-  it('lets a list of short steps be as long as it is, and no nest of branches', () => {
+  it('exempts a flat list of short steps, but not nested branches', () => {
     const steps = (step: string) => file(`export function long(): void {\n${step.repeat(80)}}\n`);
     expect(checkSizes(steps('  step();\n'))).toEqual([]);
     expect(checkSizes(steps('  if (a) return;\n'))).toEqual([]);
@@ -27,7 +27,7 @@ describe('sizes', () => {
     expect(rules(checkSizes(steps(`  step(${'\n'.repeat(30)});\n`)))).toContain('function-lines');
   });
 
-  it('refuses long files, and a fifth parameter in functions, methods and constructors', () => {
+  it('rejects long files, and a fifth parameter in functions, methods and constructors', () => {
     expect(rules(checkSizes(file('\n'.repeat(601))))).toEqual(['file-lines']);
     const all = (parameters: string) =>
       `export const f = ${parameters} => a;\nclass A {\n  constructor${parameters} {}\n  m${parameters} {}\n  #p${parameters} {}\n}\n`;
@@ -35,7 +35,7 @@ describe('sizes', () => {
     expect(rules(checkSizes(file(all('(a: 1, b: 1, c: 1, d: 1, e: 1)'))))).toEqual(Array(4).fill('parameters'));
   });
 
-  it('has comments end where code does, but for tables', () => {
+  it('limits comments to the width of code, except for tables', () => {
     const words = 'one more '.repeat(14);
     expect(rules(checkSizes(file(`/**\n * ${words}\n */\n// ${words}\n`)))).toEqual(['comment-width', 'comment-width']);
     expect(checkSizes(file(`//   key     ${words}\n`))).toEqual([]);
@@ -48,18 +48,18 @@ describe('words', () => {
     expect(bannedIn('determine', 'packages/journal-engine/src/x.ts')).toBeUndefined();
   });
 
-  it('bans a word only in the packages that must not know it', () => {
+  it('bans a word only in the packages that must not use it', () => {
     expect(rules(checkWords(file('export const term = 1;')))).toEqual(['word']);
     expect(checkWords(file('export const term = 1;', 'packages/meta-raft/src/core/raft.ts'))).toEqual([]);
   });
 
-  it('refuses file names that fit any file', () => {
+  it('rejects vague file names', () => {
     expect(rules(checkWords(file('export {};', 'packages/wal/src/common.ts')))).toEqual(['file-name']);
   });
 });
 
 describe('environment', () => {
-  it('keeps time, chance, environment, exit and console in one place each', () => {
+  it('confines the clock, randomness, environment, exit and console to one file each', () => {
     const strays = [
       'Date.now()',
       'Math.random()',
@@ -74,7 +74,7 @@ describe('environment', () => {
     expect(checkEnvironment(file('clock.setTimeout(1); other.Date;'))).toEqual([]);
   });
 
-  it('proves that the Raft core depends on nothing but its arguments', () => {
+  it('checks that the Raft core depends only on its arguments', () => {
     const core = (text: string) => rules(checkEnvironment(file(text, 'packages/meta-raft/src/core/raft.ts')));
     for (const impure of [
       "import fs from 'node:fs';",
@@ -97,12 +97,12 @@ describe('environment', () => {
 });
 
 describe('statements', () => {
-  it('refuses bare errors, unnamed exports and casts without a reason', () => {
+  it('rejects bare errors, unnamed exports and unexplained casts', () => {
     expect(rules(checkStatements(file("throw new Error('no');")))).toEqual(['bare-error']);
     expect(rules(checkStatements(file("export * from './x.js';")))).toEqual(['export-all']);
   });
 
-  it('refuses an assertion whose text is put together at every call', () => {
+  it('rejects an assertion whose message is computed on every call', () => {
     expect(rules(checkStatements(file('assert(a, `a is set`);')))).toEqual(['assert-text']);
     expect(checkStatements(file("assert(a, 'a is set', a);"))).toEqual([]);
     expect(rules(checkStatements(file('const a = b as string;')))).toEqual(['reason']);
@@ -114,7 +114,7 @@ describe('statements', () => {
     expect(checkStatements(file('const a = b[i] as number;'))).toEqual([]);
   });
 
-  it('counts what an index exports', () => {
+  it('counts the exports of an index', () => {
     const names = Array.from({ length: 49 }, (_, i) => `a${i}`).join(', ');
     expect(rules(checkStatements(file(`export { ${names} } from './a.js';`, 'packages/wal/src/index.ts')))).toEqual([
       'exports',
@@ -126,25 +126,25 @@ describe('statements', () => {
 describe('markdown', () => {
   const missing = { leadsTo: () => false, hasFile: () => false, hasMember: () => false };
 
-  it('wants one title, first, and does not mistake a comment in code for one', () => {
+  it('requires exactly one title, on the first line, and ignores comments in code blocks', () => {
     expect(checkMarkdown('a.md', '# Title\n\n```sh\n# a comment\n```\n', missing)).toEqual([]);
     expect(rules(checkMarkdown('a.md', '# One\n\n# Two\n', missing))).toEqual(['markdown-title']);
     expect(rules(checkMarkdown('a.md', 'text\n', missing))).toEqual(['markdown-title']);
   });
 
-  it('follows links to files', () => {
+  it('checks links to files', () => {
     expect(
       rules(checkMarkdown('a.md', '# T\n[x](gone.md#part) [y](https://example.com) [z](#here)\n', missing)),
     ).toEqual(['markdown-link']);
   });
 
-  it('wants the files it cites, unless an example shows how to write them', () => {
+  it('requires cited files to exist, unless an example shows how to write them', () => {
     const text = (cited: string) => `# T\n\nSee \`${cited}\`.\n\n\`\`\`sh\nnode mine.mjs\n\`\`\`\n`;
     expect(rules(checkMarkdown('a.md', text('src/gone.ts'), missing))).toEqual(['cited-file']);
     expect(checkMarkdown('a.md', text('mine.mjs'), missing)).toEqual([]);
   });
 
-  it('wants the private methods it cites, in walks that stand in blocks as well', () => {
+  it('requires cited private methods to exist, also in code blocks', () => {
     const text = '# T\n\nput → #answer, `a/#`, [x](https://example.com/#part)\n\n```\nput → #gone\n```\n';
     const known = { ...missing, hasMember: (name: string) => name === '#answer' };
     expect(checkMarkdown('a.md', text, known)).toEqual([expect.objectContaining({ rule: 'cited-member', line: 6 })]);
@@ -158,7 +158,7 @@ describe('comments', () => {
       ({ rule, line, what }) => `${line} ${rule} ${what.split(' ', 4).join(' ')}`,
     );
 
-  it('cite no labels, nor files or documents that are not there', () => {
+  it('cite no labels, and no missing files or documents', () => {
     const text = "const a = '// L4';\n// L4, raft.ts\n/**\n * As journal.md says (journal §2.3).\n */\n";
     expect(found(text)).toEqual([
       '2 label L4 means nothing to',
@@ -167,14 +167,14 @@ describe('comments', () => {
     ]);
   });
 
-  it('may name the store S3, sections of specifications, and clauses', () => {
+  it('may mention S3 storage, specification sections and clauses', () => {
     expect(
       found('// Writes to S3 (MQTT5 §4.9, Raft §5.2, thesis §6.4; §3.1) [MQTT-3.1.2-1], X.509, ED25519.\n'),
     ).toEqual([]);
     expect(found('// S3. Readers see no more. (S3)\n')).toEqual(Array(2).fill('1 label S3 means nothing to'));
   });
 
-  it('begin with what they are about, and so do the paragraphs of documents', () => {
+  it('start with their subject, as do the paragraphs of documents', () => {
     const text = `/** The same for another one. */
 /**
  * Who has it.
@@ -194,7 +194,7 @@ const a = 1; // Whose?
     expect(checkMarkdown('a.md', page, all)).toEqual([expect.objectContaining({ rule: 'riddle', line: 6 })]);
   });
 
-  it('are looked for in the titles of tests as well', () => {
+  it('rules also apply to test titles', () => {
     const test = "it('never falls (W1)', () => {});\nexpect('W1');\n";
     expect(found(test, 'packages/stdx/src/a.test.ts')).toEqual(['1 label W1 means nothing to']);
   });
