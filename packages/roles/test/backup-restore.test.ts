@@ -1,11 +1,24 @@
 // Restores backups from real directories. `backup-format-1` was written by version 0.2.0 and must never change: every
 // later version has to restore it.
 
-import { chown, cp, lstat, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import {
+  chown,
+  cp,
+  lstat,
+  mkdir,
+  mkdtemp,
+  readdir,
+  readFile,
+  rm,
+  stat,
+  statfs,
+  symlink,
+  writeFile,
+} from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { startJournal } from '@robustmq/journal-engine';
 import { snapshotChanges } from '@robustmq/meta-raft';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -17,6 +30,7 @@ import { isBackupSource, openSource, openTarget } from '../src/backup/backup-loc
 import { openBackup } from '../src/backup/catalog.js';
 import { checkBackup } from '../src/backup/check-backup.js';
 import { DirectoryStore } from '../src/backup/directory-store.js';
+import { listCommand } from '../src/backup/read-commands.js';
 import { restoreBackup } from '../src/backup/restore-backup.js';
 import { BACKUP_KEYS } from '../src/node/backup-status.js';
 import { readTierPrefix } from '../src/node/tier-prefix.js';
@@ -185,6 +199,31 @@ describe('a backup directory', () => {
     await expect(openBackup(new DirectoryStore(directory))).rejects.toThrow('is missing');
   });
 
+  it("leaves the disk reserve free if it shares a file system with the node's data", async () => {
+    const { bavail, bsize } = await statfs(directory);
+    const loaded = configWith(`journal.disk_reserve_bytes=${Math.min(bavail * bsize, 2 ** 40)}`);
+    const open = () => openTarget(join(directory, 'new/backup'), loaded, signal);
+    await open().put('files/a', [Buffer.from('the node is on another machine')]);
+    await mkdir(loaded.config.data_path);
+    await expect(open().put('files/b', [Buffer.from('x')])).rejects.toThrow(
+      "shares a file system with the node's data",
+    );
+    expect(await open().list()).toMatchObject([{ name: 'files/a' }]);
+  });
+
+  it('is listed by cluster', async () => {
+    await cp(FORMAT_1, directory, { recursive: true });
+    await writeFile(join(directory, '2026-01-01T00-00-00Z-0000000a.json'), '{');
+    const print = jest.fn();
+    await listCommand(configWith(), { from: directory }, { print, remark: print, stop: signal });
+    expect(print.mock.calls.flat()).toEqual([
+      'cluster 5f3a9c1e (robustmq):',
+      expect.stringContaining('Z-5f3a9c1e   2 sessions'),
+      'another cluster 0000000a (name unknown):',
+      expect.stringContaining('UNUSABLE'),
+    ]);
+  });
+
   it('must be outside any data directory', async () => {
     const loaded = configWith();
     const { config } = loaded;
@@ -198,10 +237,10 @@ describe('a backup directory', () => {
   });
 
   it('is distinguished from a snapshot file, and selects a backup by its manifest', () => {
-    for (const name of ['2026-01-01T00-00-00Z', '2026-01-01T00-00-00Z.json'])
+    for (const name of ['2026-01-01T00-00-00Z-0000000a', '2026-01-01T00-00-00Z-0000000a.json'])
       expect(openSource(join(directory, name), configWith(), signal)).toMatchObject({
         store: { location: directory },
-        name: name.slice(0, 20),
+        name: name.slice(0, 29),
       });
     const anyFile = fileURLToPath(import.meta.url);
     expect([directory, join(directory, 'missing'), anyFile].map(isBackupSource)).toEqual([true, true, false]);

@@ -11,7 +11,7 @@ import { openSource } from '../src/backup/backup-location.js';
 import { prune } from '../src/backup/catalog.js';
 import { S3Store } from '../src/backup/s3-store.js';
 
-const FILE = 'files/2026-01-01T00-00-00Z-000001.records';
+const FILE = 'files/2026-01-01T00-00-00Z-0000000a-000001.records';
 const never = new AbortController().signal;
 
 /** Skips the delays between retries. */
@@ -142,7 +142,7 @@ describe('S3Store on a simulated store', () => {
     const store = storeOf(optionsOf('outage/'));
     expect(await store.list()).toMatchObject([{ name: `${FILE}.tmp` }]);
     await addPart();
-    await prune(store);
+    await prune(store, { run: '2026-01-02T00-00-00Z-0000000a', confirm: async () => {} });
     expect(await store.list()).toEqual([]);
     await expect(addPart()).rejects.toThrow(/NoSuchUpload/);
   }, 120_000);

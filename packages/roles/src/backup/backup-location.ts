@@ -1,6 +1,6 @@
 // Resolves the arguments of `--to` and `--from`.
 
-import { existsSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, realpathSync, statfsSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -15,15 +15,26 @@ export interface BackupSource {
   readonly name: string | undefined;
 }
 
-/** Refuses a directory that would be lost together with the data that it backs up. */
+/** Leaves room above the node's disk reserve for the messages that arrive during and after the backup. */
+const RESERVE_FACTOR = 2;
+
+/**
+ * Refuses a directory that would be lost together with the data that it backs up. On a file system that also holds the
+ * node's data, writes fail before the node is low on disk.
+ */
 export function openTarget(to: string, loaded: LoadedConfig, stop: AbortSignal): BackupStore {
   const store = openStore(to, loaded, stop);
   if (store.isRemote) return store;
   const { config } = loaded;
   const target = realPath(to);
-  const configured = [config.data_path, ...config.journal.data_dirs].find((path) => isInside(target, realPath(path)));
+  const dataPaths = [config.data_path, ...config.journal.data_dirs];
+  const configured = dataPaths.find((path) => isInside(target, realPath(path)));
   const dataDirectory = configured ?? ancestorsOf(target).find(isDataDirectory);
-  if (dataDirectory === undefined) return store;
+  if (dataDirectory === undefined) {
+    const isShared = dataPaths.some((path) => existsSync(path) && isSameFileSystem(path, existingPart(target)));
+    const reserveBytes = Math.max(config.journal.disk_reserve_bytes, config.meta.disk_reserve_bytes);
+    return isShared ? new DirectoryStore(to, RESERVE_FACTOR * reserveBytes) : store;
+  }
   throw new RuntimeError(
     'BACKUP_REFUSED',
     `${store.location} is inside the data directory ${dataDirectory}, and would be lost with it. Use another directory, preferably on another disk`,
@@ -83,10 +94,20 @@ function ancestorsOf(path: string): string[] {
   return dirname(path) === path ? [path] : [path, ...ancestorsOf(dirname(path))];
 }
 
+function existingPart(absolute: string): string {
+  return ancestorsOf(absolute).find((one) => existsSync(one)) ?? absolute;
+}
+
+/** Btrfs subvolumes share their space but have different device numbers, so the sizes are compared too. */
+function isSameFileSystem(one: string, other: string): boolean {
+  const [first, second] = [statfsSync(one), statfsSync(other)];
+  return statSync(one).dev === statSync(other).dev || (first.type === second.type && first.blocks === second.blocks);
+}
+
 /** Resolves the symbolic links in the part of the path that exists. */
 function realPath(path: string): string {
   const absolute = resolve(path);
-  const existing = ancestorsOf(absolute).find((one) => existsSync(one)) ?? absolute;
+  const existing = existingPart(absolute);
   return join(realpathSync(existing), relative(existing, absolute));
 }
 

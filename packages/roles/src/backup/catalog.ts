@@ -2,8 +2,9 @@
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
+import { formatContent } from './backup-output.js';
 import { type BackupStore, damaged, type StoreEntry } from './backup-store.js';
-import { decodeManifest, FILE_NAME, filesOf, INCOMPLETE_NAME, MANIFEST_NAME, type Manifest } from './manifest.js';
+import { clusterIdOf, decodeManifest, filesOf, MANIFEST_NAME, type Manifest, writerOf } from './manifest.js';
 
 /** Enough for 200,000 files. */
 const MANIFEST_BYTES_MAX = 64 * MiB;
@@ -16,21 +17,39 @@ export interface ListedBackup {
   readonly problem: RuntimeError | undefined;
 }
 
-/** Yields the backups in a store, newest first. */
-export async function* listBackups(store: BackupStore): AsyncGenerator<ListedBackup> {
-  const sizes = sizesOf(await store.list());
+/** Yields the backups among the entries of a store, newest first. By default, lists the store. */
+export async function* listBackups(store: BackupStore, entries?: readonly StoreEntry[]): AsyncGenerator<ListedBackup> {
+  const sizes = sizesOf(entries ?? (await store.list()));
   for (const name of backupNames(sizes)) yield await inspect(store, name, sizes);
+}
+
+/** Returns the files of one cluster, each with the name of the backup that wrote it. */
+export async function listOwnFiles(store: BackupStore, clusterId: string) {
+  return (await store.list()).flatMap((entry) => {
+    const writer = writerOf(entry.name);
+    return writer !== undefined && clusterIdOf(writer) === clusterId ? [{ ...entry, writer }] : [];
+  });
+}
+
+/** Returns the name of the newest backup of each cluster, newest first. */
+export function newestOfEachCluster(entries: readonly StoreEntry[]): string[] {
+  const newest = new Map<string, string>();
+  for (const name of backupNames(sizesOf(entries)))
+    if (!newest.has(clusterIdOf(name))) newest.set(clusterIdOf(name), name);
+  return [...newest.values()];
 }
 
 /**
  * Returns the named backup, or the newest. Never falls back to an older backup, which would lose data that the user
- * expects. Errors: BACKUP_REFUSED, BACKUP_DAMAGED.
+ * expects, and never chooses between clusters. Errors: BACKUP_REFUSED, BACKUP_DAMAGED.
  */
 export async function openBackup(store: BackupStore, name?: string): Promise<Manifest> {
   const entries = await store.list();
   const sizes = sizesOf(entries);
   const names = backupNames(sizes);
-  const chosen = name ?? names[0];
+  const newest = newestOfEachCluster(entries);
+  if (name === undefined && newest.length > 1) throw await severalClusters(store, newest, sizes);
+  const chosen = name ?? newest[0];
   if (chosen === undefined) throw noBackup(store, entries);
   if (!names.includes(chosen))
     throw new RuntimeError('BACKUP_REFUSED', `${store.location} has no backup ${chosen}. See \`backup list\``);
@@ -39,8 +58,20 @@ export async function openBackup(store: BackupStore, name?: string): Promise<Man
   return manifest;
 }
 
+async function severalClusters(store: BackupStore, newest: readonly string[], sizes: Sizes): Promise<RuntimeError> {
+  const lines = [
+    `${store.location} contains backups of ${newest.length} clusters; a restored or re-created cluster counts as a new one. Pass one manifest to --from. The newest of each cluster:`,
+  ];
+  for (const name of newest) {
+    const { manifest, problem } = await inspect(store, name, sizes);
+    const content = manifest && !problem ? `${manifest.cluster}: ${formatContent(manifest.counts)}` : 'UNUSABLE';
+    lines.push(`  ${store.location}/${name}.json   ${content}`);
+  }
+  return new RuntimeError('BACKUP_REFUSED', lines.join('\n'));
+}
+
 export function noBackup({ location }: BackupStore, entries: readonly StoreEntry[]): RuntimeError {
-  const why = entries.some(({ name }) => FILE_NAME.test(name.replace(/\.tmp$/, '')))
+  const why = entries.some(({ name }) => writerOf(name) !== undefined)
     ? 'it has files but no manifest, so `backup create` did not finish'
     : 'specify the location that was passed to `backup create --to`';
   return new RuntimeError('BACKUP_REFUSED', `${location} contains no backup: ${why}`);
@@ -52,31 +83,50 @@ export async function assertComplete(store: BackupStore, manifest: Manifest): Pr
   if (problem) throw problem;
 }
 
+export interface PruneOptions {
+  /** The name of the running backup. The files of other clusters and of newer runs are never deleted. */
+  readonly run: string;
+  /** Default: all. */
+  readonly keep?: number | undefined;
+  /** Rejects if this run has lost the backup lock. */
+  readonly confirm: () => Promise<void>;
+}
+
 /**
  * Deletes the backups that are older than the newest `keep` complete ones, then the files that no manifest lists.
- * Returns the names of the deleted backups. Requires the backup lock, because the files of a running backup are not
- * listed yet. Files with other names are never deleted.
+ * Returns the names of the deleted backups. A manifest that cannot be read is never deleted.
+ *
+ * All decisions are based on one listing, after which the lock is confirmed. The listing therefore has no file of a
+ * backup that is still running, however long this process stalls.
  */
-export async function prune(store: BackupStore, keep = Number.POSITIVE_INFINITY): Promise<string[]> {
-  const deleted: string[] = [];
+export async function prune(store: BackupStore, options: PruneOptions): Promise<string[]> {
+  const { run, keep = Number.POSITIVE_INFINITY, confirm } = options;
+  const files = await listOwnFiles(store, clusterIdOf(run));
+  const expired: string[] = [];
   const used = new Set<string>();
   /** The newest unreadable manifest may list any file up to its own. */
   let unreadable = '';
   let kept = 0;
-  for await (const { name, manifest, problem } of listBackups(store)) {
-    if (kept >= keep) {
-      await store.delete(`${name}.json`);
-      deleted.push(name);
-    } else if (manifest) for (const file of filesOf(manifest)) used.add(file.name);
-    else unreadable ||= name;
-    if (!problem) kept++;
+  for await (const { name, manifest, problem } of listBackups(store, files)) {
+    if (!manifest) unreadable ||= name;
+    else if (kept >= keep) expired.push(name);
+    else for (const file of filesOf(manifest)) used.add(file.name);
+    if (!problem && name <= run) kept++;
   }
-  for (const { name } of await store.list()) {
-    const writer = FILE_NAME.exec(name)?.[1];
-    const isUnused = writer !== undefined && writer > unreadable && !used.has(name);
-    if (isUnused || INCOMPLETE_NAME.test(name)) await store.delete(name);
-  }
-  return deleted;
+  const unused = files.filter(({ name, writer }) => {
+    if (writer > run || MANIFEST_NAME.test(name)) return false;
+    return name.endsWith('.tmp') || (writer > unreadable && !used.has(name));
+  });
+  if (expired.length + unused.length > 0) await confirm();
+  for (const name of expired) await store.delete(`${name}.json`);
+  for (const { name } of unused) await store.delete(name);
+  return expired;
+}
+
+/** Deletes the files of a failed run, unless its manifest was stored. Needs no lock, because no backup shares them. */
+export async function discardRun(store: BackupStore, run: string): Promise<void> {
+  const files = (await listOwnFiles(store, clusterIdOf(run))).filter(({ writer }) => writer === run);
+  if (!files.some(({ name }) => MANIFEST_NAME.test(name))) for (const { name } of files) await store.delete(name);
 }
 
 type Sizes = ReadonlyMap<string, number>;

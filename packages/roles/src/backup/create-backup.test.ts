@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
+import { RuntimeError } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, parseOffset, type ShardId } from '@robustmq/storage-adapter';
 import { MemoryBackupStore } from '../testing/memory-backup-store.js';
@@ -62,7 +63,14 @@ class Cluster {
       },
     };
     return createBackup(
-      { clusterName: 'robustmq', version: '0.2.0', settings: 'node_id = 1', pace: 1, ...options },
+      {
+        clusterName: 'robustmq',
+        clusterId: '0000000a',
+        version: '0.2.0',
+        settings: 'node_id = 1',
+        pace: 1,
+        ...options,
+      },
       { clock, store, storage: paged, metadata: { snapshot, keys }, ...deps },
     );
   }
@@ -118,7 +126,7 @@ describe('a backup of a serving cluster', () => {
     const { manifest } = await cluster.backup();
     expect(manifest.counts).toEqual({ keys: 3, sessions: 1, users: 0, rules: 2, messages: 2, retained: 1 });
     expect(manifest.shards.map(({ name }) => name).sort()).toEqual([DELAYED, MESSAGES, RETAINED, SESSION_LOG]);
-    expect([...cluster.store.files.keys()].at(-1)).toBe('2026-01-01T00-00-00Z.json');
+    expect([...cluster.store.files.keys()].at(-1)).toBe('2026-01-01T00-00-00Z-0000000a.json');
   });
 
   it('contains a retained topic whose record is compacted away during the copy', async () => {
@@ -202,11 +210,13 @@ describe('a backup of a serving cluster', () => {
     expect(await cluster.store.list()).toEqual([]);
   });
 
-  it('writes no manifest without its lock, and the next run deletes its files', async () => {
+  it('leaves nothing without its lock, and deletes the files of a killed run', async () => {
     const cluster = await Cluster.with('a');
     await expect(cluster.backup({}, { confirm: () => Promise.reject(new Error('lost')) })).rejects.toThrow('lost');
+    expect(await cluster.store.list()).toEqual([]);
+    cluster.store.files.set('files/2026-01-01T00-00-00Z-0000000a-000008.records', Buffer.alloc(1));
     await expect(cluster.check()).rejects.toThrow('it has files but no manifest');
-    cluster.store.files.set('files/2026-01-01T00-00-00Z-000009.records.tmp', Buffer.alloc(1));
+    cluster.store.files.set('files/2026-01-01T00-00-00Z-0000000a-000009.records.tmp', Buffer.alloc(1));
     cluster.store.files.set('files/notes.txt', Buffer.alloc(1));
     cluster.clock.advance('1h');
     const { manifest } = await cluster.backup();
@@ -227,7 +237,7 @@ describe('several backups in one store', () => {
     const { cluster, shared } = await withClosedSegment();
     await cluster.storage.trim(MESSAGES, parseOffset(1));
     const { manifest, deleted } = await cluster.backup({ keep: 1 });
-    expect(deleted).toEqual(['2026-01-01T00-00-00Z']);
+    expect(deleted).toEqual(['2026-01-01T00-00-00Z-0000000a']);
     expect(messageFiles(manifest)[0]?.name).toBe(shared);
     expect(manifest.counts.messages).toBe(3);
     expect(await cluster.payloads(MESSAGES)).toEqual(['b', 'c', 'd']);
@@ -281,15 +291,84 @@ describe('several backups in one store', () => {
     expect(cluster.store.files.has(manifest.metadata.name)).toBe(true);
   });
 
-  it('must be of the same cluster', async () => {
+  it('are not deleted by another cluster with the same name, or by another tool', async () => {
+    const cluster = await Cluster.with('a');
+    const { files } = cluster.store;
+    await cluster.backup();
+    for (const name of ['000008.records', '000009.records.tmp'])
+      files.set(`files/2026-01-01T00-00-01Z-0000000a-${name}`, Buffer.alloc(1));
+    files.set('2025-01-05T03-00-00Z.json', Buffer.from('{}'));
+    const before = [...files.keys()];
+    cluster.clock.advance('1h');
+    const first = await cluster.backup({ clusterId: '0000000b', keep: 1 });
+    expect((await cluster.backup({ clusterId: '0000000b', keep: 1 })).deleted).toEqual([first.manifest.name]);
+    expect([...files.keys()].filter((name) => !name.includes('0000000b'))).toEqual(before);
+  });
+
+  it('must be chosen by name if they are of several clusters', async () => {
     const cluster = await Cluster.with('a');
     await cluster.backup();
-    await expect(cluster.backup({ clusterName: 'other' })).rejects.toThrow('backups of the cluster robustmq');
+    const { name } = (await cluster.backup()).manifest;
+    const other = (await cluster.backup({ clusterId: '0000000b' })).manifest.name;
+    const message = await openBackup(cluster.store).catch((error: Error) => error.message);
+    expect(String(message).match(/(?<=memory\/)\S+(?=\.json)/g)).toEqual([name, other]);
+    expect(await cluster.check(name)).toMatchObject({ messages: 1 });
+  });
+
+  it.each([1, 2, 3, 4, 5, 6, 7])('survive a run that loses its lock at step %d of pruning', async (step) => {
+    const cluster = await Cluster.with('a');
+    const { store } = cluster;
+    await cluster.backup();
+    let [steps, isLost] = [0, false];
+    let newer = '';
+    const stall = async () => {
+      if (!store.files.has('2026-01-01T00-00-01Z-0000000a.json') || ++steps !== step) return;
+      isLost = true;
+      newer = (await cluster.backup()).manifest.name;
+    };
+    const stalling: BackupDeps['store'] = {
+      location: store.location,
+      put: (name, chunks) => store.put(name, chunks),
+      list: () => stall().then(() => store.list()),
+      delete: (name) => stall().then(() => store.delete(name)),
+      get: async function* (name) {
+        await stall();
+        yield* store.get(name);
+      },
+    };
+    const confirm = () => (isLost ? Promise.reject(new Error('lost')) : Promise.resolve());
+    const outcome = await cluster.backup({ keep: 1 }, { store: stalling, confirm }).then(() => 'pruned', String);
+    expect(outcome).toBe(step <= 3 ? 'Error: lost' : 'pruned');
+    expect(await cluster.check(newer)).toMatchObject({ messages: 1 });
+  });
+
+  it('are pruned before the copy, so that a lower `keep` frees a full disk', async () => {
+    const cluster = await Cluster.with('a');
+    const { store } = cluster;
+    for (let i = 0; i < 3; i++) await cluster.backup();
+    const [capacity, put] = [store.files.size + 2, store.put.bind(store)];
+    store.put = (name, chunks) => (store.files.size < capacity ? put(name, chunks) : Promise.reject(new Error('full')));
+    await expect(cluster.backup({ keep: 3 })).rejects.toThrow('full');
+    expect((await cluster.backup({ keep: 2 })).deleted).toHaveLength(2);
+  });
+
+  it('are not deleted while their manifest cannot be read', async () => {
+    const cluster = await Cluster.with('a');
+    const { store } = cluster;
+    const { name } = (await cluster.backup()).manifest;
+    const get = store.get.bind(store);
+    store.get = (file) => {
+      if (file === `${name}.json`) throw new RuntimeError('BACKUP_FAILED', 'permission denied');
+      return get(file);
+    };
+    expect((await cluster.backup({ keep: 1 })).deleted).toEqual([]);
+    store.get = get;
+    expect(await cluster.check(name)).toMatchObject({ messages: 1 });
   });
 
   it('must not have a newer format', async () => {
     const cluster = await Cluster.with('a');
-    cluster.store.files.set('2027-01-01T00-00-00Z.json', Buffer.from('{"type":"robustmq-backup","format":2}'));
+    cluster.store.files.set('2027-01-01T00-00-00Z-0000000a.json', Buffer.from('{"type":"robustmq-backup","format":2}'));
     await expect(cluster.backup()).rejects.toThrow('has backup format 2');
     await expect(cluster.check()).rejects.toThrow('has backup format 2');
   });
@@ -319,7 +398,7 @@ describe('the check of a backup', () => {
     await expect(cluster.check()).rejects.toThrow(`${manifest.metadata.name} is missing`);
   });
 
-  it.each(['../secret', '/etc/passwd', 'files/../../2026-01-01T00-00-00Z-1.records'])(
+  it.each(['../secret', '/etc/passwd', 'files/../../2026-01-01T00-00-00Z-0000000a-1.records'])(
     'rejects the file name %s in a manifest with a valid checksum',
     async (name) => {
       const cluster = await Cluster.with('a');

@@ -15,7 +15,7 @@
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { ShardId } from '@robustmq/storage-adapter';
 import { type BackupFile, putFile, readFile } from './backup-store.js';
-import { assertComplete, listBackups, prune } from './catalog.js';
+import { assertComplete, discardRun, listBackups, listOwnFiles, prune } from './catalog.js';
 import { type SnapshotDecoder, takeInventory } from './inventory.js';
 import {
   type BackupShard,
@@ -30,6 +30,8 @@ import { kindOf, type ShardKind } from './shard-kinds.js';
 
 export interface BackupOptions {
   readonly clusterName: string;
+  /** Eight hexadecimal digits. The backups of other clusters in the store are ignored. */
+  readonly clusterId: string;
   readonly version: string;
   /** The settings as TOML, without secrets. */
   readonly settings: string;
@@ -41,7 +43,7 @@ export interface BackupOptions {
 
 export interface BackupDeps extends ShardCopierDeps {
   readonly metadata: { readonly snapshot: () => AsyncIterable<Buffer>; readonly keys: SnapshotDecoder };
-  /** Rejects if this run has lost the backup lock. Called before the manifest is written. */
+  /** Rejects if this run has lost the backup lock. Called before the manifest is written and before pruning. */
   readonly confirm?: () => Promise<void>;
 }
 
@@ -60,9 +62,11 @@ const SNAPSHOT_ATTEMPTS_MAX = 10;
 export async function createBackup(options: BackupOptions, deps: BackupDeps): Promise<CreatedBackup> {
   const { store, clock, confirm = async () => {} } = deps;
   const { newestMs, previous } = await inspectStore(options, deps);
-  await prune(store); // frees the space of an interrupted run
   // Names stay unique and ordered, even within one second or after the clock has moved back.
-  const name = backupNameAt(Math.max(clock.wallTime(), newestMs + 1000));
+  const name = backupNameAt(Math.max(clock.wallTime(), newestMs + 1000), options.clusterId);
+  const pruning = { run: name, keep: options.keep, confirm };
+  // Frees the space of an interrupted run, and lets a lower `keep` make room on a full disk.
+  const deletedBefore = await prune(store, pruning);
   let manifest: Manifest;
   try {
     manifest = await copyCluster({ ...options, name, previous }, deps);
@@ -70,34 +74,26 @@ export async function createBackup(options: BackupOptions, deps: BackupDeps): Pr
     await assertComplete(store, manifest);
     await store.put(`${name}.json`, [encodeManifest(manifest)]);
   } catch (error) {
-    await confirm()
-      .then(() => prune(store))
-      .catch(() => {}); // the next run deletes the files
+    await discardRun(store, name).catch(() => {}); // the next run deletes the files
     throw error;
   }
   const own = filesOf(manifest).filter((file) => file.name.startsWith(`files/${name}`));
   return {
     manifest,
     newBytes: own.reduce((sum, { bytes }) => sum + bytes, 0),
-    deleted: await prune(store, options.keep),
+    deleted: [...(await prune(store, pruning)), ...deletedBefore],
   };
 }
 
-/** Refuses a store whose backups this run must not delete or share files with. */
-async function inspectStore({ clusterName }: BackupOptions, { store }: BackupDeps) {
-  let newestMs = 0;
+/** Refuses a store in which a newer version has backed up this cluster. */
+async function inspectStore({ clusterId }: BackupOptions, { store }: BackupDeps) {
+  const files = await listOwnFiles(store, clusterId);
   let previous: Manifest | undefined;
-  for await (const { name, manifest, problem } of listBackups(store)) {
+  for await (const { manifest, problem } of listBackups(store, files)) {
     if (problem?.code === 'BACKUP_REFUSED') throw problem;
-    if (manifest && manifest.cluster !== clusterName)
-      throw new RuntimeError(
-        'BACKUP_REFUSED',
-        `${store.location} contains backups of the cluster ${manifest.cluster}, not ${clusterName}. Use one location for each cluster`,
-      );
-    newestMs ||= timeOfBackupName(name) || 0;
     previous ??= manifest;
   }
-  return { newestMs, previous };
+  return { newestMs: files.reduce((ms, { writer }) => Math.max(ms, timeOfBackupName(writer) || 0), 0), previous };
 }
 
 async function copyCluster(

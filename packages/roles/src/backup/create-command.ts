@@ -22,6 +22,7 @@ import {
   omissionsOf,
   progressReporter,
 } from './backup-output.js';
+import { ensureClusterId } from './cluster-id.js';
 import { createBackup } from './create-backup.js';
 import { bytesOf, successOf } from './manifest.js';
 import { assertBuiltInStores } from './restore-backup.js';
@@ -65,10 +66,11 @@ export async function createCommand(
   );
   await connect(async (meta, config) => {
     const { cluster_name: clusterName, backup } = config;
-    const options = { clusterName, version, settings: printConfig(loaded), pace: backup.pace, keep };
     const lockDeps = { meta, clock, self: { host: hostScope(), pid: process.pid }, isAlive };
     const { manifest, newBytes, deleted } = await withBackupLock(lockDeps, async ({ lost, confirm }) => {
       await using storage = await openJournal(meta, config);
+      const clusterId = await ensureClusterId(meta);
+      const options = { clusterName, clusterId, version, settings: printConfig(loaded), pace: backup.pace, keep };
       const metadata = { snapshot: () => snapshotFromAnyNode(meta, config), keys: snapshotChanges };
       const signal = AbortSignal.any([lost, interrupted.signal]);
       const created = await createBackup(options, { store, storage, metadata, clock, signal, confirm, onProgress });

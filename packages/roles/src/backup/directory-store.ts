@@ -1,7 +1,7 @@
 // Stores backups in a directory. Only the owner can read the files, because they contain payloads and password hashes.
 
 import { constants } from 'node:fs';
-import { type FileHandle, lchown, lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
+import { type FileHandle, lchown, lstat, mkdir, open, readdir, rename, rm, statfs } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { assert } from '@robustmq/stdx/assert';
@@ -16,9 +16,12 @@ const SYNC_BYTES = 32 * MiB;
 
 export class DirectoryStore implements BackupStore {
   readonly location: string;
+  readonly #reserveBytes: number;
 
-  constructor(directory: string) {
+  /** A write fails rather than leave less than `reserveBytes` free. */
+  constructor(directory: string, reserveBytes = 0) {
     this.location = resolve(directory);
+    this.#reserveBytes = reserveBytes;
   }
 
   async put(name: string, chunks: Chunks): Promise<void> {
@@ -31,6 +34,7 @@ export class DirectoryStore implements BackupStore {
       await write(this.#inheritOwner(file, dirname(path)));
       let unsynced = 0;
       for await (const chunk of chunks) {
+        await this.#assertSpace(chunk.length);
         await write(file.writeFile(chunk));
         unsynced += chunk.length;
         if (unsynced < SYNC_BYTES) continue;
@@ -93,6 +97,16 @@ export class DirectoryStore implements BackupStore {
       await lchown(parent, owner.uid, owner.gid).catch(ignoreChownError);
     }
     await file.chown(owner.uid, owner.gid).catch(ignoreChownError);
+  }
+
+  async #assertSpace(bytes: number): Promise<void> {
+    if (this.#reserveBytes === 0) return;
+    const { bavail, bsize } = await withPath('read', this.location, statfs(this.location));
+    if (bavail * bsize - bytes >= this.#reserveBytes) return;
+    throw new RuntimeError(
+      'BACKUP_FAILED',
+      `not enough space in ${this.location}: it shares a file system with the node's data, so the backup leaves ${Math.ceil(this.#reserveBytes / MiB)} MiB free. Back up to another disk, free space, or retain fewer backups with --keep`,
+    );
   }
 
   #pathOf(name: string): string {

@@ -5,8 +5,9 @@
 //   files/<name>-settings.toml       the settings of the command, as from `config print`; for reference only
 //   files/<name>-<number>.records    an offset range of one shard (record-file.ts)
 //
-// <name> is the UTC start time, such as 2026-12-23T03-00-00Z. Files are immutable. A manifest may list record files of
-// earlier backups.
+// <name> is the UTC start time and the cluster id (cluster-id.ts), such as 2026-12-23T03-00-00Z-5f3a9c1e, so the name
+// of every file, even an unfinished one, shows its cluster. Files are immutable. A manifest may list record files of
+// earlier backups of the same cluster.
 //
 // The manifest is one JSON object with the fields of `manifestSchema`, preceded by `type` ("robustmq-backup") and
 // `format`, and followed by `sha256`: the SHA-256 of the object without that field, serialized without whitespace.
@@ -20,13 +21,12 @@ import { type BackupFile, type BackupStore, damaged } from './backup-store.js';
 
 const TYPE = 'robustmq-backup';
 const FORMAT = 1;
-const NAME = String.raw`\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ`;
+const NAME = String.raw`\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ-[0-9a-f]{8}`;
 const FILE = String.raw`files/(${NAME})-(?:metadata\.snapshot|settings\.toml|\d+\.records)`;
 
 /** The first group of each pattern is the name of the backup that wrote the file. */
 export const MANIFEST_NAME = new RegExp(`^(${NAME})\\.json$`);
-export const FILE_NAME = new RegExp(`^${FILE}$`);
-export const INCOMPLETE_NAME = new RegExp(`^(?:${NAME}\\.json|${FILE})\\.tmp$`);
+const FILE_NAME = new RegExp(`^${FILE}$`);
 
 const count = z.int().min(0);
 const file = z.object({ name: z.string().regex(FILE_NAME), bytes: count, sha256: z.string() });
@@ -60,12 +60,22 @@ export type Manifest = z.output<typeof manifestSchema>;
 export type BackupShard = z.output<typeof shard>;
 export type RecordFile = z.output<typeof recordFile>;
 
-export function backupNameAt(timeMs: number): string {
-  return `${new Date(timeMs).toISOString().slice(0, 19).replaceAll(':', '-')}Z`;
+export function backupNameAt(timeMs: number, clusterId: string): string {
+  return `${new Date(timeMs).toISOString().slice(0, 19).replaceAll(':', '-')}Z-${clusterId}`;
 }
 
 export function timeOfBackupName(name: string): number {
-  return Date.parse(name.replace(/T(\d\d)-(\d\d)-/, 'T$1:$2:'));
+  return Date.parse(name.replace(/T(\d\d)-(\d\d)-(\d\dZ).*/, 'T$1:$2:$3'));
+}
+
+export function clusterIdOf(name: string): string {
+  return name.slice(name.lastIndexOf('-') + 1);
+}
+
+/** Returns the name of the backup that wrote a complete or unfinished file, or undefined for a foreign file. */
+export function writerOf(file: string): string | undefined {
+  const name = file.replace(/\.tmp$/, '');
+  return (MANIFEST_NAME.exec(name) ?? FILE_NAME.exec(name))?.[1];
 }
 
 export function filesOf({ metadata, settings, shards }: Manifest): BackupFile[] {

@@ -14,9 +14,9 @@ import {
   progressReporter,
 } from './backup-output.js';
 import type { BackupStore } from './backup-store.js';
-import { type ListedBackup, listBackups, noBackup, openBackup } from './catalog.js';
+import { type ListedBackup, listBackups, newestOfEachCluster, noBackup, openBackup } from './catalog.js';
 import { checkBackup } from './check-backup.js';
-import { bytesOf, type Manifest } from './manifest.js';
+import { bytesOf, clusterIdOf, type Manifest } from './manifest.js';
 import { restoreBackup } from './restore-backup.js';
 import { nextSteps } from './restore-node.js';
 
@@ -30,14 +30,29 @@ export async function listCommand(
   for await (const backup of listBackups(store)) if ((name ?? backup.name) === backup.name) rows.push(rowOf(backup));
   if (json) print(JSON.stringify(rows, undefined, 2));
   else if (rows.length === 0) throw noBackup(store, await store.list());
-  else for (const row of rows) print(formatRow(row));
+  else for (const line of formatRows(rows)) print(line);
+}
+
+/** Groups the backups by cluster if there are several. */
+function formatRows(rows: readonly BackupRow[]): string[] {
+  const ids = [...new Set(rows.map(({ clusterId }) => clusterId))];
+  if (ids.length === 1) return rows.map(formatRow);
+  return ids.flatMap((id, index) => {
+    const own = rows.filter(({ clusterId }) => clusterId === id);
+    const name = own.find(({ cluster }) => cluster !== undefined)?.cluster ?? 'name unknown';
+    return [
+      `${index === 0 ? 'cluster' : 'another cluster'} ${id} (${name}):`,
+      ...own.map((row) => `  ${formatRow(row)}`),
+    ];
+  });
 }
 
 type BackupRow = ReturnType<typeof rowOf>;
 
 function rowOf({ name, manifest, problem }: ListedBackup) {
-  const { createdMs, version, counts } = manifest ?? {};
-  return { name, createdMs, version, counts, bytes: manifest && bytesOf(manifest), problem: problem?.message };
+  const { cluster, createdMs, version, counts } = manifest ?? {};
+  const bytes = manifest && bytesOf(manifest);
+  return { name, cluster, clusterId: clusterIdOf(name), createdMs, version, counts, bytes, problem: problem?.message };
 }
 
 function formatRow({ name, counts, bytes = 0, problem }: BackupRow): string {
@@ -50,6 +65,21 @@ export async function checkCommand(
   terminal: BackupTerminal,
 ): Promise<undefined> {
   const { store, name } = openSource(from, loaded, terminal.stop);
+  const entries = await store.list();
+  const names = name === undefined ? newestOfEachCluster(entries) : [name];
+  if (names.length === 0) throw noBackup(store, entries);
+  for (const one of names) await checkOne(loaded, { store, name: one, restore }, terminal);
+}
+
+async function checkOne(
+  loaded: LoadedConfig,
+  {
+    store,
+    name,
+    restore,
+  }: { readonly store: BackupStore; readonly name: string; readonly restore: boolean | undefined },
+  terminal: BackupTerminal,
+): Promise<void> {
   const manifest = await openBackup(store, name);
   const checking = withProgress('checking', { store, manifest }, terminal);
   const counts = await checkBackup(manifest, { store: checking, keys: snapshotChanges, clock });

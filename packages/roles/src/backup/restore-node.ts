@@ -40,7 +40,7 @@ export async function restoreNode(
     await using standalone = await openStandalone(config, { directory, disk });
     const { client } = standalone.meta;
     await forgetAllHolders(client);
-    await client.delete({ key: BACKUP_KEYS.running });
+    for (const key of [BACKUP_KEYS.running, BACKUP_KEYS.clusterId]) await client.delete({ key });
     const replicationFactor = await replicationFactorForNewShards(loaded, client);
     const options = { ...messages, ...identity, directory: journalDirectory, replicationFactor };
     const journal = await restoreJournal(client, options, { disk, clock: systemClock });

@@ -45,7 +45,7 @@ export function backupCommands({ version, load, running, terminal }: BackupComma
           demandOption: true,
           describe: 'a directory or s3://BUCKET/PREFIX; its backups share unchanged files',
         },
-        keep: { type: 'number', describe: 'afterwards, delete all but this many backups' },
+        keep: { type: 'number', describe: 'delete all but this many backups of this cluster' },
       },
       examples: [
         { typed: 'backup create --to /backup', does: 'add a backup to the directory' },

@@ -2,11 +2,12 @@
 //
 //   backup/running   {"host":"a","pid":17,"sinceMs":1766…}   the lock of the running backup, attached to its lease
 //   backup/last      BackupStatus
+//   backup/id        eight hexadecimal digits, not JSON (backup/cluster-id.ts)
 
 import type { MetaClient, RangeOptions } from '@robustmq/meta-raft/client';
 import * as z from 'zod';
 
-export const BACKUP_KEYS = { running: 'backup/running', last: 'backup/last' } as const;
+export const BACKUP_KEYS = { running: 'backup/running', last: 'backup/last', clusterId: 'backup/id' } as const;
 
 const statusSchema = z.object({
   /** The latest run that has ended. It succeeded unless it has `error`. */

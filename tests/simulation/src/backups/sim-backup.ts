@@ -44,7 +44,13 @@ interface Snapshot {
   readonly groups: readonly { name: string; generation: number; offsets: (readonly [ShardId, Offset])[] }[];
 }
 
-const OPTIONS = { clusterName: 'simulated', version: '0.0.0', settings: '', pace: 0.25 } as const;
+const OPTIONS = {
+  clusterName: 'simulated',
+  clusterId: '00000001',
+  version: '0.0.0',
+  settings: '',
+  pace: 0.25,
+} as const;
 /** The mean duration of a step. Slow steps let trims, compactions and session moves overtake the backup. */
 const STEP_MS = [2, 50, 200];
 const PAGE_RECORDS = [2, 2, 50];
