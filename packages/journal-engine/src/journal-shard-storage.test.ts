@@ -4,10 +4,10 @@ import { describeShardStorage } from '@robustmq/storage-adapter/suite';
 import { nodeDisk } from '@robustmq/wal';
 import { startJournal } from './start-journal.js';
 
-// A busy machine takes its time over hundreds of syncs; nothing here waits for time to pass.
+// Hundreds of syncs are slow on a busy machine. No test here waits for a timer.
 jest.setTimeout(60_000);
 
-/** Meta outlives the journal: one per directory. */
+/** The metadata outlives the journal, so there is one instance per directory. */
 const metas = new Map<string, MemoryMeta>();
 
 describeShardStorage('the journal, one node', {

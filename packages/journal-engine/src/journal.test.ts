@@ -48,7 +48,7 @@ async function readAll(journal: RunningJournal, shard: ShardId, start = 0): Prom
 }
 
 describe('a journal on a real disk', () => {
-  it('keeps what was appended, in order, over restarts', async () => {
+  it('preserves appended records in order across restarts', async () => {
     const place = { directory: await newDirectory(), meta: createMemoryMeta() };
     let journal = await start(place);
     const shard = await journal.storage.createShard('orders', { cleanup: 'keep' });

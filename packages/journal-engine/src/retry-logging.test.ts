@@ -14,7 +14,7 @@ import { TieringScheduler } from './tier/tiering-scheduler.js';
 const ROUNDS = 50;
 const fails = () => Promise.reject(new Error('the disk does not answer'));
 
-/** Closed, and with a range that is damaged. */
+/** Returns a closed segment with a damaged range. */
 function newSegment(epoch: number): Segment {
   const record = { epoch, state: 'closed', base: 0, end: 5, bytes: 500, generation: 0, replicas: [] } as const;
   const segment = Segment.closed(7, record);
@@ -29,7 +29,7 @@ function newShard() {
   return { log, disk: { state: {} }, registration: { current: { record: {} }, exclusively: fails } };
 }
 
-/** What each of them does in a round, where something it needs fails every time. */
+/** One round of each component, with a dependency that always fails. */
 const WORK: Readonly<Record<string, (deps: object, clock: ManualClock) => () => Promise<unknown>>> = {
   retention: (deps) => {
     const rounds = new RetentionScheduler({ retentionIntervalMs: 1, segmentAgeMs: 1, compactSegmentAgeMs: 1 }, {
@@ -81,7 +81,7 @@ const WORK: Readonly<Record<string, (deps: object, clock: ManualClock) => () => 
   },
 };
 
-it.each(Object.keys(WORK))('%s that fails in every round says so a few times, and then how often', async (name) => {
+it.each(Object.keys(WORK))('%s that fails in every round is logged a few times, and then as a count', async (name) => {
   const clock = new ManualClock();
   const lines: unknown[][] = [];
   const logger = { ...nullLogger, warn: (...line: unknown[]) => void lines.push(line) };

@@ -1,5 +1,5 @@
-// A process that appends until it is killed, and says on stdout what was acknowledged: `shard offset value .`, the dot
-// last because a kill may cut a line. The first argument is the data directory, or several with commas between them.
+// A process that appends until it is killed. It prints `shard offset value .` for each acknowledged record; the final
+// dot marks a line that the kill did not truncate. The first argument is a comma-separated list of data directories.
 
 import { systemClock } from '@robustmq/stdx/clock';
 import { type Disk, nodeDisk } from '@robustmq/wal';
@@ -7,7 +7,7 @@ import { startJournal } from '../src/start-journal.js';
 import { openFileMeta } from './file-meta.js';
 
 const [directories = '', metaPath = '', life = '', sync = 'syncs'] = process.argv.slice(2);
-const [only, ...others] = directories.split(',') as [string, ...string[]]; // split() gives one at least
+const [only, ...others] = directories.split(',') as [string, ...string[]]; // split() returns at least one
 const directory = others.length === 0 ? only : [only, ...others];
 const meta = await openFileMeta(metaPath);
 const journal = await startJournal(
@@ -16,7 +16,7 @@ const journal = await startJournal(
 );
 let values = 0;
 
-/** Says that it has synced and has not: what the power-cut test must find. */
+/** Returns a disk that only pretends to sync. The power-cut test must detect it. */
 function claimingDisk(): Disk {
   const disk = nodeDisk();
   const { open } = disk;

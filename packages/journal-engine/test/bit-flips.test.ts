@@ -1,5 +1,5 @@
-// One bit of one file turned while the journal is down, over every kind of file it has: never a wrong record, never an
-// end that hides what is gone, never a flip in a segment that a scrub does not find.
+// Flips one bit in each kind of file while the journal is down. The journal must never return a wrong record or a log
+// end that hides a loss, and a scrub must find every flip in a segment.
 
 import { describe, expect, it, jest } from '@jest/globals';
 import { CodedError } from '@robustmq/stdx/coded-error';
@@ -21,7 +21,7 @@ interface Case {
   readonly values: readonly string[];
 }
 
-/** Records in several segments and in the WAL; then the process ends, orderly or not. */
+/** Writes records to several segments and the WAL, then closes or kills the journal. */
 async function written(prng: Prng, end: 'closed' | 'killed'): Promise<Case> {
   const world = new SimulatedJournal(SMALL);
   const journal = await world.start();
@@ -32,8 +32,7 @@ async function written(prng: Prng, end: 'closed' | 'killed'): Promise<Case> {
     await journal.storage.append(shard, texts(values[i] as string)); // just pushed
     if (i === RECORDS / 2) await journal.checkpoint();
   }
-  // After a kill the very last write cannot be told from a torn one (wal/DESIGN.md): it is this one, and nothing counts
-  // on it.
+  // After a kill, damage to the last write looks like a torn write (wal/DESIGN.md), so no check depends on this record.
   if (end === 'closed') await journal.close();
   else await journal.storage.append(shard, texts('last'));
   world.disk.kill();
@@ -47,7 +46,7 @@ async function flip({ disk }: SimulatedJournal, prng: Prng): Promise<string> {
   for (const directory of DIRECTORIES)
     for (const name of await disk.list(directory)) names.push(`${directory}/${name}`);
   const used = names.filter((name) => (disk.contentOf(name)?.length ?? 0) > 0);
-  const kind = prng.pick([...new Set(used.map(kindOf))]); // there are few of some kinds
+  const kind = prng.pick([...new Set(used.map(kindOf))]); // some kinds have few files
   const name = prng.pick(used.filter((one) => kindOf(one) === kind));
   const bytes = disk.contentOf(name) ?? Buffer.alloc(1);
   const usedBytes = bytes.length - [...bytes].reverse().findIndex((byte) => byte !== 0);
@@ -55,7 +54,7 @@ async function flip({ disk }: SimulatedJournal, prng: Prng): Promise<string> {
   return name;
 }
 
-/** How many records could not be read; throws when one is wrong. */
+/** Returns the number of unreadable records. Throws if a record is wrong. */
 async function readEach(journal: RunningJournal, { shard, values }: Case): Promise<number> {
   const { end } = await journal.storage.describeShard(shard);
   expect(end).toBeGreaterThanOrEqual(values.length);
@@ -73,7 +72,7 @@ async function readEach(journal: RunningJournal, { shard, values }: Case): Promi
 }
 
 describe('a bit that flips while the journal is down', () => {
-  it(`is found or harmless, in ${SEEDS} cases over all kinds of files`, async () => {
+  it(`is detected or harmless, in ${SEEDS} cases across all file types`, async () => {
     const outcomes = new Map<string, number>();
     for (let seed = 0; seed < SEEDS; seed++) {
       const prng = createPrng(`bit ${seed}`);
@@ -96,7 +95,7 @@ describe('a bit that flips while the journal is down', () => {
       await journal.scrub();
       if (refused > 0) expect(journal.corruptRanges).toBeGreaterThan(0);
       if (name.endsWith('.log') && ended === 'closed') expect(journal.corruptRanges).toBeGreaterThan(0);
-      if (!name.endsWith('.log')) expect(refused).toBe(0); // everything else is refused whole, or made again
+      if (!name.endsWith('.log')) expect(refused).toBe(0); // any other file is rejected entirely, or rebuilt
       note(journal.corruptRanges > 0 ? 'named' : 'harmless');
       await journal.close();
     }
@@ -104,7 +103,7 @@ describe('a bit that flips while the journal is down', () => {
       'checkpoint refused',
       'idx harmless',
       'json refused',
-      'log harmless', // what lay behind the last checkpoint is written again from the WAL
+      'log harmless', // data after the last checkpoint is rewritten from the WAL
       'log named',
       'wal harmless', // of a write before the checkpoint
       'wal refused',

@@ -1,4 +1,4 @@
-// What an earlier version left, and a node that still runs one.
+// Tests compatibility with claims stored by an earlier version, and with a node that still runs one.
 
 import type { UntypedServiceImplementation } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
@@ -23,7 +23,7 @@ async function textsOf(storage: ShardStorage, shard: Parameters<ShardStorage['re
 }
 
 describe('claims', () => {
-  it('of an earlier version hold, and writers side by side come to them', async () => {
+  it('of an earlier version stay valid, and can be extended with concurrent writers', async () => {
     const disk = new SimDisk(createPrng('claims'));
     const meta = createMemoryMeta({ clock: systemClock });
     const start = () =>
@@ -65,7 +65,7 @@ describe('claims', () => {
     await journal.close();
   });
 
-  it('do not reach a node that would misread an append that depends on the end', async () => {
+  it('are not sent to a node that would misread a conditional append', async () => {
     const meta = createMemoryMeta({ clock: systemClock });
     const deps = { disk: new SimDisk(createPrng('claims')), clock: systemClock, meta: meta.connect() };
     const journal = await startJournal({ directory: 'data' }, deps);
@@ -73,7 +73,7 @@ describe('claims', () => {
     const add = server.addService.bind(server);
     server.addService = (definition, { append, ...others }: UntypedServiceImplementation) => {
       const silent = (call: { sendMetadata: () => void }) => {
-        call.sendMetadata = () => {}; // an earlier version says nothing of itself
+        call.sendMetadata = () => {}; // an earlier version reports nothing about itself
         (append as (call: unknown) => void)(call);
       };
       add(definition, { ...others, append: silent as never }); // a handler as grpc-js calls it

@@ -1,4 +1,4 @@
-// What a node keeps in memory of segments that are closed: there may be thousands, each with 10,000 producers.
+// Tests the memory that a node retains for closed segments. There may be thousands, each with 10,000 producers.
 
 import { expect, it, jest } from '@jest/globals';
 import { parseShardId, type ShardStorage } from '@robustmq/storage-adapter';
@@ -12,7 +12,7 @@ jest.setTimeout(60_000); // a busy machine
 const SHARD = parseShardId('s');
 const RECORDS = 40;
 
-/** Each with a producer of its own, as wills are appended. */
+/** Each append has its own producer, as wills do. */
 const appendOf = (storage: ShardStorage, id: number) =>
   storage.append(SHARD, texts(`${id}`), { producer: { id: `producer ${id}`, epoch: 1, sequence: 0 } });
 
@@ -22,7 +22,7 @@ const NOTHING = { index: undefined, producersAtEnd: undefined };
 const checkpoint = ({ engine }: JournalInstance) =>
   Promise.all(engine.disks.all.map(({ flusher }) => flusher.checkpoint()));
 
-it('keeps neither the producers nor the index of closed segments, on no node, and still knows who appended', async () => {
+it('no node retains the producers or index of closed segments, and producers are still recognized', async () => {
   const cluster = new SimulatedNodes({ segmentBytes: 700, tendIntervalMs: 100 });
   await cluster.pass(1_000, () => {
     for (const node of cluster.nodes) node.start();
@@ -42,7 +42,7 @@ it('keeps neither the producers nor the index of closed segments, on no node, an
     expect(await cluster.pass(1_000, () => appendOf(second.storage, id))).toEqual({ firstOffset: id, lastOffset: id });
 });
 
-it('closes its copy of a segment also where it was not told that the others did', async () => {
+it('closes its replica of a segment even if it missed the close notification', async () => {
   const cluster = new SimulatedNodes();
   await cluster.pass(1_000, () => {
     for (const node of cluster.nodes) node.start();
@@ -56,11 +56,11 @@ it('closes its copy of a segment also where it was not told that the others did'
   const isClosed = () => [...(follower.engine.disks.all[0]?.store.all() ?? [])][0]?.isClosed;
   expect([(await cluster.segments())[0]?.replicas.length, isClosed()]).toEqual([3, false]);
   cluster.network.heal();
-  await cluster.pass(60_000, () => {}); // two looks
+  await cluster.pass(60_000, () => {}); // two checks
   expect(isClosed()).toBe(true);
 });
 
-it('does not close its copy while the writer still waits for the answer that the segment is closed', async () => {
+it('does not close its replica while the writer awaits the response to the close', async () => {
   const cluster = new SimulatedNodes();
   await cluster.pass(1_000, () => {
     for (const node of cluster.nodes) node.start();
@@ -72,7 +72,7 @@ it('does not close its copy while the writer still waits for the answer that the
   let appended: unknown;
   await cluster.pass(500, () => {
     void cluster.onOpened(() => cluster.setReachability(first, 'unreachable'));
-    for (const node of others) node.stallDisk(1_000); // the next record is on its way when the segment is closed
+    for (const node of others) node.stallDisk(1_000); // the next record is in flight when the segment closes
     appendOf(writer.storage, 1).then(
       (result) => {
         appended = result;
@@ -90,16 +90,19 @@ it('does not close its copy while the writer still waits for the answer that the
   expect(appended).toEqual({ firstOffset: 1, lastOffset: 1 });
 });
 
-it.each(['closed', 'cut'])('keeps neither of a segment that was %s where its last sidecar ends', (how) => {
-  const segment = new Segment({ shardUid: 1, epoch: 1, generation: 0 }, 0);
-  const batch = Buffer.alloc(100);
-  segment.startIndex(1);
-  segment.extend({ position: 0, baseOffset: 0, offsetSpan: 1, timestampMs: 1 }, batch);
-  segment.noteSidecar(batch.length);
-  if (how === 'cut') segment.extend({ position: 100, baseOffset: 1, offsetSpan: 1, timestampMs: 1 }, batch);
-  segment.close({ bytes: batch.length, end: 1 });
-  segment.seal(1, Buffer.alloc(4)); // its writer has the producers only now
-  expect(keptOf(segment)).not.toEqual(NOTHING); // there is no file yet
-  segment.noteWritten(batch.length);
-  expect(keptOf(segment)).toEqual(NOTHING);
-});
+it.each(['closed', 'cut'])(
+  'retains neither producers nor index of a segment that was %s at the end of its last sidecar',
+  (how) => {
+    const segment = new Segment({ shardUid: 1, epoch: 1, generation: 0 }, 0);
+    const batch = Buffer.alloc(100);
+    segment.startIndex(1);
+    segment.extend({ position: 0, baseOffset: 0, offsetSpan: 1, timestampMs: 1 }, batch);
+    segment.noteSidecar(batch.length);
+    if (how === 'cut') segment.extend({ position: 100, baseOffset: 1, offsetSpan: 1, timestampMs: 1 }, batch);
+    segment.close({ bytes: batch.length, end: 1 });
+    segment.seal(1, Buffer.alloc(4)); // its writer has the producers only now
+    expect(keptOf(segment)).not.toEqual(NOTHING); // there is no file yet
+    segment.noteWritten(batch.length);
+    expect(keptOf(segment)).toEqual(NOTHING);
+  },
+);

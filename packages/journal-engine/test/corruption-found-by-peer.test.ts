@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { texts } from './simulated-journal.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
-it('Damage that another node meets in a closed segment is mended without waiting for a scrub', async () => {
+it('Corruption that a peer finds in a closed segment is repaired without waiting for a scrub', async () => {
   const cluster = new SimulatedNodes({ segmentBytes: 512, flushIntervalMs: 10 });
   await cluster.pass(10_000, () => {
     for (const node of cluster.nodes) node.start();

@@ -1,12 +1,12 @@
 #!/usr/bin/env node
-// node packages/journal-engine/test/crash-cycles.mjs kill|power-cut|power-cut-without-sync [--cycles N] A real process
-// appends to a real disk until it is stopped in the middle; then another one reads what is left, and both must agree:
-// nothing acknowledged is lost or changed, no offset is given twice, no value is there twice. Again and again on the
-// same directory.
-//   kill                    kill -9: what the system has cached stays. 100 cycles by default.
-//   power-cut               ext4 on a loop device whose file system is shut down without flushing anything (the ioctl of
-//                           its own crash tests): what was not synced is gone. 20 cycles. Needs root and loop devices.
-//   power-cut-without-sync  the same with a disk that only claims to sync: it must lose, or the cut proves nothing.
+// node packages/journal-engine/test/crash-cycles.mjs kill|power-cut|power-cut-without-sync [--cycles N]
+//
+// Repeatedly interrupts a process that appends to a real disk, and reads the directory with another process. No
+// acknowledged record may be lost, changed or duplicated, and no offset may be reused.
+//   kill                    kill -9, which preserves the page cache. 100 cycles by default.
+//   power-cut               Shuts down ext4 on a loop device without flushing (the ioctl of its own crash tests), which
+//                           loses unsynced data. 20 cycles. Needs root and loop devices.
+//   power-cut-without-sync  A power cut with a disk that only pretends to sync. It must lose data.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -66,7 +66,7 @@ function mount() {
   return spawnSync('mount', ['-o', 'loop', image, mountPoint]).status === 0;
 }
 
-/** The process is stopped already: a sync under way at the cut could say yes and be acknowledged. */
+/** The process must already be stopped, because a sync in flight during the cut could succeed and be acknowledged. */
 function cutPower() {
   execFileSync('umount', [mountPoint]);
   if (!mount()) throw new Error('the disk does not come back');
@@ -88,7 +88,7 @@ async function bundled(name) {
   return outfile;
 }
 
-/** Appends until so many were acknowledged in this life, then stops the process where it is and ends it. */
+/** Appends until this run has the given number of acknowledgements, then suspends and kills the process. */
 async function loadAndStop(life, appends) {
   const sync = mode === 'power-cut-without-sync' ? 'claims' : 'syncs';
   const child = spawn(process.execPath, [load, ...places, String(life), sync], {
@@ -110,7 +110,9 @@ async function loadAndStop(life, appends) {
   if (child.signalCode !== 'SIGKILL') throw new Error(`the load ended by itself with ${child.exitCode}`);
 }
 
-/** How many acknowledged records are not there, or other ones, or there twice; all, when the journal does not open. */
+/**
+ * Returns the number of missing, changed or duplicated acknowledged records. All count if the journal does not open.
+ */
 async function verify() {
   const child = spawn(process.execPath, [dump, ...places], { stdio: ['ignore', 'pipe', 'inherit'] });
   const left = new Map(acknowledged);
@@ -125,7 +127,7 @@ async function verify() {
   return left.size + wrong;
 }
 
-/** A line that a kill has cut has no dot at its end. */
+/** A line that a kill has truncated has no final dot. */
 async function* records(input) {
   for await (const line of createInterface({ input })) {
     const [shard, offset, value, whole] = line.split(' ');

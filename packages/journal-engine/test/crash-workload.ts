@@ -1,14 +1,14 @@
-// A seeded workload over the whole engine on a simulated disk, cut by a crash, reopened, and checked.
+// Runs a seeded workload on the whole engine with a simulated disk, then crashes, reopens and checks it.
 //
-// What is checked:
-//   - what was acknowledged is there, at its offset, with its bytes, unless trimmed or compacted away
-//   - an offset that was seen never changes its value, over all lives
-//   - segments tile: without compaction there are no gaps from logStart to the end
-//   - a reader never sees the end go back below what was acknowledged
-//   - a repeated producer batch has one offset, whether its first try was acknowledged or cut
-//   - logStart never goes down and never passes the end
-//   - a relaxed shard loses its newest records only, and none that a checkpoint or a clean stop had flushed
-//   - the newest acknowledged record of every key of a compacted shard is there
+// Invariants:
+//   - An acknowledged record keeps its offset and bytes, unless it is trimmed or compacted.
+//   - The value at an observed offset never changes, even across restarts.
+//   - Without compaction there are no gaps between logStart and the log end.
+//   - A reader never sees the log end fall below an acknowledged offset.
+//   - A retried producer batch has one offset, whether its first attempt was acknowledged or interrupted.
+//   - logStart never decreases and never passes the log end.
+//   - A relaxed shard loses only its newest records, and none that a checkpoint or graceful shutdown flushed.
+//   - A compacted shard has the newest acknowledged record of every key.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { MemoryMeta } from '@robustmq/meta-raft/testing';
@@ -33,21 +33,21 @@ const RESERVE_BYTES = 1000;
 const ROOM_BYTES = 1_000_000;
 
 interface ShardModel {
-  /** Acknowledged or seen: offset to value. Never changes. */
+  /** Acknowledged or observed values by offset. They never change. */
   readonly values: Map<number, string>;
   acknowledgedEnd: number;
-  /** What a crash may not take back although the shard is relaxed. */
+  /** The offset below which even a relaxed shard must survive a crash. */
   flushedEnd: number;
   logStart: number;
   readonly newestByKey: Map<string, { offset: number; value: string }>;
-  /** Producer batches whose outcome a crash left open, to be repeated. */
+  /** Producer batches whose outcome is unknown after a crash. They are retried. */
   undecided: { records: AppendRecord[]; producer: Producer }[];
   sequence: number;
 }
 
 export interface CrashWorkloadOptions {
   readonly tiering?: 'on' | 'off';
-  /** Two directories, which lose power together: only the journal takes them for two disks. */
+  /** Two directories share one power supply; only the journal treats them as two disks. */
   readonly directories?: 'one' | 'two';
 }
 
@@ -57,7 +57,7 @@ export class CrashWorkload {
   readonly disk: SimDisk;
   readonly #mounts: SimMounts;
   readonly #directories: 'one' | 'two';
-  /** What survives of tiering; used by workloads that are told to. */
+  /** The object store, which survives crashes. Only tiering workloads use it. */
   readonly objects: MemoryObjects;
   readonly #tiering: 'on' | 'off';
   #connection: MemoryConnection | undefined;
@@ -69,9 +69,9 @@ export class CrashWorkload {
   #clock = new ManualClock();
   #values = 0;
   #lives = 0;
-  /** Records of the relaxed shard that crashes took. */
+  /** The number of records that the relaxed shard lost in crashes. */
   lost = 0;
-  /** How often a disk was full and the other took its shards. */
+  /** How often a full disk's shards moved to the other disk. */
   moved = 0;
 
   constructor(seed: number | string, { tiering = 'off', directories = 'one' }: CrashWorkloadOptions = {}) {
@@ -86,7 +86,7 @@ export class CrashWorkload {
     this.objects.whenCut = () => this.disk.haltAfter(0);
   }
 
-  /** Starts, or resolves false when the disk stopped meanwhile. */
+  /** Starts the journal. Resolves with false if the disk halts meanwhile. */
   async open(): Promise<boolean> {
     this.#lives++;
     this.#client = this.#meta.connect();
@@ -127,7 +127,7 @@ export class CrashWorkload {
     }
   }
 
-  /** A crash took the newest records of the relaxed shard: their offsets are given again. */
+  /** Forgets the records that the relaxed shard lost in a crash, because their offsets are reused. */
   async #forgetLost(): Promise<void> {
     const model = this.#model('relaxed');
     const { end } = await this.#running.storage.describeShard('relaxed' as ShardId);
@@ -138,7 +138,7 @@ export class CrashWorkload {
     model.flushedEnd = end;
   }
 
-  /** Random operations until they are done or the disk stops. */
+  /** Runs random operations until they are done or the disk halts. */
   async run(operations: number): Promise<void> {
     for (let i = 0; i < operations && !this.disk.halted; i++) {
       try {
@@ -149,7 +149,7 @@ export class CrashWorkload {
     }
   }
 
-  /** Fills segments and lets them move; stops when the process does. */
+  /** Fills segments and offloads them, until the process stops. */
   async runTiering(): Promise<void> {
     try {
       for (let i = 0; i < 4; i++) await this.#appendSome();
@@ -160,13 +160,13 @@ export class CrashWorkload {
     }
   }
 
-  /** The process is gone: nothing it still had under way reaches disk or meta. */
+  /** Kills the process. None of its pending operations reaches the disk or the metadata. */
   async crash(kind: 'power' | 'process'): Promise<void> {
     this.disk.haltAfter(0);
     this.#connection?.cut();
     await this.#client?.close();
     this.#journal = undefined;
-    // What the dead process had under way fails now, not in the next life.
+    // Let the pending operations of the dead process fail now, not after the restart.
     for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => this.#clock.setImmediate(() => resolve(0)));
     if (kind === 'power') this.disk.crash();
     else this.disk.kill();
@@ -180,7 +180,7 @@ export class CrashWorkload {
     this.#journal = undefined;
   }
 
-  /** All invariants, against everything that is stored; then repeats what was undecided. */
+  /** Checks all invariants against the stored data, then retries batches with an unknown outcome. */
   async check(): Promise<void> {
     try {
       for (const name of Object.keys(SHARDS)) await this.#checkShard(name);
@@ -204,7 +204,7 @@ export class CrashWorkload {
     else await this.#reopen();
   }
 
-  /** One of the disks has no room for a while: its shards go on on the other one. */
+  /** Fills one disk temporarily, so that its shards move to the other. */
   async #crowdOut(): Promise<void> {
     const place = this.#prng.pick(PLACES);
     const freeBytes = this.#mounts.freeBytesOverrides.get(place) ?? ROOM_BYTES;
@@ -217,7 +217,7 @@ export class CrashWorkload {
     await this.#clock.advanceAndSettle(1000);
   }
 
-  /** The object store loses some answers; readers of these tests want theirs. */
+  /** The object store loses some responses, but the readers of these tests need theirs. */
   async #houseKeep(journal: RunningJournal): Promise<void> {
     this.objects.lostPercent = this.#prng.pick([0, 0, 15]);
     await journal.houseKeep();

@@ -7,7 +7,10 @@ const LIVES = 4;
 const OPERATIONS = 16;
 const TIER_STEPS = 5;
 
-/** One workload, stopped after `operations` disk operations, reopened and checked, then run on and checked again. */
+/**
+ * Runs a workload, crashes it after `operations` disk operations, reopens and checks it, then continues and checks
+ * again.
+ */
 async function crashAfter(
   seed: number,
   operations: number,
@@ -29,7 +32,7 @@ async function crashAfter(
   return outcome;
 }
 
-/** How many acknowledged records of the relaxed shard the crashes took. */
+/** Returns the number of acknowledged records that the relaxed shard lost in crashes. */
 async function randomLives(seed: number): Promise<number> {
   const prng = createPrng(`lives ${seed}`);
   const workload = new CrashWorkload(`random ${seed}`, {
@@ -50,7 +53,7 @@ async function randomLives(seed: number): Promise<number> {
   return workload.lost;
 }
 
-/** As crashAfter(), with segments that move to an object store, which the crash cuts off at one of its requests. */
+/** Like crashAfter(), but with tiering. The crash occurs at a request to the object store. */
 async function crashWhileTiering(seed: number, requests: number): Promise<'cut' | 'finished'> {
   const workload = new CrashWorkload(`tiers ${seed}`, { tiering: 'on' });
   workload.objects.requestsLeft = requests;
@@ -68,13 +71,13 @@ async function crashWhileTiering(seed: number, requests: number): Promise<'cut' 
 }
 
 describe('a crash', () => {
-  it('after any disk operation of a workload loses nothing that was acknowledged', async () => {
+  it('after any disk operation of a workload loses no acknowledged record', async () => {
     let operations = 0;
     while ((await crashAfter(1, operations)) === 'cut') operations++;
     expect(operations).toBeGreaterThan(100);
   }, 60_000);
 
-  it('after any request to the object store loses nothing, and neither does one after any disk operation beside them', async () => {
+  it('after any object store request, or any concurrent disk operation, loses nothing', async () => {
     let requests = 0;
     while ((await crashWhileTiering(1, requests)) === 'cut') requests++;
     expect(requests).toBeGreaterThan(40);
@@ -83,13 +86,13 @@ describe('a crash', () => {
     expect(operations).toBeGreaterThan(100);
   }, 120_000);
 
-  it('after any disk operation of a node with two disks loses nothing, wherever its shards went', async () => {
+  it('after any disk operation of a node with two disks loses nothing, wherever its shards moved', async () => {
     let operations = 0;
     while ((await crashAfter(3, operations, { directories: 'two' })) === 'cut') operations++;
     expect(operations).toBeGreaterThan(100);
   }, 120_000);
 
-  it(`in any of ${RANDOM_SEEDS} random histories of ${LIVES} lives loses nothing that was acknowledged`, async () => {
+  it(`in any of ${RANDOM_SEEDS} random histories of ${LIVES} runs loses no acknowledged record`, async () => {
     let lost = 0;
     for (let seed = 0; seed < RANDOM_SEEDS; seed++) {
       try {
@@ -98,6 +101,6 @@ describe('a crash', () => {
         throw new Error(`seed ${seed}: ${String(error)}`, { cause: error });
       }
     }
-    expect(lost).toBeGreaterThan(0); // relaxed is not strict under another name
+    expect(lost).toBeGreaterThan(0); // proves that relaxed differs from strict
   }, 1_200_000);
 });

@@ -1,4 +1,4 @@
-// A shard whose committed records are on none of the disks that answer.
+// Tests a shard whose committed records are on none of the reachable disks.
 
 import { expect, it, jest } from '@jest/globals';
 import { parseShardId } from '@robustmq/storage-adapter';
@@ -9,7 +9,7 @@ jest.setTimeout(60_000); // a busy machine
 
 const SHARD = parseShardId('s');
 
-it('is taken up when the disk is back that has them', async () => {
+it('a shard resumes when the disk that has its committed records returns', async () => {
   const cluster = new SimulatedNodes();
   const [writer, ...others] = cluster.nodes;
   await cluster.pass(1_000, () => {

@@ -17,7 +17,7 @@ async function startedNodes(options = {}): Promise<SimulatedNodes> {
   return cluster;
 }
 
-it('the files of a shard that was deleted while their node was away go when it is back', async () => {
+it('a node removes the files of a shard that was deleted while the node was offline', async () => {
   const cluster = new SimulatedNodes();
   const [writer, ...others] = cluster.nodes;
   await cluster.pass(1_000, () => {
@@ -39,7 +39,7 @@ it('the files of a shard that was deleted while their node was away go when it i
   expect(await cluster.pass(1_000, files)).not.toContain('.log');
 });
 
-it('so do those of segments that the shard had let go before it was deleted', async () => {
+it('a node also removes the files of segments that the shard had dropped before its deletion', async () => {
   const cluster = await startedNodes(FEW_AT_ONCE);
   const [away, ...others] = cluster.nodes;
   const { engine, storage } = lifeOf(away);
@@ -60,7 +60,7 @@ it('so do those of segments that the shard had let go before it was deleted', as
   expect(await cluster.registryOf(away).tombstones()).toEqual([]);
 });
 
-it('a copy that is asked for when all of it is gone is not made', async () => {
+it('a replica that is requested after the shard is fully deleted is not created', async () => {
   const cluster = await startedNodes(FEW_AT_ONCE);
   const [writer, source, target] = cluster.nodes;
   const { storage } = lifeOf(writer);
@@ -82,7 +82,7 @@ it('a copy that is asked for when all of it is gone is not made', async () => {
   expect(await cluster.pass(1_000, async () => await lifeOf(target).engine.disks.all[0]?.files.list())).toEqual([]);
 });
 
-it('its files go also when a node looks for some to remove while it is being deleted', async () => {
+it('the files of a shard are removed even if a node scans for orphans during the deletion', async () => {
   const cluster = await startedNodes();
   const [writer, ...others] = cluster.nodes;
   const { storage } = lifeOf(writer);

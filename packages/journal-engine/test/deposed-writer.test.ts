@@ -1,4 +1,4 @@
-// A node that no longer writes a shard and has not heard of it.
+// Tests a writer that has been deposed but has not learned of it yet.
 
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { decodeShard, encodeRecord, JOURNAL_KEYS } from '../src/model/meta-records.js';
@@ -10,7 +10,7 @@ jest.setTimeout(60_000); // a busy machine
 let nodes: RealNodes;
 afterEach(() => nodes.close());
 
-it('sends a producer on whose appends the new writer took, and does not speak of a gap', async () => {
+it('redirects a producer whose appends the new writer accepted, instead of reporting a sequence gap', async () => {
   nodes = await RealNodes.start([1, 2, 3], {});
   const { storage } = nodes.journalOf(1);
   const shard = await storage.createShard('s', { cleanup: 'keep' });

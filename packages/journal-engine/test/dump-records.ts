@@ -1,4 +1,4 @@
-// A process that opens a journal, says everything that is in it on stdout, `shard offset value .` a line, and ends.
+// A process that opens a journal, prints `shard offset value .` for each record, and exits.
 
 import { systemClock } from '@robustmq/stdx/clock';
 import type { Offset } from '@robustmq/storage-adapter';

@@ -1,4 +1,4 @@
-// What must be durable, or refused, at the moments between two steps: checkpoints, fences and replica repair.
+// Tests what must be durable or rejected between the steps of checkpoints, fences and replica repair.
 
 import { expect, it } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';

@@ -1,4 +1,4 @@
-// A node that had its shards alone starts among others, and is to have copies there.
+// Tests a formerly standalone node that starts in a cluster, so that its shards must be replicated.
 
 import { expect, it } from '@jest/globals';
 import { type Offset, parseShardId, type ShardId } from '@robustmq/storage-adapter';
@@ -12,7 +12,7 @@ function writerOf(cluster: SimulatedNodes, shard: ShardId): SimJournalNode | und
   return cluster.nodes.find(({ running }) => running?.engine.shards.find(shard));
 }
 
-/** Appends to whoever writes the shard, one record a millisecond, and notes what is acknowledged. */
+/** Appends one record per millisecond to the current writer, and records the acknowledged ones. */
 async function appendFor(forMs: number, cluster: SimulatedNodes, acknowledged: string[]): Promise<void> {
   const untilMs = cluster.world.nowMs + forMs;
   await cluster.pass(forMs, async () => {
@@ -42,7 +42,7 @@ async function readAll(cluster: SimulatedNodes): Promise<ReadonlySet<string>> {
 }
 
 it.each([1, 3, 10, 30, 60, 100, 200, 400, 1_000, 3_000])(
-  'it can be lost then, also when the power fails %i ms after that start',
+  'a formerly standalone node can be lost, even if the power fails %i ms after it starts in a cluster',
   async (afterMs) => {
     const cluster = new SimulatedNodes({ segmentBytes: 16_384, auditIntervalMs: 500 });
     const [own, ...others] = cluster.nodes;
@@ -60,7 +60,7 @@ it.each([1, 3, 10, 30, 60, 100, 200, 400, 1_000, 3_000])(
     const before = acknowledged.length;
     await appendFor(1_000, cluster, acknowledged);
     expect(acknowledged.length).toBeGreaterThan(before);
-    await cluster.pass(20_000, () => {}); // copies are made
+    await cluster.pass(20_000, () => {}); // replicas are created
     own.crash('power');
     await cluster.pass(20_000, () => {});
     const found = await readAll(cluster);
@@ -68,7 +68,7 @@ it.each([1, 3, 10, 30, 60, 100, 200, 400, 1_000, 3_000])(
   },
 );
 
-it('what may lose its end in a crash stays on the one disk', async () => {
+it('a shard that may lose its tail in a crash stays on the single disk', async () => {
   const cluster = new SimulatedNodes();
   const [own, ...others] = cluster.nodes;
   const durability = { kind: 'relaxed', ms: 100, bytes: 1024 * 1024 } as const;
@@ -83,13 +83,13 @@ it('what may lose its end in a crash stays on the one disk', async () => {
   expect((await cluster.segments()).map(({ replicas }) => replicas.map(({ node }) => node))).toEqual([[1], [1]]);
 });
 
-it('what only this node can go on with, as it is damaged, stays as well', async () => {
+it('a damaged shard that only this node can continue also stays there', async () => {
   const cluster = new SimulatedNodes({ segmentBytes: 16_384 });
   const [own, ...others] = cluster.nodes;
   await cluster.pass(1_000, () => own.start({ replicationFactor: 1 }));
   await cluster.pass(100, () => lifeOf(own).storage.createShard(SHARD, { cleanup: 'keep' }));
   await appendFor(1_000, cluster, []);
-  await cluster.pass(20_000, () => {}); // all of it is in files
+  await cluster.pass(20_000, () => {}); // everything is in segment files
   await cluster.pass(5_000, () => lifeOf(own).engine.close());
   own.crash('process');
   const [{ disk, path } = { disk: undefined, path: '' }] = own.disks;

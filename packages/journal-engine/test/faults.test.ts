@@ -14,7 +14,7 @@ jest.setTimeout(60_000); // a busy machine
 const SMALL = { segmentBytes: 2048, tailCacheBytes: 0, indexIntervalBytes: 256, flushBytes: 1 };
 
 describe('a full disk', () => {
-  it('refuses appends, serves reads, loses nothing, and goes on when there is space', async () => {
+  it('rejects appends, serves reads, loses nothing, and resumes once there is space', async () => {
     const world = new SimulatedJournal({ diskCheckIntervalMs: 1000, walFileBytes: 16 * 1024 });
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
@@ -36,7 +36,7 @@ describe('a full disk', () => {
     expect(await readAll(journal, shard)).toEqual(acknowledged);
     world.disk.capacityBytes = Number.POSITIVE_INFINITY;
     for (let i = 0; i < 5 && journal.status.kind !== 'writable'; i++) await world.clock.advanceAndSettle(1000);
-    // The WAL looks for space on its own and refuses until it has looked.
+    // The WAL checks for space periodically, and rejects appends until the next check.
     for (let i = 0; i < 5; i++) {
       await append(`after ${i}`).catch(() => {});
       await world.clock.advanceAndSettle(2000);
@@ -49,7 +49,7 @@ describe('a full disk', () => {
     await journal.close();
   });
 
-  it('is not waited for: below the reserve appends are refused already', async () => {
+  it('is anticipated: appends are rejected below the reserve', async () => {
     const world = new SimulatedJournal({ diskReserveBytes: 1 << 20, diskCheckIntervalMs: 1000 });
     world.disk.capacityBytes = 4 << 20;
     const journal = await world.start();
@@ -65,13 +65,13 @@ describe('a full disk', () => {
     await journal.close();
   });
 
-  it('found while a batch is being synced leaves that one its place', async () => {
+  it('that is detected while a batch is being synced does not displace that batch', async () => {
     const { disk, clock, meta } = new SimulatedJournal();
     const options = { directory: '/data', diskReserveBytes: 0, walFileBytes: 64 * 1024 };
     const engine = await startEngine(options, { disk, clock, meta: meta.connect() });
     const storage = new JournalShardStorage(engine);
     const shard = await storage.createShard('s', { cleanup: 'keep' });
-    const { state } = engine.disks.all[0] as JournalDisk; // of its one directory
+    const { state } = engine.disks.all[0] as JournalDisk; // it has one directory
     const turn = () => new Promise((resolve) => clock.setImmediate(() => resolve(0)));
     let sync = () => {};
     const isSynced = new Promise<void>((resolve) => {
@@ -95,7 +95,7 @@ describe('a full disk', () => {
     await storage.close();
   });
 
-  it('is not what it is when somebody else has all file descriptors: it goes on when there are some', async () => {
+  it('is distinguished from exhausted file descriptors, after which the journal resumes', async () => {
     const world = new SimulatedJournal({ flushBytes: 1 << 20 });
     const journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
@@ -111,7 +111,7 @@ describe('a full disk', () => {
     await journal.close();
   });
 
-  it('keeps durable records in memory and in the WAL while their segment file has no room', async () => {
+  it('retains durable records in memory and in the WAL while their segment file cannot grow', async () => {
     const world = new SimulatedJournal({ flushBytes: 1 << 20 });
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
@@ -130,12 +130,12 @@ describe('a full disk', () => {
   });
 });
 
-describe('a copy on a disk without space for its file', () => {
-  it('is given to other nodes as far as it is durable: they would take less for the end of the segment', async () => {
+describe('a replica on a disk without space for its file', () => {
+  it('is served to peers up to its durable length, because they would treat less as the end of the segment', async () => {
     const { disk, clock, meta } = new SimulatedJournal();
     const options = { directory: '/data', diskReserveBytes: 0, walFileBytes: 64 * 1024 };
     const engine = await startEngine(options, { disk, clock, meta: meta.connect() });
-    const { store, reader } = engine.disks.all[0] as JournalDisk; // of its one directory
+    const { store, reader } = engine.disks.all[0] as JournalDisk; // it has one directory
     const segment = { shardUid: 1, epoch: 1 };
     const batch = Buffer.alloc(BATCH_HEADER_BYTES + 10);
     const place = { ...segment, generation: 0, position: 0, baseOffset: 0, timestampMs: 1, hasProducer: false };
@@ -151,7 +151,7 @@ describe('a copy on a disk without space for its file', () => {
 });
 
 describe('a failed sync', () => {
-  it('of the WAL is final: nothing is acknowledged after it, and the next start has what was', async () => {
+  it('of the WAL is fatal: nothing more is acknowledged, and the next startup has all acknowledged records', async () => {
     const world = new SimulatedJournal();
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
@@ -183,8 +183,8 @@ describe('a failed sync', () => {
   });
 });
 
-describe('a failed sync of compaction', () => {
-  it('is final as well: the next one would say yes of records that the system has dropped', async () => {
+describe('a failed sync during compaction', () => {
+  it('is also fatal, because the next sync would succeed for records that the kernel has dropped', async () => {
     const world = new SimulatedJournal({ flushBytes: 1, compactSegmentBytes: 1024, compactSegmentAgeMs: 1 });
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'compact' });
@@ -218,7 +218,7 @@ describe('a failed sync of compaction', () => {
 });
 
 describe('a flipped bit', () => {
-  /** A closed shard of some segments, its records, and one bit of one file turned. */
+  /** Creates a closed shard with several segments, and flips one bit in one file. */
   async function damaged(kind: 'log' | 'idx', seed: number) {
     const world = new SimulatedJournal(SMALL);
     const journal = await world.start();
@@ -236,7 +236,7 @@ describe('a flipped bit', () => {
   }
 
   // [attack 50]
-  it('in a segment is found, the range is named, the rest stays readable and the end stays', async () => {
+  it('in a segment is detected and its range reported; the rest stays readable and the log end is unchanged', async () => {
     let refused = 0;
     for (let seed = 0; seed < 60; seed++) {
       const { journal, shard, records } = await damaged('log', seed);
@@ -256,7 +256,7 @@ describe('a flipped bit', () => {
     expect(refused).toBeLessThan(60 * 2); // one batch of one record, or the sidecar's end
   });
 
-  it('in a sidecar costs a scan and nothing else', async () => {
+  it('in a sidecar only causes a scan', async () => {
     for (let seed = 0; seed < 20; seed++) {
       const { journal, shard, records } = await damaged('idx', seed);
       expect(await readAll(journal, shard)).toEqual(records);
@@ -264,7 +264,7 @@ describe('a flipped bit', () => {
     }
   });
 
-  it('in the open segment below what a checkpoint made durable is no torn tail', async () => {
+  it('in the checkpointed part of the open segment is not treated as a torn tail', async () => {
     const world = new SimulatedJournal();
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
@@ -291,7 +291,7 @@ describe('a flipped bit', () => {
 describe('a directory', () => {
   const deps = (world: SimulatedJournal) => ({ disk: world.disk, clock: world.clock, meta: world.meta.connect() });
 
-  it('of another cluster, node or format is refused, and left as it was', async () => {
+  it('of another cluster, node or format is rejected and left unchanged', async () => {
     const world = new SimulatedJournal();
     await (await world.start()).close();
     const other = (options: object) => startJournal({ ...world.options, ...options }, deps(world));
@@ -305,7 +305,7 @@ describe('a directory', () => {
     await expect(world.start()).rejects.toMatchObject({ code: 'FORMAT_UNSUPPORTED' });
   });
 
-  it('in use is refused', async () => {
+  it('in use is rejected', async () => {
     const world = new SimulatedJournal();
     const journal = await world.start();
     await expect(world.start()).rejects.toMatchObject({ code: 'DIRECTORY_IN_USE' });
@@ -313,7 +313,7 @@ describe('a directory', () => {
     await (await world.start()).close();
   });
 
-  it('that is empty does not pass for the one meta knows, nor meta that is empty for the one that knew it', async () => {
+  it('that is empty is not mistaken for the registered one, nor is empty metadata mistaken for the original', async () => {
     const world = new SimulatedJournal();
     const journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
@@ -321,7 +321,7 @@ describe('a directory', () => {
     await journal.close();
     const emptied = { ...deps(world), disk: new SimDisk(createPrng('empty')) };
     await expect(startJournal(world.options, emptied)).rejects.toMatchObject({ code: 'DISK_REPLACED' });
-    // Nor when somebody only removed the node: offsets of the lost disk must not be given again.
+    // Removing the node does not help, because the offsets of the lost disk must not be reused.
     const { kvs } = await world.meta.range({ prefix: 'journal/nodes/' });
     await world.meta.delete({ prefix: 'journal/nodes/' });
     await expect(startJournal(world.options, emptied)).rejects.toMatchObject({ code: 'DISK_REPLACED' });
@@ -334,7 +334,7 @@ describe('a directory', () => {
 });
 
 describe('limits', () => {
-  it('refuse more than the budget, aloud, and recover', async () => {
+  it('reject appends beyond the budget with an error, and recover', async () => {
     const world = new SimulatedJournal({ inflightBytesMax: 4096 });
     const journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });

@@ -14,7 +14,7 @@ const SMALL = {
 const offset = (value: number) => value as Offset;
 
 describe('segments', () => {
-  it('roll by size, are sealed with a sidecar, and read as one shard, over restarts of any kind', async () => {
+  it('roll by size, are sealed with a sidecar, and read as one shard, across any kind of restart', async () => {
     const world = new SimulatedJournal(SMALL);
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
@@ -33,7 +33,7 @@ describe('segments', () => {
     await journal.close();
     journal = await world.start();
     expect(await readAll(journal, shard)).toEqual(expected);
-    // A sidecar is a shortcut, never the truth: without any, everything is still there.
+    // A sidecar is only a cache. All data is readable without sidecars.
     await journal.close();
     for (const name of await world.files('idx')) await world.disk.remove(`/data/segments/${name}`);
     journal = await world.start();
@@ -41,14 +41,14 @@ describe('segments', () => {
     await journal.close();
   });
 
-  it('give records that stay as they are, whatever is appended behind them', async () => {
+  it('return records that later appends do not modify', async () => {
     const world = new SimulatedJournal({ tailCacheBytes: 0, flushBytes: 60_000, segmentBytes: 1 << 20 });
     const journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
     const read: StoredRecord[] = [];
     for (let i = 0; i < 300; i++) {
       await journal.storage.append(shard, [{ payload: Buffer.alloc(5_000, i) }]);
-      // Some of them are in the file, the others wait for it.
+      // Some records are in the file, and the others are still buffered.
       const page = await journal.storage.read(shard, {
         from: offset(Math.max(0, i - 15)),
         maxRecords: 16,
@@ -103,7 +103,7 @@ describe('segments', () => {
     await journal.close();
   });
 
-  it('are dropped by size, and what was trimmed stays trimmed', async () => {
+  it('are dropped by size, and trimmed records stay trimmed', async () => {
     const world = new SimulatedJournal(SMALL);
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'delete', retentionBytes: 6_000 });
@@ -151,7 +151,7 @@ describe('segments', () => {
     await journal.close();
   });
 
-  it('go however many there are at once, more than a transaction of meta takes', async () => {
+  it('are dropped even if they exceed one metadata transaction', async () => {
     const world = new SimulatedJournal({ ...SMALL, segmentBytes: 256, walFileBytes: 1 << 20 });
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'delete' });
@@ -191,7 +191,7 @@ describe('segments', () => {
     await journal.close();
   });
 
-  it('of a deleted shard go, and a new shard of the same name begins at 0', async () => {
+  it('of a deleted shard are removed, and a new shard with the same name starts at 0', async () => {
     const world = new SimulatedJournal();
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
@@ -207,7 +207,7 @@ describe('segments', () => {
     await journal.close();
   });
 
-  it('of a shard that is deleted while its records are being synced go, and the appends are refused', async () => {
+  it('of a shard that is deleted during a sync are removed, and the appends are rejected', async () => {
     const world = new SimulatedJournal();
     const journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
@@ -228,7 +228,7 @@ describe('segments', () => {
 });
 
 describe('producers', () => {
-  it('are remembered over a roll, a crash and a clean stop', async () => {
+  it('are retained across a roll, a crash and a graceful shutdown', async () => {
     const world = new SimulatedJournal(SMALL);
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
@@ -249,7 +249,7 @@ describe('producers', () => {
     journal = await world.start();
     expect((await send(0, 2)).firstOffset).toBe(21);
     await expect(send(21)).rejects.toMatchObject({ code: 'PRODUCER_FENCED' });
-    // Two at once: the repetition waits for the first and gets its offset.
+    // A concurrent retry waits for the first attempt and gets its offset.
     const [first, again] = await Promise.all([send(1, 2), send(1, 2)]);
     expect(again).toEqual(first);
     await journal.close();
@@ -257,7 +257,7 @@ describe('producers', () => {
 });
 
 describe('meta', () => {
-  it('is not needed to append, and a segment that cannot be rolled goes on', async () => {
+  it('is not needed to append, and a segment that cannot be rolled keeps growing', async () => {
     const world = new SimulatedJournal(SMALL);
     const journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
@@ -278,7 +278,7 @@ describe('meta', () => {
     await journal.close();
   });
 
-  it('keeps the offsets of groups, at most one transaction per interval', async () => {
+  it('stores group offsets with at most one transaction per interval', async () => {
     const world = new SimulatedJournal({ offsetCommitIntervalMs: 100 });
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
@@ -298,7 +298,7 @@ describe('meta', () => {
     await journal.close();
   });
 
-  it('that is away does not keep a journal from closing, and what it was not told it learns at the next start', async () => {
+  it('does not block closing while it is unavailable, and is updated at the next startup', async () => {
     const world = new SimulatedJournal({ segmentAgeMs: 1000 });
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
@@ -333,7 +333,7 @@ describe('meta', () => {
 });
 
 describe('tail readers', () => {
-  it('are told of every durable end, in order', async () => {
+  it('are notified of every durable log end, in order', async () => {
     const world = new SimulatedJournal();
     const journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });

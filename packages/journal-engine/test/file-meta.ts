@@ -1,12 +1,12 @@
-// The metadata service for a process that is killed: the real state in memory, rebuilt from a log of requests.
-// A request is in the log before it is made; kill -9 loses nothing of what a write() was given.
+// A metadata service for a process that gets killed. The real state is in memory, and is rebuilt from a request log.
+// Each request is logged before it is applied, and kill -9 loses nothing that was passed to write().
 
 import fs from 'node:fs';
 import type { MetaClient, Operation, Transaction } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 
-/** Opens or creates the log; the client's own time stands still, so that a replay gives the same state. */
+/** Opens or creates the log. The client's clock never advances, so that a replay yields the same state. */
 export async function openFileMeta(path: string): Promise<MetaClient> {
   const memory = createMemoryMeta({ clock: new ManualClock() });
   const lines = fs.existsSync(path) ? fs.readFileSync(path, 'utf8').split('\n') : [];
@@ -35,7 +35,7 @@ export async function openFileMeta(path: string): Promise<MetaClient> {
   };
 }
 
-/** Buffers write themselves as {type: 'Buffer', data: [...]}. */
+/** Buffers are serialized as {type: 'Buffer', data: [...]}. */
 function reviveBytes(_key: string, value: unknown): unknown {
   const { type, data } = (value ?? {}) as { type?: unknown; data?: unknown }; // any JSON value
   return type === 'Buffer' && Array.isArray(data) ? Buffer.from(data) : value;

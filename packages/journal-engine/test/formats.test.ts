@@ -58,7 +58,7 @@ function encode(
 const NOWHERE = { shardUid: 1, epoch: 1, generation: 0, baseOffset: 0, timestampMs: 5, position: 0 };
 
 describe('a batch', () => {
-  it('is read as it was written', () => {
+  it('survives a round trip', () => {
     fc.assert(
       fc.property(records, places, producers, (given, place, producer) => {
         const batch = encode(given, place, producer);
@@ -79,7 +79,7 @@ describe('a batch', () => {
     );
   });
 
-  it('has the producer of a small epoch as ever, and of a larger one what older versions read as another name', () => {
+  it('encodes a small producer epoch as before, and a larger one so that older versions read another producer name', () => {
     const written = (epoch: number) => {
       const producer = { id: 'p', epoch, sequence: 7 };
       const bytes = Buffer.alloc(producerBytes(producer));
@@ -90,19 +90,19 @@ describe('a batch', () => {
     expect(written(1_797_723_957_836)).toBe('0009' + '70' + '0065303030316132' + '90b2aa4c' + '0000000000000007');
   });
 
-  it('with any bit flipped is refused', () => {
+  it('with any bit flipped is rejected', () => {
     fc.assert(
       fc.property(records, places, producers, fc.nat(), (given, place, producer, at) => {
         const batch = encode(given, place, producer);
         const bit = at % (batch.length * 8);
-        batch[bit >> 3] = (batch[bit >> 3] as number) ^ (1 << (bit & 7)); // within
+        batch[bit >> 3] = (batch[bit >> 3] as number) ^ (1 << (bit & 7)); // in range
         const header = readHeader(batch);
         expect(header !== undefined && header.bodyBytes === batch.length - 64 && bodyIsIntact(batch)).toBe(false);
       }),
     );
   });
 
-  it('with a kind or a flag that a later version added is refused, not misread', () => {
+  it('with a kind or flag from a later version is rejected, not misread', () => {
     for (const [at, bits] of [
       [57, 2],
       [59, 2],
@@ -114,7 +114,7 @@ describe('a batch', () => {
     }
   });
 
-  it('is walked from any record on, by key, without decoding', () => {
+  it('can be iterated by key from any record, without decoding', () => {
     const batch = encode(
       ['a', 'b', 'c'].map((key) => ({ key, payload: Buffer.from(key.toUpperCase()) })),
       { ...NOWHERE, baseOffset: 10 },
@@ -128,8 +128,8 @@ describe('a batch', () => {
   });
 });
 
-describe('what stands beside batches', () => {
-  it('a producer table is read as it was written', () => {
+describe('auxiliary formats', () => {
+  it('a producer table survives a round trip', () => {
     const table = new StoredProducers(3);
     for (let i = 0; i < 40; i++) table.admit({ id: `p${i % 4}`, epoch: 1, sequence: Math.floor(i / 4) * 2 }, 2, i * 2);
     const copy = new StoredProducers(3);
@@ -141,7 +141,7 @@ describe('what stands beside batches', () => {
     expect(() => copy.admit({ id: 'p3', epoch: 0, sequence: 0 }, 1, 1)).toThrow(/replaced/);
   });
 
-  it('a producer table keeps epochs up to 2^53 - 1, and the highest of one that was written under several names', () => {
+  it('a producer table stores epochs up to 2^53 - 1, and the highest epoch of a producer stored under several names', () => {
     const table = new StoredProducers(10);
     const wide = Number.MAX_SAFE_INTEGER;
     table.admit({ id: 'p', epoch: wide - 1, sequence: 0 }, 1, 0);
@@ -163,7 +163,7 @@ describe('what stands beside batches', () => {
     expect(copy.admit({ id: 'q', epoch, sequence: 0 }, 1, 9)).toEqual({ kind: 'repeated', firstOffset: 5 });
   });
 
-  it('a sidecar is read as it was written, and not at all when it is damaged or another one', () => {
+  it('a sidecar survives a round trip, and is not read if it is damaged or belongs to another segment', () => {
     const end = { end: 900, bytes: 5000, digest: 17, firstTimestampMs: 0, lastTimestampMs: 99 };
     const segment = Segment.closed(7, { epoch: 3, state: 'closed', base: 100, generation: 1, replicas: [], ...end });
     const index = new SparseIndex(10);
@@ -184,7 +184,7 @@ describe('what stands beside batches', () => {
     expect(decodeSidecar(bytes, other, 10)).toBeUndefined();
     for (let at = 0; at < bytes.length; at++) {
       const damaged = Buffer.from(bytes);
-      damaged[at] = (damaged[at] as number) ^ 4; // within
+      damaged[at] = (damaged[at] as number) ^ 4; // in range
       expect(decodeSidecar(damaged, segment, 10)).toBeUndefined();
     }
   });
@@ -201,13 +201,13 @@ describe('what stands beside batches', () => {
     expect(index.offsetBefore(1000)).toBe(990);
   });
 
-  it('a count with nothing behind it is refused before anything is made of it', () => {
+  it('a count without data is rejected before it is used', () => {
     const many = Buffer.from('ffffffff', 'hex');
     expect(() => decodeCheckpointState(many)).toThrow(/bytes wanted/);
     expect(() => decodeFences(many)).toThrow(/bytes wanted/);
   });
 
-  it('a checkpoint state and a file name are read as they were written', () => {
+  it('a checkpoint state and a file name survive a round trip', () => {
     const state = [{ shardUid: 1, epoch: 2, endOffset: 3, bytes: 2 ** 40, digest: 0xffff_ffff }];
     expect(decodeCheckpointState(encodeCheckpointState(state))).toEqual(state);
     const name = { shardUid: 4_294_967_295, epoch: 12, generation: 3 };

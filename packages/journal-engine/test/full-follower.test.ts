@@ -1,4 +1,4 @@
-// A node with copies whose disk is full, and that lives: the shards of the others are written without it.
+// Tests a live follower with a full disk. The other nodes write their shards without it.
 
 import { expect, it, jest } from '@jest/globals';
 import { parseShardId } from '@robustmq/storage-adapter';
@@ -7,7 +7,7 @@ import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 const SHARD = parseShardId('s');
 const RESERVE_BYTES = 1_000_000;
 
-it('a segment is left once for a disk that was full, when that has space again, and not before', async () => {
+it('a segment rolls once for a disk that was full, and only after that disk has space again', async () => {
   const cluster = new SimulatedNodes({ diskReserveBytes: RESERVE_BYTES, diskCheckIntervalMs: 100 });
   const [, , full] = cluster.nodes;
   await cluster.pass(1_000, () => {
@@ -30,7 +30,7 @@ it('a segment is left once for a disk that was full, when that has space again, 
   expect(await appendFor(60)).toEqual([inBoth, inBoth]);
 });
 
-it('what nobody has space for is sent less and less often, and arrives when there is some', async () => {
+it('data for which no disk has space is resent with backoff, and arrives once there is space', async () => {
   const cluster = new SimulatedNodes({ diskReserveBytes: RESERVE_BYTES, diskCheckIntervalMs: 100 });
   const [writer, ...others] = cluster.nodes;
   await cluster.pass(1_000, () => {

@@ -1,4 +1,4 @@
-// A disk that neither writes nor fails: a write to it does not return, or returns when nobody waits for it any more.
+// Tests a disk that neither writes nor fails. A write never returns, or returns after the caller has timed out.
 
 import { expect, it, jest } from '@jest/globals';
 import { parseShardId, type ShardStorage } from '@robustmq/storage-adapter';
@@ -21,7 +21,7 @@ class Cluster extends SimulatedNodes {
     return cluster;
   }
 
-  /** Appends one record after the other for so long, wherever the shard is written. Returns how many were kept. */
+  /** Appends records sequentially to the current writer for the given time. Returns the number stored. */
   async publish(forMs: number): Promise<number> {
     const before = this.acknowledged.length;
     const untilMs = this.world.nowMs + forMs;
@@ -55,7 +55,7 @@ class Cluster extends SimulatedNodes {
   }
 }
 
-it('gives the shards of a node whose disk hangs to another node, and takes the node back when the disk answers', async () => {
+it('moves the shards of a node with a hung disk to another node, and readmits the node when the disk recovers', async () => {
   const cluster = await Cluster.start();
   const [first] = cluster.nodes;
   expect(await cluster.publish(2_000)).toBeGreaterThan(5);
@@ -81,13 +81,13 @@ it('gives the shards of a node whose disk hangs to another node, and takes the n
   expect(writer).not.toBe(first);
   expect(lifeOf(first).engine.disks.status).toEqual({ kind: 'writable' });
   await expect(cluster.read(first)).rejects.toMatchObject({ code: 'NOT_LEADER' });
-  // One whose outcome nobody knew was sent again, and may be there twice.
+  // A record with an unknown outcome was resent, and may be duplicated.
   expect([...new Set(writer && (await cluster.read(writer)))]).toEqual(cluster.acknowledged);
   await cluster.publish(60_000);
   expect((await cluster.segments()).filter(({ replicas }) => replicas.length !== 3)).toEqual([]);
 });
 
-it('goes on with the others when the disk of a follower hangs, in as many segments as before', async () => {
+it("continues with the other replicas if a follower's disk hangs, without extra segments", async () => {
   const cluster = await Cluster.start();
   const [first, second] = cluster.nodes;
   second.stallDisk(60_000);
@@ -98,7 +98,7 @@ it('goes on with the others when the disk of a follower hangs, in as many segmen
   expect((await cluster.segments()).length).toBeLessThan(records / 3 + 20);
 });
 
-it('leaves a slow disk alone', async () => {
+it('tolerates a slow disk', async () => {
   const cluster = await Cluster.start();
   const [first] = cluster.nodes;
   for (let i = 0; i < 20; i++) {
@@ -110,7 +110,7 @@ it('leaves a slow disk alone', async () => {
   expect(cluster.acknowledged.length).toBeGreaterThan(20);
 });
 
-it('keeps a shard that nobody else can write, and goes on with it when the disk answers', async () => {
+it('keeps a shard that no other node can write, and resumes when the disk recovers', async () => {
   const cluster = await Cluster.start();
   const [first, , third] = cluster.nodes;
   await cluster.publish(1_000);
@@ -125,7 +125,7 @@ it('keeps a shard that nobody else can write, and goes on with it when the disk 
   expect(cluster.writer).toBe(first);
 });
 
-it('goes on when the disks of all nodes hung at the same time', async () => {
+it('resumes after the disks of all nodes hung at the same time', async () => {
   const cluster = await Cluster.start();
   await cluster.publish(1_000);
   for (const node of cluster.nodes) node.stallDisk(60_000);

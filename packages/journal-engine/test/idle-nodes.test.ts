@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
-it('Nodes with nothing to do write nothing into the metadata, and stay alive for each other', async () => {
+it('Idle nodes write no metadata, and still consider each other live', async () => {
   const cluster = new SimulatedNodes();
   await cluster.pass(10_000, () => {
     for (const node of cluster.nodes) node.start();

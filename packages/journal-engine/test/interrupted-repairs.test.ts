@@ -25,7 +25,7 @@ async function withRecords() {
   return { world, journal, shard, written: await readAll(journal, shard) };
 }
 
-/** Loses power, repeatedly: each time draws the random numbers that decide what the next one loses. */
+/** Loses power repeatedly. Each loss consumes random numbers, which changes what the next one loses. */
 function varyNextCrash(disk: SimDisk, seed: number): void {
   for (let crashes = 0; crashes <= seed; crashes++) disk.crash();
 }

@@ -1,4 +1,4 @@
-// kill -9 under load, on the real disk, again and again.
+// Repeatedly kills a journal under load with kill -9, on a real disk.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,7 +15,7 @@ import { startJournal } from '../src/start-journal.js';
 import { openFileMeta } from './file-meta.js';
 
 const CYCLES = 10;
-/** From this life on the journal has a second directory. */
+/** From this run on, the journal has a second directory. */
 const SECOND_FROM = 5;
 
 let directory: string;
@@ -44,7 +44,7 @@ const places = (life: number) =>
 
 type Acknowledged = Map<string, string>;
 
-/** Runs the load until it acknowledged so many appends, then kills it. */
+/** Runs the load until the given number of appends is acknowledged, then kills it. */
 async function loadAndKill(life: number, acknowledged: Acknowledged, appends: number): Promise<void> {
   const args = [program, places(life).join(','), path.join(directory, 'meta'), String(life)];
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -62,7 +62,7 @@ async function loadAndKill(life: number, acknowledged: Acknowledged, appends: nu
 }
 
 describe('kill -9 under append load', () => {
-  it(`${CYCLES} times loses nothing acknowledged and gives no offset twice`, async () => {
+  it(`${CYCLES} times loses no acknowledged record and reuses no offset`, async () => {
     const acknowledged: Acknowledged = new Map();
     await fs.mkdir(path.join(directory, 'more'));
     for (let life = 0; life < CYCLES; life++) await loadAndKill(life, acknowledged, 300 + 397 * life);

@@ -41,7 +41,7 @@ async function byTag({ storage }: RunningJournal, shard: ShardId, tag: string): 
   }
 }
 
-/** What the index finds is what reading everything finds, no less and no more. */
+/** Checks that the index finds exactly what a full scan finds. */
 async function compare(journal: RunningJournal, shard: ShardId): Promise<void> {
   const all = await everything(journal, shard);
   const { config } = await journal.storage.describeShard(shard);
@@ -70,7 +70,7 @@ function randomRecords(prng: ReturnType<typeof createPrng>): AppendRecord[] {
 
 describe('reading by key and tag', () => {
   it.each<ShardConfig>([{ cleanup: 'keep' }, { cleanup: 'delete', retentionBytes: 6000 }, { cleanup: 'compact' }])(
-    'finds exactly what is stored, over segments, trims, crashes and restarts: %j',
+    'finds exactly the stored records, across segments, trims, crashes and restarts: %j',
     async (config) => {
       for (let seed = 0; seed < 6; seed++) {
         const prng = createPrng(`labels ${seed}`);
@@ -100,14 +100,14 @@ describe('reading by key and tag', () => {
     },
   );
 
-  it('keeps the index of a closed segment in a file, and trusts it only when it is of that segment', async () => {
+  it('stores the index of a closed segment in a file, and uses it only if it belongs to that segment', async () => {
     const world = new SimulatedJournal(SMALL);
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
     const prng = createPrng('files');
     for (let i = 0; i < 60; i++) await journal.storage.append(shard, randomRecords(prng));
     await journal.checkpoint();
-    expect(await world.files('lbl')).toEqual([]); // nobody asked
+    expect(await world.files('lbl')).toEqual([]); // no lookup yet
     await compare(journal, shard);
     const files = await world.files('lbl');
     expect(files.length).toBeGreaterThan(3);
@@ -124,13 +124,13 @@ describe('reading by key and tag', () => {
     await journal.close();
   });
 
-  it('sees records while they are in memory only, and never one that was refused', async () => {
+  it('finds records that are only in memory, but never a rejected one', async () => {
     const world = new SimulatedJournal({ ...SMALL, segmentBytes: 1 << 20, flushBytes: 1 << 20 });
     const journal = await world.start();
     const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
     await journal.storage.append(shard, [{ payload: Buffer.from('1'), key: 'a', tags: ['red'] }]);
     const under = journal.storage.append(shard, [{ payload: Buffer.from('2'), key: 'a', tags: ['red'] }]);
-    const early = journal.storage.readByKey(shard, { key: 'a' }); // asked before the second is durable
+    const early = journal.storage.readByKey(shard, { key: 'a' }); // queried before the second is durable
     expect((await early)?.offset).toBe(0);
     await under;
     expect((await journal.storage.readByKey(shard, { key: 'a' }))?.offset).toBe(1);
@@ -140,7 +140,7 @@ describe('reading by key and tag', () => {
 });
 
 describe('the index of a segment', () => {
-  it('names every block of a label once, merged or not, written and read back', () => {
+  it('lists every block of a label once, merged or not, and after a round trip', () => {
     const index = new KeyTagIndex(0);
     for (let i = 0; i < 6000; i++) {
       const tags = ['everywhere', ...Array.from({ length: 20 }, (_, tag) => `${i}/${tag}`)];

@@ -1,4 +1,4 @@
-// The writer of a segment whose own disk is behind the others, which have committed without it.
+// Tests a writer whose own disk lags, so that the other replicas commit without it.
 
 import { expect, it, jest } from '@jest/globals';
 import { parseShardId, type ShardConfig } from '@robustmq/storage-adapter';
@@ -30,7 +30,7 @@ async function writerBehind(
   return { cluster, engine, storage };
 }
 
-it('names what the other disks have committed when it votes', async () => {
+it('includes in its vote the length that the other disks have committed', async () => {
   const { engine } = await writerBehind({ cleanup: 'keep' }, { before: ['a'], after: ['b'] });
   const [quorum] = [...engine.replication.replicator.quorums];
   const vote = engine.disks.all[0]?.store.find(quorum?.segment ?? { shardUid: 0, epoch: 0 })?.vote();
@@ -38,22 +38,25 @@ it('names what the other disks have committed when it votes', async () => {
   expect(vote?.bytes).toBeLessThan(vote?.committedBytes ?? 0);
 });
 
-it.each([[[]], [['a', 'b']]])('finds by its time what the other disks have committed behind %j', async (before) => {
-  const { cluster, storage } = await writerBehind({ cleanup: 'keep' }, { before, after: ['c', 'd'] });
-  const query = { from: 0, maxRecords: 10, maxBytes: 1000 } as Parameters<typeof storage.read>[1];
-  const { records = [] } = (await cluster.pass(1_000, () => storage.read(SHARD, query))) ?? {};
-  expect(records).toHaveLength(before.length + 2);
-  for (const { offset, timestampMs } of records)
-    expect(await cluster.pass(1_000, () => storage.offsetAtTime(SHARD, timestampMs))).toBe(offset);
-});
+it.each([[[]], [['a', 'b']]])(
+  'finds by timestamp the records that the other disks have committed after %j',
+  async (before) => {
+    const { cluster, storage } = await writerBehind({ cleanup: 'keep' }, { before, after: ['c', 'd'] });
+    const query = { from: 0, maxRecords: 10, maxBytes: 1000 } as Parameters<typeof storage.read>[1];
+    const { records = [] } = (await cluster.pass(1_000, () => storage.read(SHARD, query))) ?? {};
+    expect(records).toHaveLength(before.length + 2);
+    for (const { offset, timestampMs } of records)
+      expect(await cluster.pass(1_000, () => storage.offsetAtTime(SHARD, timestampMs))).toBe(offset);
+  },
+);
 
-it('keeps what is younger than the retention of its shard', async () => {
+it('retains records that are within the retention time of the shard', async () => {
   const config: ShardConfig = { cleanup: 'delete', retentionMs: 30_000 };
   const { cluster, storage } = await writerBehind(config, { before: [], after: ['a', 'b'] });
   expect(await cluster.pass(1_000, () => storage.describeShard(SHARD))).toMatchObject({ logStart: 0, end: 2 });
 });
 
-it('refuses what would wait for its disk beyond the bound, and goes on when the disk does', async () => {
+it('rejects appends beyond the backlog limit of its disk, and resumes with the disk', async () => {
   const inflightBytesMax = 2 ** 20;
   const options = { inflightBytesMax, replicaBytesMax: 2 ** 20 };
   const { cluster, engine, storage } = await writerBehind({ cleanup: 'keep' }, { before: ['a'], after: [] }, options);
@@ -69,7 +72,7 @@ it('refuses what would wait for its disk beyond the bound, and goes on when the 
   expect(await cluster.pass(1_000, append)).toBeDefined();
 });
 
-/** Whether the disk works, and keeps nothing in memory for a file that will never have it. */
+/** Checks that the disk works, and retains no data in memory that will never be written to a file. */
 async function expectNothingKept(cluster: SimulatedNodes, { engine, storage }: JournalInstance): Promise<void> {
   const [disk] = engine.disks.all;
   const other = parseShardId('other');
@@ -80,7 +83,7 @@ async function expectNothingKept(cluster: SimulatedNodes, { engine, storage }: J
   expect(disk?.cache.bytes).toBe(0);
 }
 
-it('lets go of a shard that is deleted before its disk has the last records', async () => {
+it('releases a shard that is deleted before its disk has the last records', async () => {
   const behind = { before: ['a'], after: ['b', 'c'] };
   const { cluster, ...life } = await writerBehind({ cleanup: 'keep' }, behind, { tailCacheBytes: 0 });
   await cluster.pass(1_000, () => void life.storage.deleteShard(SHARD));
@@ -88,7 +91,7 @@ it('lets go of a shard that is deleted before its disk has the last records', as
   await expectNothingKept(cluster, life);
 });
 
-it('lets go of records that its disk refused and the others have', async () => {
+it('releases records that its disk rejected and the other replicas have', async () => {
   const behind = { before: ['a'], after: ['b'] };
   const { cluster, ...life } = await writerBehind({ cleanup: 'keep' }, behind, { tailCacheBytes: 0 });
   const appended = await cluster.pass(1_000, () => {

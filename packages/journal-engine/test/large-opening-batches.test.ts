@@ -1,4 +1,4 @@
-// Segments that begin with more than they should hold: the producers of their shard.
+// Tests segments whose opening batch, which lists the producers of the shard, exceeds the segment size.
 
 import { expect, it } from '@jest/globals';
 import { parseShardId } from '@robustmq/storage-adapter';
@@ -8,7 +8,7 @@ const turns = async () => {
   for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve));
 };
 
-it('closes no segment while the opening of it is on its way', async () => {
+it('does not close a segment while its opening batch is in flight', async () => {
   const simulated = new SimulatedJournal({ segmentBytes: 256 });
   const { storage } = await simulated.start();
   const shard = parseShardId('s');
@@ -25,7 +25,7 @@ it('closes no segment while the opening of it is on its way', async () => {
     if (kind === 'datasync') await released;
   };
   for (let again = 0; again < 4; again++) {
-    expect(await append(0)).toMatchObject({ firstOffset: 0 }); // it begins a segment, and has nothing for it
+    expect(await append(0)).toMatchObject({ firstOffset: 0 }); // it opens a segment, but has no records for it
     await turns();
   }
   release();

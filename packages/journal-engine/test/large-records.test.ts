@@ -1,4 +1,4 @@
-// Large records, on nodes whose disks take their time.
+// Tests large records on slow disks.
 
 import { expect, it, jest } from '@jest/globals';
 import { parseShardId } from '@robustmq/storage-adapter';
@@ -9,16 +9,16 @@ jest.setTimeout(120_000); // a busy machine
 
 const SHARD = parseShardId('s');
 const RECORD_BYTES = 8 * 2 ** 20;
-/** Longer than a follower may be silent, and no longer than the record needs on a slow disk. */
+/** Longer than the follower timeout, but within the time allowed for the record on a slow disk. */
 const SYNC_MS = 8_000;
 
-it('a record that takes longer to write than a follower may be silent is kept in its segment', async () => {
+it('a record whose write exceeds the follower timeout stays in its segment', async () => {
   const { appended, rolls } = await appendLarge({});
   expect(appended).toEqual({ firstOffset: 0, lastOffset: 0 });
   expect(rolls).toBe(0);
 });
 
-it('a record that takes longer to write than its segment should last is kept', async () => {
+it('a record whose write exceeds the maximum segment age is stored', async () => {
   const { appended } = await appendLarge({ segmentBytes: 4096, segmentAgeMs: 500, retentionIntervalMs: 100 });
   expect(appended).toEqual({ firstOffset: 0, lastOffset: 0 });
 });

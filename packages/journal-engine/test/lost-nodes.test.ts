@@ -1,4 +1,4 @@
-// Nodes that are gone for good with their disks: the others go on with what they have.
+// Tests the permanent loss of nodes and their disks. The survivors continue with their own data.
 
 import { afterEach, expect, it, jest } from '@jest/globals';
 import type { Offset, ShardId } from '@robustmq/storage-adapter';
@@ -15,14 +15,14 @@ const QUICK = { segmentBytes: 2048, auditIntervalMs: 200, livenessMs: 1_000, dis
 let nodes: RealNodes;
 afterEach(() => nodes.close());
 
-/** On which nodes the newest segment of the only shard grows. */
+/** Returns the nodes that have the open segment of the only shard. */
 async function nodesOfOpen(): Promise<readonly number[]> {
   const { kvs } = await nodes.meta.range({ prefix: 'journal/segments/' });
   const newest = kvs.at(-1);
   return newest ? JSON.parse(newest.value.toString()).replicas.map(({ node }: { node: number }) => node) : [];
 }
 
-it('one disk of three serves all it has, alone; new nodes get copies, and then any one may go', async () => {
+it('one disk of three serves all its data; new nodes get replicas, and then any node may fail', async () => {
   nodes = await RealNodes.start([1, 2, 3], QUICK);
   const shard = await nodes.journalOf(2).storage.createShard('s', { cleanup: 'keep' });
   const records = new Records(shard);
@@ -47,8 +47,8 @@ it('one disk of three serves all it has, alone; new nodes get copies, and then a
   expect(await records.refused(nodes)).toEqual(new Map());
 });
 
-it('offsets that lost disks may have had behind the end of the last one are not given again', async () => {
-  nodes = await RealNodes.start([1, 2, 3], { ...QUICK, livenessMs: 60_000 }); // no set is made smaller before
+it('offsets that lost disks may have had beyond the end of the surviving disk are not reused', async () => {
+  nodes = await RealNodes.start([1, 2, 3], { ...QUICK, livenessMs: 60_000 }); // no replica set shrinks earlier
   const shard = await nodes.journalOf(1).storage.createShard('s', { cleanup: 'keep' });
   await new Records(shard).append(nodes, 3);
   await Promise.all([nodes.wipe(2), nodes.wipe(3)]);
@@ -58,7 +58,7 @@ it('offsets that lost disks may have had behind the end of the last one are not 
   expect(await firstFrom(shard, 3)).toBe(firstOffset);
 });
 
-it('a disk that was given up is turned away when it comes back', async () => {
+it('a disk that was declared lost is rejected when it returns', async () => {
   nodes = await RealNodes.start([1, 2, 3], QUICK);
   const shard = await nodes.journalOf(1).storage.createShard('s', { cleanup: 'keep' });
   await new Records(shard).append(nodes, 3);
@@ -70,20 +70,20 @@ it('a disk that was given up is turned away when it comes back', async () => {
   await nodes.start(3);
 });
 
-it('a node that was given up while it was silent stops using its disk, and says why', async () => {
+it('a node that was declared lost while unreachable stops using its disk, and reports why', async () => {
   nodes = await RealNodes.start([1, 2, 3], QUICK);
   await nodes.journalOf(1).storage.createShard('s', { cleanup: 'keep' });
   const meta = nodes.meta.connect();
   const live = await meta.get('journal/live/3');
   await giveUpNodes(meta, { nodes: [3], survivor: 1, nowMs: 1_797_000_000_000 });
-  await meta.revokeLease(live?.lease ?? ''); // as if it had run out
+  await meta.revokeLease(live?.lease ?? ''); // as if it had expired
   await until(async () => nodes.journalOf(3).status.kind === 'failed');
   expect(nodes.journalOf(3).status).toMatchObject({ cause: { code: 'DISK_GIVEN_UP' } });
   await until(async () => (await meta.get('journal/live/3')) === undefined);
   expect(nodes.journalOf(1).status.kind).toBe('writable');
 });
 
-it('what only lost disks had is a gap that readers pass over, and appends go on behind it', async () => {
+it('records that only lost disks had become a gap that readers skip, and appends continue after it', async () => {
   nodes = await RealNodes.start([1, 2, 3, 4], QUICK);
   const shards = await Promise.all(
     ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => nodes.journalOf(1).storage.createShard(name, { cleanup: 'keep' })),
@@ -104,7 +104,7 @@ it('what only lost disks had is a gap that readers pass over, and appends go on 
   }
 });
 
-/** The first offset a reader gets who wants to go on there. */
+/** Returns the first offset that a reader gets when it resumes at `from`. */
 async function firstFrom(shard: ShardId, from: number): Promise<number | undefined> {
   const options = { from: from as Offset, maxRecords: 1, maxBytes: 1024 }; // within the shard
   const { records } = await nodes.ask(shard, (storage) => storage.read(shard, options));

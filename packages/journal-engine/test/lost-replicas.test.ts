@@ -1,4 +1,4 @@
-// What the auditor does with a segment that lacks copies.
+// Tests how the auditor handles an under-replicated segment.
 
 import { beforeEach, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
@@ -28,10 +28,10 @@ interface Disk {
   readonly full?: true;
 }
 
-/** Of the other nodes none answers. */
+/** No peer responds. */
 const silent = { ...noPeers, call: () => Promise.reject(new Error('no answer in time')) };
 
-/** An auditor on node 1 of a journal with one segment, and with these disks in the nodes now. */
+/** Creates an auditor on node 1, for a journal with one segment and the given current disks. */
 async function auditorOf(segment: SegmentRecord, disks: readonly Disk[], repairBytesPerSecond = 1e9) {
   const client = meta.connect();
   const registry = new JournalMetadataStore(client, 1);
@@ -58,7 +58,7 @@ async function auditorOf(segment: SegmentRecord, disks: readonly Disk[], repairB
   return { auditor, registry, uid: created?.record.uid ?? 0, handle, directory, logger, addShard };
 }
 
-/** The disks of the segment as meta lists them after one round. */
+/** Returns the disks of the segment in the metadata after one round. */
 async function audited(segment: SegmentRecord, disks: readonly string[]): Promise<readonly Replica[] | undefined> {
   const { auditor, registry, uid } = await auditorOf(
     segment,
@@ -73,18 +73,18 @@ it('leaves a segment to the object store when all its disks were replaced', asyn
   expect(await audited(stored, ['b', 'b', 'b'])).toEqual([]);
 });
 
-it('waits for a disk that is still the same, and for any disk when no store has the segment', async () => {
+it('waits for a disk that was not replaced, and for any disk if the segment is not offloaded', async () => {
   expect(await audited(stored, ['b', 'a', 'b'])).toEqual(stored.replicas);
   meta = createMemoryMeta({ clock });
   expect(await audited(closed, ['b', 'b', 'b'])).toEqual(closed.replicas);
 });
 
-/** Two of three copies are there, and the node of the third takes records or none. */
+/** Two of three replicas exist. The third node may or may not accept records. */
 const lacking = { ...closed, replicas: [2, 3].map((node) => ({ node, incarnation: 'a' })) };
 const there: Disk = { incarnation: 'a' };
 const full: Disk = { incarnation: 'a', full: true };
 
-it('asks for a copy only a disk that takes records', async () => {
+it('requests a replica only from a disk that accepts records', async () => {
   const roomy = await auditorOf(lacking, [there, there, there]);
   await roomy.auditor.runRound();
   await roomy.auditor.repair();
@@ -96,7 +96,7 @@ it('asks for a copy only a disk that takes records', async () => {
   expect(handle).not.toHaveBeenCalled();
 });
 
-it('asks again for a copy that could not be made when it looks for copies again, and not before', async () => {
+it('retries a failed replica only at the next replica check', async () => {
   const { auditor, handle } = await auditorOf(lacking, [there, there, there]);
   const calls: number[] = [];
   for (const passedMs of [0, 750, 10_000]) {
@@ -108,7 +108,7 @@ it('asks again for a copy that could not be made when it looks for copies again,
   expect(calls).toEqual([2, 2, 4]); // two disks have it
 });
 
-it('looks no more often than usual for a copy that no disk can take', async () => {
+it('does not check more often for a replica that no disk can accept', async () => {
   const { auditor, registry } = await auditorOf(lacking, [full, there, there]);
   const load = jest.spyOn(registry, 'load');
   for (let round = 0; round < 3; round++) {
@@ -118,7 +118,7 @@ it('looks no more often than usual for a copy that no disk can take', async () =
   expect(load).toHaveBeenCalledTimes(1);
 });
 
-it('finds another writer while a copy is being made', async () => {
+it('finds another writer while a replica is being copied', async () => {
   const { auditor, handle, directory } = await auditorOf({ ...lacking }, [there, there, there]);
   handle.mockReturnValue(new Promise<never>(() => {}));
   await auditor.runRound();
@@ -131,7 +131,7 @@ it('finds another writer while a copy is being made', async () => {
 
 const open: SegmentRecord = { epoch: 1, state: 'open', base: 0, generation: 0, replicas: closed.replicas };
 
-it('evens writers out although a segment is damaged on every disk, and says that once', async () => {
+it('balances writers although a segment is damaged on every disk, and logs the damage once', async () => {
   const { auditor, handle, logger, addShard } = await auditorOf(lacking, [there, there, there]);
   for (const name of ['t', 'u', 'v']) await addShard(name, open);
   handle.mockResolvedValue({ kind: 'corrupt' });
@@ -142,14 +142,14 @@ it('evens writers out although a segment is damaged on every disk, and says that
   }
   expect((await meta.range({ prefix: 'journal/take-overs/' })).kvs).not.toHaveLength(0);
   expect(logger.error.mock.calls).toEqual([[expect.objectContaining({ shard: 's' }), expect.stringMatching(/backup/)]]);
-  expect(handle).toHaveBeenCalledTimes(2); // two disks have it, and neither is read in vain again and again
+  expect(handle).toHaveBeenCalledTimes(2); // two disks have it, and neither is read repeatedly
   clock.advance(60_000);
   await auditor.runRound();
   await auditor.repair();
   expect(handle).toHaveBeenCalledTimes(4);
 });
 
-it.each(['corrupt', 'unknown'] as const)('copies a segment behind one whose copy fails (%s)', async (kind) => {
+it.each(['corrupt', 'unknown'] as const)('copies a segment after one whose copy fails (%s)', async (kind) => {
   const bytesPerSecond = 100; // five seconds for each
   const { auditor, handle, uid, addShard } = await auditorOf(lacking, [there, there, there], bytesPerSecond);
   await addShard('t', lacking);
@@ -164,7 +164,7 @@ it.each(['corrupt', 'unknown'] as const)('copies a segment behind one whose copy
   expect(auditor.repaired).toBe(1);
 });
 
-it('makes the copies of one node while another one does not answer', async () => {
+it('creates the replicas of one node while another node is unresponsive', async () => {
   const forNode = (target: number) => ({ ...closed, replicas: closed.replicas.filter(({ node }) => node !== target) });
   const { auditor, handle, addShard } = await auditorOf(forNode(2), [there, there, there]);
   await addShard('t', forNode(1));

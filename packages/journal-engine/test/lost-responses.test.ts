@@ -1,5 +1,5 @@
-// Meta does what it was asked and its answer is lost: nothing may be taken for done that was not, and nothing that was
-// acknowledged may be missing after the next start.
+// Tests lost responses to applied metadata requests. The journal must not assume that an unapplied change succeeded,
+// and every acknowledged record must survive the next startup.
 
 import { expect, it, jest } from '@jest/globals';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -19,7 +19,7 @@ const SMALL = {
   flushBytes: 1,
 };
 
-/** What one life of the journal has of meta: now and then a transaction is carried out and not answered. */
+/** The metadata client of one journal instance. It occasionally applies a transaction and loses the response. */
 class Forgetful {
   readonly client: MetaClient;
   mode: 'answers' | 'forgets' | 'gone' = 'answers';
@@ -45,7 +45,7 @@ class Forgetful {
   }
 }
 
-it.each(['keep', 'compact'] as const)('a shard with cleanup %s keeps what it acknowledged', async (cleanup) => {
+it.each(['keep', 'compact'] as const)('a shard with cleanup %s retains acknowledged records', async (cleanup) => {
   for (let seed = 0; seed < SEEDS; seed++) {
     const prng = createPrng(`lost answers ${seed}`);
     const world = new SimulatedJournal(SMALL);
@@ -65,7 +65,8 @@ it.each(['keep', 'compact'] as const)('a shard with cleanup %s keeps what it ack
         newest.set(key, `${firstOffset}:${value}`);
         if (prng.chance(0.3)) await clock.advanceAndSettle(prng.between(1, 400));
         if (prng.chance(0.2)) await journal.checkpoint();
-        if (prng.chance(0.3)) void journal.houseKeep(); // it may wait for meta, and that for time to pass
+        // it may be waiting for the metadata, which needs the clock to advance
+        if (prng.chance(0.3)) void journal.houseKeep();
       }
       await journal.checkpoint();
       meta.mode = 'gone';

@@ -1,4 +1,4 @@
-// Processes that stand still and go on, as when their machine is moved.
+// Tests processes that pause and resume, as in a live migration of their machine.
 
 import { expect, it } from '@jest/globals';
 import { parseShardId } from '@robustmq/storage-adapter';
@@ -10,7 +10,7 @@ const STANDSTILL_MS = 8_000;
 it.each([
   ['the writer', ({ nodes }: SimulatedNodes) => [nodes[0]]],
   ['every node', ({ nodes }: SimulatedNodes) => nodes],
-])('a segment keeps its disks when %s stood still with records under way', async (_who, still) => {
+])('a segment keeps its disks after %s paused with records in flight', async (_who, still) => {
   const cluster = new SimulatedNodes({ livenessMs: 60_000 });
   await cluster.pass(1_000, () => {
     for (const node of cluster.nodes) node.start();

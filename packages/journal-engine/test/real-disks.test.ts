@@ -1,4 +1,4 @@
-// Disks of this machine that become full, or fail below the file system. Needs root and mount.
+// Tests real disks that fill up or fail below the file system. Needs root and mount.
 
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -32,7 +32,7 @@ afterEach(() => {
 
 const VALUE = 'x'.repeat(20_000);
 
-/** Appends one after the other until one is refused; all that were acknowledged, as readAll tells them. */
+/** Appends sequentially until a record is rejected. Tracks the acknowledged records in the format of readAll(). */
 async function appendUntilRefused(journal: RunningJournal, acknowledged: string[]): Promise<unknown> {
   const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
   for (;;) {
@@ -47,7 +47,7 @@ async function appendUntilRefused(journal: RunningJournal, acknowledged: string[
 }
 
 (canMount ? describe : describe.skip)('on a disk of this machine', () => {
-  it('that is full nothing is lost, reads go on, and appends too when there is space', async () => {
+  it('that is full, nothing is lost, reads continue, and appends resume once there is space', async () => {
     const disk = mountPoint('full');
     expect(memory(disk, 48)).toBe(true);
     mounted.push(disk);
@@ -72,13 +72,14 @@ async function appendUntilRefused(journal: RunningJournal, acknowledged: string[
       await appendUntilRefused(journal, acknowledged);
     }
     await journal.close();
-    expect(run('mount', '-o', 'remount,size=96m', disk)).toBe(true); // a start writes what the last life could not
+    // startup writes what the previous instance could not
+    expect(run('mount', '-o', 'remount,size=96m', disk)).toBe(true);
     journal = await startJournal(options, deps);
     expect(await readAll(journal, shard)).toEqual(acknowledged);
     await journal.close();
   }, 60_000);
 
-  it('that is full beside another one nothing is lost, and its shard goes on there', async () => {
+  it('that is full while another has space, nothing is lost, and its shard moves to the other disk', async () => {
     const [small, large] = [mountPoint('small'), mountPoint('large')];
     expect(memory(small, 64) && memory(large, 100)).toBe(true);
     mounted.push(small, large);
@@ -90,7 +91,8 @@ async function appendUntilRefused(journal: RunningJournal, acknowledged: string[
     journal = await startJournal({ ...sizes, directory: [small, large] }, deps);
     expect(journal.disks.map(({ shards }) => shards)).toEqual([1, 0]);
     const acknowledged: string[] = [];
-    const refusal = await appendUntilRefused(journal, acknowledged); // either the disk, or its shard on the way
+    // rejected by the disk, or because its shard is moving
+    const refusal = await appendUntilRefused(journal, acknowledged);
     expect(refusal).toMatchObject({ next: 'later' });
     while (journal.disks[1]?.shards === 0) await new Promise((resolve) => systemClock.setTimer(20, () => resolve(0)));
     const before = acknowledged.length;
@@ -103,7 +105,7 @@ async function appendUntilRefused(journal: RunningJournal, acknowledged: string[
     await journal.close();
   }, 60_000);
 
-  it('that fails a sync nothing more is acknowledged, and what was is there after a restart', async () => {
+  it('that fails a sync, nothing more is acknowledged, and acknowledged records survive a restart', async () => {
     const [small, disk] = [mountPoint('small'), mountPoint('failing')];
     const image = join(small, 'image');
     const made = memory(small, 12) && run('truncate', '-s', '64M', image) && run('mkfs.ext4', '-q', '-F', image);
@@ -118,14 +120,14 @@ async function appendUntilRefused(journal: RunningJournal, acknowledged: string[
     const failing = await startJournal(options, deps);
     const acknowledged: string[] = [];
     expect(await appendUntilRefused(failing, acknowledged)).toMatchObject({ code: 'FAILED' });
-    expect(await appendUntilRefused(failing, [])).toMatchObject({ code: 'FAILED' }); // the second sync would say yes
+    expect(await appendUntilRefused(failing, [])).toMatchObject({ code: 'FAILED' }); // the second sync would succeed
     expect(failing.status.kind).toBe('failed');
     await failing.close().catch(() => {});
-    // What the page cache has and the disk has not must not be taken for stored.
+    // Data that is only in the page cache must not count as stored.
     expect(run('mount', '-o', 'remount,size=96m', small)).toBe(true);
     expect(run('umount', disk)).toBe(true);
     expect(run('mount', '-o', 'loop', image, disk)).toBe(true);
-    // This process lives on; the file system, read-only by then, kept the locks.
+    // This process keeps running, and the file system, read-only by then, still has the locks.
     for (const directory of [options.directory, join(options.directory, 'wal')])
       for (const name of readdirSync(directory)) if (name.startsWith('LOCK')) rmSync(join(directory, name));
     const journal = await startJournal(options, deps);

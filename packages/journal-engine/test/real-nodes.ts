@@ -1,5 +1,4 @@
-// Journal nodes that replicate to each other over real sockets and keep their files on the real disk, one directory
-// each.
+// Journal nodes that replicate over real sockets, each with a directory on the real disk.
 
 import fs from 'node:fs/promises';
 import os from 'node:os';
@@ -36,7 +35,7 @@ export class RealNodes {
   readonly #directory: string;
   readonly #servers = new Map<number, JournalServer>();
   readonly #nodes = new Map<number, RealNode>();
-  /** The node that answered last is asked first. */
+  /** The node that responded last is tried first. */
   #asked = 0;
 
   private constructor(directory: string, options: Partial<JournalOptions>) {
@@ -54,14 +53,14 @@ export class RealNodes {
     return [...this.#nodes.values()].map(({ journal }) => journal);
   }
 
-  /** For clients that reach them over gRPC. */
+  /** The gRPC addresses for clients. */
   get addresses(): readonly JournalNode[] {
     return [...this.#servers.values()].map(({ node }) => node);
   }
 
-  /** Of a node that runs. */
+  /** The node must be running. */
   journalOf(node: number): RunningJournal {
-    return (this.#nodes.get(node) as RealNode).journal; // said above
+    return (this.#nodes.get(node) as RealNode).journal; // see above
   }
 
   directoryOf(node: number): string {
@@ -97,24 +96,24 @@ export class RealNodes {
     await this.#nodes.get(node)?.close();
   }
 
-  /** The node ends without a word to the others: its lease runs out. */
+  /** Stops the node without notifying its peers, so that its lease expires. */
   async crash(node: number): Promise<void> {
     await this.#nodes.get(node)?.loseMeta();
     await this.stop(node);
   }
 
-  /** The node with its disk is gone; started again it has an empty one. */
+  /** Removes the node and its disk. After a restart it has an empty disk. */
   async wipe(node: number): Promise<void> {
     await this.stop(node);
     await fs.rm(this.directoryOf(node), { recursive: true, force: true });
   }
 
-  /** Asks whoever writes the shard, and asks again while that changes. Any other refusal is thrown. */
+  /** Calls the writer of the shard, and retries while the writer changes. Throws any other error. */
   async ask<T>(shard: ShardId, act: (storage: ShardStorage) => Promise<T>): Promise<T> {
     for (; ; this.#asked++) {
       const { storage } = this.journals[this.#asked % this.journals.length] as RunningJournal; // one is up
       try {
-        await storage.describeShard(shard); // refused by all but the writer
+        await storage.describeShard(shard); // only the writer accepts it
         return await act(storage);
       } catch (error) {
         if (!isMoving(error)) throw error;
@@ -123,7 +122,7 @@ export class RealNodes {
     }
   }
 
-  /** All copies of closed segments that meta counts. */
+  /** Returns all replicas of closed segments that the metadata lists. */
   async copies(): Promise<SegmentCopy[]> {
     const { kvs } = await this.meta.range({ prefix: 'journal/segments/' });
     return kvs.flatMap(({ key, value }) => {
@@ -140,13 +139,13 @@ export class RealNodes {
   }
 }
 
-/** Whether the shard gets another writer. */
+/** Returns whether the error means that the writer is changing. */
 function isMoving(error: unknown): boolean {
   if (!(error instanceof StorageError)) return false;
   return error.code === 'NOT_LEADER' || error.code === 'UNKNOWN_OUTCOME' || error.message.includes('taken');
 }
 
-/** Bounded by the time of the test. */
+/** Only the test timeout limits the wait. */
 export async function until(isTrue: () => Promise<boolean>): Promise<void> {
   while (!(await isTrue())) await pause();
 }

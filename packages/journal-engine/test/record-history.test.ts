@@ -1,4 +1,4 @@
-// The judge is judged: histories that may have happened, and one for each thing that may not.
+// Tests the history checker with valid histories, and with one history for each anomaly.
 
 import { describe, expect, it } from '@jest/globals';
 import {
@@ -38,7 +38,7 @@ function history(events: RecordHistory['events'], last: string, end = records(la
 
 const [a, b, c] = [sent('a', 0), sent('b', 1), sent('c', 2)];
 
-/** By class, every way to it. */
+/** The histories that produce each anomaly. */
 const BAD: Readonly<Record<(typeof ANOMALIES)[number], readonly RecordHistory[]>> = {
   'lost-write': [history([a, b, c], '0a 2c', 3)],
   unseen: [history([a, b, c], '0a 1b')],
@@ -49,7 +49,7 @@ const BAD: Readonly<Record<(typeof ANOMALIES)[number], readonly RecordHistory[]>
     history([a, b, c, polled('0a', 0), polled('2c')], '0a 1b 2c'),
     history([a, b, c, polled('1b 2c', 0)], '0a 1b 2c'),
     history([a, b, c, polled('', 0), polled('1b 2c')], '0a 1b 2c'),
-    history([a, sent('b', 'unknown'), c, polled('0a 2c', 0)], '0a 1b 2c'), // only the last read says that b is there
+    history([a, sent('b', 'unknown'), c, polled('0a 2c', 0)], '0a 1b 2c'), // only the last read shows b
   ],
   'nonmonotonic-poll': [
     history([a, b, polled('0a 1b', 0), polled('0a')], '0a 1b'),
@@ -68,14 +68,14 @@ const BAD: Readonly<Record<(typeof ANOMALIES)[number], readonly RecordHistory[]>
 
 describe('a history of records', () => {
   it.each(ANOMALIES.flatMap((kind) => BAD[kind].map((bad, way) => ({ kind, way, bad }))))(
-    'with $kind is refused for it ($way)',
+    'with $kind is rejected for that anomaly ($way)',
     ({ kind, bad }) => {
       expect(findAnomalies(bad).map((anomaly) => anomaly.kind)).toContain(kind);
     },
   );
 
-  it('that may have happened is accepted', () => {
-    const overlapping = { ...sent('e', 3), began: 0 }; // began before the others: any order is right
+  it('that is valid is accepted', () => {
+    const overlapping = { ...sent('e', 3), began: 0 }; // started before the others, so any order is valid
     const events = [
       ...[a, b, c, overlapping, sent('d', 'unknown'), sent('f', 'refused')],
       ...[polled('0a 1b', 0), polled(''), polled('2c 3e'), polled('1b 2c', 1), polled('3e 4d')],

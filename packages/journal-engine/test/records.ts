@@ -1,4 +1,4 @@
-// Remembers the records appended to a shard of real nodes, and checks that they are there.
+// Tracks the records appended to a shard on real nodes, and checks that they are stored.
 
 import { expect } from '@jest/globals';
 import { CodedError } from '@robustmq/stdx/coded-error';
@@ -21,7 +21,7 @@ export class Records {
   async append(nodes: RealNodes, count: number): Promise<void> {
     for (let i = 0; i < count; i++) {
       const value = `record ${this.#values.size} ${'x'.repeat(100)}`;
-      const producer = { id: 'test', epoch: 1, sequence: this.#values.size }; // it may be asked for again
+      const producer = { id: 'test', epoch: 1, sequence: this.#values.size }; // it may be retried
       const append = (storage: ShardStorage) => storage.append(this.#shard, texts(value), { producer });
       const { firstOffset } = await nodes.ask(this.#shard, append);
       expect([this.#next, this.#behindHole]).toContain(firstOffset);
@@ -31,15 +31,12 @@ export class Records {
     }
   }
 
-  /** Nodes were given up: where they may have had more there is a hole. */
+  /** Allows a gap where nodes that were declared lost may have had more records. */
   allowHole(): void {
     this.#behindHole = this.#next + OFFSETS_OF_SEGMENT_MAX;
   }
 
-  /**
-   * Each by itself, from whoever writes the shard; those that are refused, with what they are refused with. Never a
-   * wrong one.
-   */
+  /** Reads each record from the writer, and returns the errors by offset. Fails on a wrong record. */
   async refused(nodes: RealNodes): Promise<Map<number, unknown>> {
     const refused = new Map<number, unknown>();
     for (const [from, value] of this.#values) {

@@ -6,7 +6,7 @@ const RELAXED: ShardConfig = { cleanup: 'keep', durability: { kind: 'relaxed', m
 const payload = (i: number) => `${i}-${'x'.repeat(100)}`;
 
 describe('a relaxed shard', () => {
-  it('acknowledges before the disk is asked, is read at once, and loses its newest part in a crash', async () => {
+  it('acknowledges before writing to disk, is readable immediately, and loses its tail in a crash', async () => {
     const world = new SimulatedJournal();
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', RELAXED);
@@ -17,7 +17,7 @@ describe('a relaxed shard', () => {
     expect(await readAll(journal, shard)).toEqual(['0:a', '1:b']);
     world.disk.crash();
     journal = await world.start();
-    expect(await readAll(journal, shard)).toEqual(['0:a']); // its time had come; that of b had not
+    expect(await readAll(journal, shard)).toEqual(['0:a']); // it was due, but b was not
     await journal.storage.append(shard, texts('c'));
     await journal.close();
     journal = await world.start();
@@ -25,7 +25,7 @@ describe('a relaxed shard', () => {
     await journal.close();
   });
 
-  it('has no end in meta that a crash can take back, when its segments close', async () => {
+  it('records no segment end in the metadata that a crash could undo', async () => {
     const world = new SimulatedJournal({ segmentBytes: 4096, flushBytes: 1 << 20 });
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', RELAXED);
@@ -48,7 +48,7 @@ describe('a relaxed shard', () => {
     await journal.close();
   });
 
-  it('keeps its order when it becomes strict, and relaxed again, while records are under way', async () => {
+  it('keeps its order when it switches to strict and back while records are in flight', async () => {
     const world = new SimulatedJournal();
     let journal = await world.start();
     const shard = await journal.storage.createShard('s', RELAXED);
@@ -65,11 +65,11 @@ describe('a relaxed shard', () => {
     expect(await readAll(journal, shard)).toEqual(expected);
     world.disk.crash();
     journal = await world.start();
-    expect(await readAll(journal, shard)).toEqual(expected); // a trim flushes what meta is told of
+    expect(await readAll(journal, shard)).toEqual(expected); // a trim flushes before it updates the metadata
     await journal.close();
   });
 
-  it('gives the WAL what was appended, also what its segment file has had, and the cache has let go, before', async () => {
+  it('writes all appended records to the WAL, including those already in the segment file and evicted from the cache', async () => {
     const world = new SimulatedJournal({ tailCacheBytes: 0, flushBytes: 10_000 });
     let journal = await world.start();
     const durability = { kind: 'relaxed', ms: 60_000, bytes: 1_000_000 } as const;
@@ -79,7 +79,7 @@ describe('a relaxed shard', () => {
       for (let turn = 0; turn < 5; turn++)
         await new Promise((resolve) => world.clock.setImmediate(() => resolve(undefined)));
     }
-    await journal.storage.trim(shard, 1 as Offset); // a trim flushes what meta is told of
+    await journal.storage.trim(shard, 1 as Offset); // a trim flushes before it updates the metadata
     world.disk.crash();
     journal = await world.start();
     const expected = Array.from({ length: 99 }, (_, i) => `${i + 1}:${`${i + 1}`.padEnd(5000, '.')}`);
@@ -87,7 +87,7 @@ describe('a relaxed shard', () => {
     await journal.close();
   });
 
-  it('keeps all that a checkpoint wrote, also when the WAL has the first of it only', async () => {
+  it('retains everything that a checkpoint wrote, even if the WAL has only the first part', async () => {
     const world = new SimulatedJournal();
     let journal = await world.start();
     const durability = { kind: 'relaxed', ms: 10_000, bytes: 100 } as const;
@@ -98,8 +98,8 @@ describe('a relaxed shard', () => {
     });
     world.disk.before = ({ kind, path }) => (kind === 'datasync' && path.includes('/wal/') ? gate : undefined);
     const large = 'x'.repeat(200);
-    await journal.storage.append(shard, texts(large)); // on its way to the WAL
-    await journal.storage.append(shard, texts('b')); // held
+    await journal.storage.append(shard, texts(large)); // in flight to the WAL
+    await journal.storage.append(shard, texts('b')); // blocked
     const written = journal.checkpoint();
     await new Promise((resolve) => world.clock.setImmediate(() => resolve(0)));
     release();

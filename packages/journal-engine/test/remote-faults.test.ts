@@ -1,4 +1,4 @@
-// What a client of a remote journal is told, and what is kept, when connections break and nodes refuse, stall or move.
+// Tests the results and stored data of a remote journal when connections break, or nodes reject, stall or move.
 
 import fs from 'node:fs/promises';
 import os from 'node:os';
@@ -46,9 +46,9 @@ async function codeOf(promise: Promise<unknown>): Promise<string> {
   );
 }
 
-/** Storage that does what a test tells it to before it appends. */
+/** A storage that runs a test hook before each append. */
 class TestedStorage extends MemoryShardStorage {
-  /** Called with the first record; what it throws is the refusal, what it returns is awaited first. */
+  /** Called with the first record. A thrown error rejects the append, and a returned promise delays it. */
   before: (text: string) => Promise<unknown> | undefined = () => undefined;
 
   protected override async _append(
@@ -61,7 +61,7 @@ class TestedStorage extends MemoryShardStorage {
   }
 }
 
-/** As a journal registers the shards it writes. */
+/** Registers shards in the same way as a journal. */
 async function register(
   meta: MemoryMeta,
   storage: ShardStorage,
@@ -106,7 +106,7 @@ async function texts(storage: ShardStorage, shard: ShardId): Promise<string[]> {
 }
 
 describe('when the connection breaks', () => {
-  it('every append is kept once and in its order, and each is told its offset', async () => {
+  it('every append is stored once and in order, and returns its offset', async () => {
     const directory = await fs.mkdtemp(path.join(os.tmpdir(), 'remote-'));
     opened.push(() => fs.rm(directory, { recursive: true, force: true }));
     const meta = createMemoryMeta();
@@ -128,7 +128,7 @@ describe('when the connection breaks', () => {
       }
       await new Promise((resolve) => setImmediate(resolve));
       if (round % 12 !== 11) continue;
-      server.kill(); // in the middle of what is under way: answers are lost, and what was sent may be kept
+      server.kill(); // with appends in flight: responses are lost, but the records may be stored
       server = await serve(journal.storage);
     }
     await Promise.all(appends);
@@ -139,7 +139,7 @@ describe('when the connection breaks', () => {
     }
   }, 60_000);
 
-  it('an append whose answer was lost is repeated, and told the offset of the first time', async () => {
+  it('an append whose response was lost is retried, and returns its original offset', async () => {
     const { storage, server, meta } = await tested();
     let { node } = server;
     const remote = await remoteOf(() => [node], { clock, meta });
@@ -148,7 +148,7 @@ describe('when the connection breaks', () => {
     await remote.append(shard, [record('before')]);
     let seen = 0;
     storage.before = () => {
-      if (++seen === 1) setImmediate(() => server.kill()); // it is kept, and nobody hears of it
+      if (++seen === 1) setImmediate(() => server.kill()); // it is stored, but the response is lost
       return undefined;
     };
     const again = remote.append(shard, [record('once')]);
@@ -158,7 +158,7 @@ describe('when the connection breaks', () => {
     expect(await texts(storage, shard)).toEqual(['before', 'once']);
   }, 30_000);
 
-  it('a shard that had nothing under way finds its node at another address too', async () => {
+  it('a shard with nothing in flight also finds its node at a new address', async () => {
     const { storage, server, meta } = await tested();
     let { node } = server;
     const remote = await remoteOf(() => [node], { clock, meta, options: { giveUpMs: 5_000 } });
@@ -167,14 +167,14 @@ describe('when the connection breaks', () => {
     await remote.append(shard, [record('before')]);
     server.kill();
     node = (await serve(storage)).node;
-    await remote.describeShard(shard); // whoever notices first gives the old connection up
+    await remote.describeShard(shard); // the first call that notices drops the old connection
     await remote.append(shard, [record('after')]);
     expect(await texts(storage, shard)).toEqual(['before', 'after']);
   }, 30_000);
 });
 
-describe('what cannot be written', () => {
-  it('is refused to its caller, remote and local, and the shard goes on', async () => {
+describe('an invalid append', () => {
+  it('is rejected, remotely and locally, and the shard continues', async () => {
     const directory = await fs.mkdtemp(path.join(os.tmpdir(), 'remote-'));
     opened.push(() => fs.rm(directory, { recursive: true, force: true }));
     const meta = createMemoryMeta();
@@ -193,7 +193,7 @@ describe('what cannot be written', () => {
       const before = storage.append(shard, [record('before')]);
       const changed = storage.append(shard, [{ tags, payload: Buffer.from('changed') }]);
       const behind = storage.append(shard, [record('behind')]);
-      tags[0] = 'x'.repeat(100_000); // nobody may do that, and it must not end the process
+      tags[0] = 'x'.repeat(100_000); // this is invalid, but must not crash the process
       expect(await codeOf(changed)).toBe('INVALID_ARGUMENT');
       await Promise.allSettled([before, behind]);
       const { firstOffset } = await storage.append(shard, [record('next')]);
@@ -203,8 +203,8 @@ describe('what cannot be written', () => {
   }, 30_000);
 });
 
-describe('when a node refuses', () => {
-  it('the code is kept, what was sent behind it is refused too, and the next append goes on', async () => {
+describe('when a node rejects a request', () => {
+  it('the error code is preserved, later appends in flight are rejected too, and the next append succeeds', async () => {
     const { storage, remote, shard } = await tested();
     await remote.append(shard, [record('a')]);
     const started: string[] = [];
@@ -228,7 +228,7 @@ describe('when a node refuses', () => {
     expect(await texts(storage, shard)).toEqual(['a', 'c']);
   });
 
-  it('the first append of all stays the first one when it has to be repeated', async () => {
+  it('the very first append stays first when it is retried', async () => {
     const { storage, remote, shard } = await tested();
     let refusals = 0;
     storage.before = async (text) => {
@@ -244,7 +244,7 @@ describe('when a node refuses', () => {
   });
 
   it.each(['OVERLOADED', 'FAILED', 'SHARD_NOT_FOUND', 'INVALID_ARGUMENT'] as const)(
-    '%s arrives as it is',
+    '%s is passed on unchanged',
     async (code) => {
       const { storage, remote, shard } = await tested();
       storage.before = async () => {
@@ -254,7 +254,7 @@ describe('when a node refuses', () => {
     },
   );
 
-  it('another cluster, and a node that speaks no journal', async () => {
+  it('a client of another cluster is rejected permanently', async () => {
     const meta = createMemoryMeta();
     const server = await serve(new MemoryShardStorage({ clock }));
     const wrong = remoteOf(() => [server.node], { clock, meta, options: { clusterName: 'another' } });
@@ -262,11 +262,11 @@ describe('when a node refuses', () => {
   });
 });
 
-describe('when a node is away or silent', () => {
-  it('appends end with UNAVAILABLE when they reached nobody, UNKNOWN_OUTCOME when they may have', async () => {
+describe('when a node is offline or unresponsive', () => {
+  it('appends fail with UNAVAILABLE if they reached no node, and UNKNOWN_OUTCOME if they may have', async () => {
     const { storage, server, remote, shard } = await tested({ giveUpMs: 400, attemptTimeoutMs: 100 });
     await remote.append(shard, [record('a')]);
-    storage.before = () => new Promise(() => {}); // never answers
+    storage.before = () => new Promise(() => {}); // never responds
     expect(await codeOf(remote.append(shard, [record('silent')]))).toBe('UNKNOWN_OUTCOME');
     server.kill();
     expect(await codeOf(remote.probe(1000))).toBe('UNAVAILABLE'); // the end of the connection has been noticed
@@ -275,7 +275,7 @@ describe('when a node is away or silent', () => {
     expect(await texts(storage, shard)).toEqual(['a']);
   });
 
-  it('other calls end with UNAVAILABLE', async () => {
+  it('other calls fail with UNAVAILABLE', async () => {
     const { server, remote, shard } = await tested({ requestTimeoutMs: 300, attemptTimeoutMs: 100 });
     server.kill();
     await expect(remote.describeShard(shard)).rejects.toMatchObject({ code: 'UNAVAILABLE', next: 'later' });
@@ -287,7 +287,7 @@ describe('when a node is away or silent', () => {
     });
   });
 
-  it('group offsets are committed all the same: no node can bring back later what it was once asked to commit', async () => {
+  it('group offsets are still committed, and no node can later apply a stale commit', async () => {
     const { server, remote, shard } = await tested();
     server.kill();
     await remote.commitOffsets('group', [{ shard, offset: at(433) }]);
@@ -296,7 +296,7 @@ describe('when a node is away or silent', () => {
     expect(await remote.committedOffsets('group')).toEqual([]);
   });
 
-  it('what waits is bounded: OVERLOADED beyond pendingBytesMax, and room again afterwards', async () => {
+  it('the queue is bounded: OVERLOADED beyond pendingBytesMax, and appends are accepted again afterwards', async () => {
     const { storage, remote, shard } = await tested({ pendingBytesMax: 4096 });
     let release = () => {};
     const held = new Promise<void>((resolve) => {
@@ -311,7 +311,7 @@ describe('when a node is away or silent', () => {
     expect(await codeOf(remote.append(shard, [{ payload }]))).toBe('resolved');
   });
 
-  it('what is refused because its node took nothing is not sent when that node goes on', async () => {
+  it('appends that were rejected because their node stalled are not sent when it resumes', async () => {
     const meta = createMemoryMeta();
     const storage = new TestedStorage({ clock });
     const { node } = await serve(storage, { windowBytes: 10_000 });
@@ -331,14 +331,14 @@ describe('when a node is away or silent', () => {
     });
     const first = codeOf(remote.append(written, [{ payload: Buffer.alloc(6000, 'a') }]));
     await reached;
-    const second = codeOf(remote.append(behind, [{ payload: Buffer.alloc(6000, 'b') }])); // the window has no room
+    const second = codeOf(remote.append(behind, [{ payload: Buffer.alloc(6000, 'b') }])); // the window is full
     expect([await first, await second]).toEqual(['UNKNOWN_OUTCOME', 'UNAVAILABLE']);
     release();
     await remote.append(behind, [record('again')]);
     expect(await texts(storage, behind)).toEqual(['again']);
   });
 
-  it('a client that sends more than its window is cut off', async () => {
+  it('a client that exceeds its window is disconnected', async () => {
     const storage = new TestedStorage({ clock });
     storage.before = () => new Promise(() => {});
     const { node } = await serve(storage, { windowBytes: 10_000 });
@@ -361,8 +361,8 @@ describe('when a node is away or silent', () => {
   });
 });
 
-describe('when a shard is written elsewhere', () => {
-  it('its appends and reads go to its node, also after it moved', async () => {
+describe('when another node writes a shard', () => {
+  it('its appends and reads go to that node, even after the shard moves', async () => {
     const meta = createMemoryMeta();
     const [one, two] = [new TestedStorage({ clock }), new TestedStorage({ clock })];
     const servers = [await serve(one, { node: 1 }), await serve(two, { node: 2 })];
@@ -380,7 +380,7 @@ describe('when a shard is written elsewhere', () => {
     expect(await texts(remote, shard)).toEqual(['on two', 'as well']);
   });
 
-  it('its appends find the next writer of a node that left in order, before anybody had taken its shards over', async () => {
+  it('its appends find the next writer after a graceful shutdown that preceded any takeover', async () => {
     const meta = createMemoryMeta();
     const [one, two] = [new TestedStorage({ clock }), new TestedStorage({ clock })];
     const [first, second] = [await serve(one, { node: 1 }), await serve(two, { node: 2 })];
@@ -397,12 +397,12 @@ describe('when a shard is written elsewhere', () => {
     const shard = await register(meta, one, { name: 'left' });
     await two.createShard('left', { cleanup: 'keep' });
     await remote.append(shard, [record('on one')]);
-    registered = [second.node]; // an orderly stop takes the registration back first
+    registered = [second.node]; // a graceful shutdown deregisters first
     first.close();
     const missed = new Promise<void>((resolve) => {
       let times = 0;
       asked = () => {
-        if (++times === 3) resolve(); // the metadata has named the node that left, and nobody else yet
+        if (++times === 3) resolve(); // the metadata still names only the stopped node
       };
     });
     const appended = remote.append(shard, [record('on two')]);
@@ -412,7 +412,7 @@ describe('when a shard is written elsewhere', () => {
   }, 20_000);
 
   it.each(['and nobody has asked for that one yet', 'and a read has found that one already'])(
-    'its appends leave a node that hangs once another one writes it, %s',
+    'its appends abandon a hung node once there is another writer, %s',
     async (found) => {
       const meta = createMemoryMeta();
       const [one, two] = [new TestedStorage({ clock }), new TestedStorage({ clock })];
@@ -438,7 +438,7 @@ describe('when a shard is written elsewhere', () => {
     20_000,
   );
 
-  it('its reads leave a node that does not answer once another one writes it', async () => {
+  it('its reads abandon an unresponsive node once there is another writer', async () => {
     const meta = createMemoryMeta();
     const [one, two] = [new TestedStorage({ clock }), new TestedStorage({ clock })];
     const servers = [await serve(one, { node: 1 }), await serve(two, { node: 2 })];
@@ -460,7 +460,7 @@ describe('when a shard is written elsewhere', () => {
     expect(await read).toEqual(['on two']);
   }, 20_000);
 
-  it('a claim is made by another node when the first one waits for the metadata', async () => {
+  it('another node makes a claim if the first one waits for the metadata', async () => {
     const asked: number[] = [];
     const storage = new TestedStorage({ clock });
     const claimsOf = (node: number, answer: Promise<void>) => ({
@@ -480,7 +480,7 @@ describe('when a shard is written elsewhere', () => {
     expect(asked).toEqual([1, 2]);
   }, 20_000);
 
-  it('one node that answers is enough to be there', async () => {
+  it('one responsive node is enough for the journal to be available', async () => {
     const meta = createMemoryMeta();
     const servers = [1, 2].map(async (node) => await serve(new MemoryShardStorage({ clock }), { node }));
     const [one, two] = await Promise.all(servers);
@@ -492,7 +492,7 @@ describe('when a shard is written elsewhere', () => {
     expect(await codeOf(remote.probe(5_000))).toBe('UNAVAILABLE');
   });
 
-  it('nodes that are known are asked while the metadata does not answer', async () => {
+  it('cached nodes are used while the metadata is unresponsive', async () => {
     const { node } = await serve(new MemoryShardStorage({ clock }));
     let passedMs = 0;
     let nodes: readonly JournalNode[] | Promise<never> = [node];
@@ -504,13 +504,13 @@ describe('when a shard is written elsewhere', () => {
     expect(await codeOf(remote.probe(5_000))).toBe('resolved');
   });
 
-  it('a node at the address of another one is not taken for it', async () => {
+  it('a node at the address of another node is not mistaken for it', async () => {
     const meta = createMemoryMeta();
     const storage = new TestedStorage({ clock });
     const server = await serve(storage, { node: 7 });
     const options = { requestTimeoutMs: 100, attemptTimeoutMs: 50 };
     const wrong = remoteOf(() => [{ node: 1, address: server.node.address }], { clock, meta, options });
-    // What the last attempt met: a refusal, or its own end.
+    // The last attempt was either rejected or timed out.
     await expect(wrong).rejects.toMatchObject({ code: 'UNAVAILABLE' });
   });
 });

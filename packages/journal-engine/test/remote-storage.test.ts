@@ -7,10 +7,10 @@ import { startJournal } from '../src/start-journal.js';
 import { JournalServer, remoteOf } from './rpc-server.js';
 import { SharedNodes } from './shared-nodes.js';
 
-// A busy machine takes its time over hundreds of syncs.
+// Hundreds of syncs are slow on a busy machine.
 jest.setTimeout(60_000);
 
-/** ... and over the largest record, in milliseconds. */
+/** Timeouts in milliseconds that allow for the largest record. */
 const PATIENCE = { giveUpMs: 60_000, requestTimeoutMs: 60_000, attemptTimeoutMs: 30_000 };
 
 async function startNode(directory: string, { clock, meta }: { clock: ManualClock; meta: MemoryMeta }) {
@@ -26,11 +26,11 @@ async function startNode(directory: string, { clock, meta }: { clock: ManualCloc
   };
 }
 
-/** Meta outlives the journal: one per directory. */
+/** The metadata outlives the journal, so there is one instance per directory. */
 const metas = new Map<string, MemoryMeta>();
 const nodes = new SharedNodes();
 
-describeShardStorage('a journal of another node', {
+describeShardStorage('a remote journal', {
   persistent: true,
   clock: 'given',
   openers: 'many',
@@ -41,7 +41,7 @@ describeShardStorage('a journal of another node', {
     return await nodes.use(
       directory,
       () => startNode(directory, { clock, meta }),
-      // A real connection can break at any time, and nobody turns a clock while the client waits to open it again.
+      // A real connection can break at any time, and no test advances a clock during the reconnect delay.
       (find) => remoteOf(find, { clock: systemClock, meta, options: PATIENCE }),
     );
   },

@@ -1,4 +1,4 @@
-// A tail of a shard: the stream of records that a journal node sends to those who follow the shard.
+// Tests the tail of a shard: the stream of records that a journal node sends to the shard's readers.
 
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -31,7 +31,7 @@ describe('a tail', () => {
     return link;
   }
 
-  it('sends records as far as the credit goes, and ends as they come', async () => {
+  it('sends records up to the credit, and log ends as they advance', async () => {
     const storage = new MemoryShardStorage({ clock });
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     for (let i = 0; i < 10; i++) await storage.append(shard, [{ payload: Buffer.alloc(1000, i) }]);
@@ -70,7 +70,7 @@ describe('a tail', () => {
     expect(ends).toEqual([...ends].sort((a, b) => a - b));
   });
 
-  it('reads once for all who follow a shard, and sends what comes close together as one', async () => {
+  it('reads once for all followers of a shard, and batches records that arrive close together', async () => {
     let reads = 0;
     class CountingStorage extends MemoryShardStorage {
       protected override _read(...[shard, options]: Parameters<MemoryShardStorage['_read']>) {
@@ -114,7 +114,7 @@ describe('a tail', () => {
     expect(pages).toBeLessThan(followers * 50);
   });
 
-  it('says NOT_YET to who asks behind the end, and tells who listens when the node goes', async () => {
+  it('returns NOT_YET beyond the log end, and notifies listeners when the node stops', async () => {
     const storage = new MemoryShardStorage({ clock });
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     const { tail } = await linked(storage);

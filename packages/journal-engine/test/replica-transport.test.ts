@@ -20,7 +20,7 @@ afterEach(async () => {
   for (const each of open.splice(0).reverse()) await each.close();
 });
 
-/** A node that keeps nothing: it answers every frame with how many bytes of the segment it has had. */
+/** A node that stores nothing. It responds to each frame with the number of segment bytes received. */
 class Receiver implements ReplicaService {
   readonly frames: PushFrame[] = [];
   readonly disks: string[] = [];
@@ -83,7 +83,7 @@ function sender(addressOf: () => string | undefined, clock: Clock = systemClock)
 const to = { node: 2, incarnation: 'disk' };
 const frame = (batch: Buffer): PushFrame => ({ ...SEGMENT, writerEpoch: 2, committedBytes: 0, batches: [batch] });
 
-/** What comes back on a stream, as promises. */
+/** Exposes the responses of a stream as promises. */
 class Heard {
   readonly bytes: number[] = [];
   readonly ends: unknown[] = [];
@@ -112,7 +112,7 @@ class Heard {
   }
 }
 
-/** Together its batches are more than a message may have. */
+/** A writer whose batches together exceed the maximum message size. */
 class WriterOfTwo implements FollowerOwner {
   readonly key = SEGMENT;
   readonly clock = systemClock;
@@ -120,7 +120,7 @@ class WriterOfTwo implements FollowerOwner {
   sentBytes = 0;
   readonly batches = [0, 1].map((at) => {
     const buffer = Buffer.alloc(37 * 1024 * 1024);
-    return { position: at * buffer.length, buffer } as StoredBatch; // what a follower reads of it
+    return { position: at * buffer.length, buffer } as StoredBatch; // a follower reads nothing else
   });
 
   batchesFrom(position: number): Iterable<StoredBatch> {
@@ -133,7 +133,7 @@ class WriterOfTwo implements FollowerOwner {
 }
 
 describe('pushes between journal nodes', () => {
-  it('arrive in order and are answered; what is sent before the connection stands waits', async () => {
+  it('arrive in order and get responses, and are queued until the connection is established', async () => {
     const { receiver, address } = await peer();
     const heard = new Heard();
     const stream = sender(() => address).connect(to, heard.receiver);
@@ -153,7 +153,7 @@ describe('pushes between journal nodes', () => {
     expect(stream.bufferedBytes).toBe(0);
   });
 
-  it('carry a batch of the largest record', async () => {
+  it('carry a batch with a record of the maximum size', async () => {
     const { address } = await peer();
     const heard = new Heard();
     const stream = sender(() => address).connect(to, heard.receiver);
@@ -163,7 +163,7 @@ describe('pushes between journal nodes', () => {
     expect(heard.bytes).toEqual([bytes]);
   });
 
-  it('connect in time, however long the copying of what waits takes', async () => {
+  it('connect in time, however long it takes to copy the backlog', async () => {
     const { address } = await peer();
     const heard = new Heard();
     const clock = new ManualClock();
@@ -180,7 +180,7 @@ describe('pushes between journal nodes', () => {
     expect(heard).toMatchObject({ bytes: [10], ends: [] });
   });
 
-  it('end once when the peer is killed, and go on with a new stream when it is back', async () => {
+  it('end once when the peer is killed, and resume on a new stream when it returns', async () => {
     const first = await peer();
     let { address } = first;
     const writer = sender(() => address);
@@ -207,7 +207,7 @@ describe('pushes between journal nodes', () => {
     expect(heard.ends.length).toBe(1);
   });
 
-  it('bring what was written while there was no stream, however much that is', async () => {
+  it('deliver everything that was written while there was no stream, regardless of size', async () => {
     let address: string | undefined;
     const writer = sender(() => address);
     const ended = new Heard();
@@ -233,7 +233,7 @@ describe('pushes between journal nodes', () => {
     expect(push.owedBytes).toBe(0);
   });
 
-  it('are turned away by another cluster, another node, and one that is starting', async () => {
+  it('are rejected by another cluster, another node, and a node that is starting', async () => {
     const strangers = [
       await peer({ clusterName: 'another' }),
       await peer({ nodeId: 3 }),
@@ -255,7 +255,7 @@ describe('pushes between journal nodes', () => {
     }
   });
 
-  it('tell the peer when they are closed', async () => {
+  it('notify the peer when they are closed', async () => {
     const { receiver, address } = await peer();
     const heard = new Heard();
     const stream = sender(() => address).connect(to, heard.receiver);
@@ -270,7 +270,7 @@ describe('pushes between journal nodes', () => {
 const fence = { kind: 'fence', writerEpoch: 3, baseOffset: 0, ...SEGMENT } as const;
 
 describe('requests between journal nodes', () => {
-  it('are answered by the disk that is meant, and by no other', async () => {
+  it('are served only by the addressed disk', async () => {
     const { address } = await peer();
     const asker = sender(() => address);
     expect(await asker.call(to, fence, { timeoutMs: 5_000 })).toEqual({ kind: 'higher-epoch', fencedEpoch: 7 });
@@ -281,7 +281,7 @@ describe('requests between journal nodes', () => {
     expect(found.kind === 'batches' && found.batches.length).toBe(5_000_000);
   });
 
-  it('end with UNAVAILABLE when nobody answers in time, is registered, or is there', async () => {
+  it('fail with UNAVAILABLE if the node times out, is not registered, or is offline', async () => {
     const { address, kill } = await peer();
     const verify = {
       kind: 'verify',

@@ -1,6 +1,6 @@
-// Bits turned on the disks of journal nodes that replicate. Of one node of three, in every kind of file: no wrong
-// record is ever served, and in the end every copy is whole again. The same record on more of them: said to be lost,
-// for as long as it is.
+// Tests bit flips on replicated journal nodes. With a flip in any kind of file on one node of three, no wrong record is
+// served and every replica is eventually repaired. A record that is damaged on more nodes is reported as lost until it
+// can be repaired.
 
 import fs from 'node:fs/promises';
 import path from 'node:path';
@@ -44,13 +44,13 @@ async function flip(file: string, at: number, prng: Prng): Promise<void> {
 
 async function flipOneOf(directory: string, kind: string, prng: Prng): Promise<void> {
   const names = (await fs.readdir(directory, { recursive: true })).filter((name) => name.endsWith(kind)).sort();
-  if (names.length === 0) return; // a log that never had anything has no checkpoint
+  if (names.length === 0) return; // a log that was always empty has no checkpoint
   const file = path.join(directory, prng.pick(names));
   const used = (await fs.readFile(file)).findLastIndex((byte) => byte !== 0);
   await flip(file, prng.between(0, Math.max(0, used)), prng);
 }
 
-/** Whether every closed segment lies on three disks, the same bytes on each. */
+/** Returns whether every closed segment has identical replicas on three disks. */
 async function isWhole(nodes: RealNodes): Promise<boolean> {
   const found = new Map<string, Set<string>>();
   for (const { path: file, record } of await nodes.copies()) {
@@ -62,12 +62,12 @@ async function isWhole(nodes: RealNodes): Promise<boolean> {
   return found.size > 0 && [...found.values()].every((contents) => contents.size === 1);
 }
 
-it('on one node of three are never served, and mended from the others', async () => {
+it('on one node of three are never served, and are repaired from the peers', async () => {
   const prng = createPrng('replicated flips');
   const nodes = await RealNodes.start(NODES, SMALL);
   cluster = nodes;
   const first = nodes.journals[0];
-  const shard = (await first?.storage.createShard('s', { cleanup: 'keep' })) as ShardId; // there is a first
+  const shard = (await first?.storage.createShard('s', { cleanup: 'keep' })) as ShardId; // not empty
   const records = new Records(shard);
   await records.append(nodes, 60);
   let replaced = 0;
@@ -79,7 +79,7 @@ it('on one node of three are never served, and mended from the others', async ()
       await nodes.start(node);
     } catch (error) {
       expect(error).toBeInstanceOf(CodedError);
-      await nodes.wipe(node); // what the message advises: its disk is replaced
+      await nodes.wipe(node); // replace the disk, as the message advises
       await nodes.start(node);
       replaced++;
     }
@@ -95,14 +95,14 @@ it('on one node of three are never served, and mended from the others', async ()
   expect(await records.refused(nodes)).toEqual(new Map());
 });
 
-/** Three journals that are down, with a bit turned in one record of some of them: [node, record]. */
+/** Returns three stopped journals, with a bit flipped in each given [node, record]. */
 async function damaged(
   ...places: readonly (readonly [number, number])[]
 ): Promise<{ nodes: RealNodes; records: Records }> {
   const prng = createPrng('one record');
   const nodes = await RealNodes.start(NODES, SMALL);
   cluster = nodes;
-  const shard = (await nodes.journals[0]?.storage.createShard('s', { cleanup: 'keep' })) as ShardId; // there is a first
+  const shard = (await nodes.journals[0]?.storage.createShard('s', { cleanup: 'keep' })) as ShardId; // not empty
   const records = new Records(shard);
   await records.append(nodes, 60);
   await until(() => isWhole(nodes));
@@ -122,21 +122,21 @@ const lostRanges = async (nodes: RealNodes) => {
   return nodes.journals.map((journal) => journal.lostRanges);
 };
 
-it('in one record on two nodes are a loss while the third is away, and mended when it is back', async () => {
+it('in one record on two nodes are a loss while the third is offline, and are repaired when it returns', async () => {
   const { nodes, records } = await damaged([1, 7], [2, 7]);
   await Promise.all([1, 2].map((node) => nodes.start(node)));
   const refused = await records.refused(nodes);
   expect([...refused.keys()]).toEqual([7]);
   expect(refused.get(7)).toMatchObject({ code: 'UNAVAILABLE', next: 'later' });
   expect(await lostRanges(nodes)).toEqual([1, 1]);
-  await records.append(nodes, 5); // what comes is kept, whatever was lost
+  await records.append(nodes, 5); // new records are stored despite the loss
   await nodes.start(3);
   expect(await lostRanges(nodes)).toEqual([0, 0, 0]);
   expect(nodes.journals.map(({ corruptRanges }) => corruptRanges)).toEqual([0, 0, 0]);
   expect(await records.refused(nodes)).toEqual(new Map());
 });
 
-it('in two records of one segment, each on another node, are mended by these two alone', async () => {
+it('in two records of one segment, on different nodes, are repaired by those two nodes alone', async () => {
   const { nodes, records } = await damaged([1, 7], [2, 3]);
   await Promise.all([1, 2].map((node) => nodes.start(node)));
   expect(await records.refused(nodes)).toEqual(new Map());
@@ -144,7 +144,7 @@ it('in two records of one segment, each on another node, are mended by these two
   expect(nodes.journals.map(({ corruptRanges }) => corruptRanges)).toEqual([0, 0]);
 });
 
-it('in one record on all nodes are a loss for good, and of nothing else', async () => {
+it('in one record on all nodes permanently lose only that record', async () => {
   const { nodes, records } = await damaged([1, 7], [2, 7], [3, 7]);
   await Promise.all(NODES.map((node) => nodes.start(node)));
   const refused = await records.refused(nodes);

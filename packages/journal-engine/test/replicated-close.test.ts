@@ -1,4 +1,4 @@
-// Journal nodes that stop while appends are on their way to the others.
+// Tests journal nodes that stop while appends are being replicated.
 
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { RealNodes } from './real-nodes.js';
@@ -9,12 +9,12 @@ jest.setTimeout(60_000); // a busy machine
 let nodes: RealNodes;
 afterEach(() => nodes.close());
 
-it('answer every append, if only that its outcome is unknown', async () => {
+it('stopping nodes respond to every append, at least with an unknown outcome', async () => {
   nodes = await RealNodes.start([1, 2, 3], { diskReserveBytes: 0 });
   const { storage } = nodes.journalOf(1);
   const shard = await storage.createShard('s', { cleanup: 'keep' });
   await nodes.stop(2);
-  await nodes.stop(3); // nobody is left for a quorum
+  await nodes.stop(3); // too few nodes remain for a quorum
   const appends = [1, 2, 3].map((each) => storage.append(shard, texts(`${each}`)));
   const outcomes = Promise.allSettled(appends);
   await nodes.stop(1);

@@ -1,4 +1,4 @@
-// A node that is to be taken out of service gives away all it has, and nothing is missed meanwhile.
+// Tests that a draining node moves all its data to other nodes without losing a record.
 
 import fs from 'node:fs/promises';
 import path from 'node:path';
@@ -14,7 +14,7 @@ const LEAVES = 1;
 let nodes: RealNodes;
 afterEach(() => nodes.close());
 
-it('a node that drains ends empty, and every record is read and written elsewhere', async () => {
+it('a draining node ends up empty, and every record is read and written on other nodes', async () => {
   nodes = await RealNodes.start([1, 2, 3, 4], { segmentBytes: 2048, auditIntervalMs: 200, livenessMs: 1_000 });
   const shard = await nodes.journalOf(LEAVES).storage.createShard('s', { cleanup: 'keep' });
   const records = new Records(shard);

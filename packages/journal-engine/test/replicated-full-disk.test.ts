@@ -1,4 +1,4 @@
-// A node whose disk takes no records, and that lives: others write its shards, and no append is refused for good.
+// Tests a live node whose disk accepts no records. Peers take over its shards, and no append fails permanently.
 
 import { expect, it, jest } from '@jest/globals';
 import { parseOffset, parseShardId, type StorageError } from '@robustmq/storage-adapter';
@@ -23,7 +23,7 @@ class Cluster extends SimulatedNodes {
     return cluster;
   }
 
-  /** Appends as a client of the journal does, which asks all nodes in turn. Returns the codes of the refusals. */
+  /** Appends like a journal client, which tries each node in turn. Returns the error codes. */
   async publish(forMs: number): Promise<ReadonlySet<string>> {
     const codes = new Set<string>();
     const untilMs = this.world.nowMs + forMs;
@@ -68,7 +68,7 @@ class Cluster extends SimulatedNodes {
 const fill = ({ disks }: SimJournalNode) => {
   for (const { disk } of disks) disk.capacityBytes = disk.usedBytes + RESERVE_BYTES / 2;
 };
-/** As a write of another shard finds it. */
+/** Makes the disk fail as if a write of another shard had hit the error. */
 const fail = (node: SimJournalNode) => {
   for (const { state } of lifeOf(node).engine.disks.all) state.fail(new Error('a test said so'));
 };
@@ -77,19 +77,22 @@ it.each([
   { what: 'becomes full', happens: fill },
   { what: 'fails', happens: fail },
   { what: 'hangs', happens: (node: SimJournalNode) => node.stallDisk(60_000) },
-])('another node writes the shard of one whose disk $what, and until then appends are only put off', async (fault) => {
-  const cluster = await Cluster.start();
-  const [first] = cluster.nodes;
-  expect(await cluster.publish(1_000)).toEqual(new Set(['NOT_LEADER']));
-  fault.happens(first);
-  const codes = await cluster.publish(15_000);
-  expect([...codes].filter((code) => !['NOT_LEADER', 'UNAVAILABLE', 'UNKNOWN_OUTCOME'].includes(code))).toEqual([]);
-  expect(lifeOf(first).engine.shards.find(SHARD)).toBeUndefined();
-  expect(cluster.acknowledged.length).toBeGreaterThan(50);
-  expect(await cluster.read()).toEqual(cluster.acknowledged);
-});
+])(
+  'another node takes over the shard of a node whose disk $what, and appends are only delayed meanwhile',
+  async (fault) => {
+    const cluster = await Cluster.start();
+    const [first] = cluster.nodes;
+    expect(await cluster.publish(1_000)).toEqual(new Set(['NOT_LEADER']));
+    fault.happens(first);
+    const codes = await cluster.publish(15_000);
+    expect([...codes].filter((code) => !['NOT_LEADER', 'UNAVAILABLE', 'UNKNOWN_OUTCOME'].includes(code))).toEqual([]);
+    expect(lifeOf(first).engine.shards.find(SHARD)).toBeUndefined();
+    expect(cluster.acknowledged.length).toBeGreaterThan(50);
+    expect(await cluster.read()).toEqual(cluster.acknowledged);
+  },
+);
 
-it('an append is refused for want of space when the others have none, and taken when there is some', async () => {
+it('an append is rejected while the other nodes have no space, and accepted once they do', async () => {
   const cluster = await Cluster.start();
   await cluster.publish(1_000);
   for (const node of cluster.nodes) fill(node);

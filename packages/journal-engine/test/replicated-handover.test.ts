@@ -1,5 +1,4 @@
-// Journal nodes that stop, or are replaced, while nobody writes: the others have what they need before the next one
-// goes.
+// Tests idle journal nodes that stop or are replaced. The peers must have all data before the next node stops.
 
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -16,7 +15,7 @@ const QUICK = { auditIntervalMs: 200, livenessMs: 1_000, repairGraceMs: 0, diskR
 let nodes: RealNodes;
 afterEach(() => nodes.close());
 
-/** Where the open segments of all shards grow. */
+/** Returns the nodes that have the open segment of each shard. */
 async function openOn(): Promise<readonly (readonly number[])[]> {
   const { kvs } = await nodes.meta.range({ prefix: JOURNAL_KEYS.segments });
   const open = kvs.map(({ key, value }) => decodeSegment(key, value)).filter(({ state }) => state === 'open');
@@ -28,7 +27,7 @@ async function writers(): Promise<readonly (number | undefined)[]> {
   return kvs.map(({ key, value }) => decodeShard(key, value).writer?.node);
 }
 
-it('a node that hands over still answers, and nobody needs it any more', async () => {
+it('a node that hands over still responds, but is no longer needed', async () => {
   nodes = await RealNodes.start([1, 2, 3], QUICK);
   const shards = await Promise.all(
     ['a', 'b', 'c'].map((name) => nodes.journalOf(1).storage.createShard(name, { cleanup: 'keep' })),
@@ -44,7 +43,7 @@ it('a node that hands over still answers, and nobody needs it any more', async (
   for (const each of records) expect(await each.refused(nodes)).toEqual(new Map());
 });
 
-it('of two nodes the one that stays goes on alone, and shares again with the one that comes back', async () => {
+it('the remaining node of two continues alone, and replicates again when the other returns', async () => {
   nodes = await RealNodes.start([1, 2], { ...QUICK, replicationFactor: 3 });
   const shards = await Promise.all(
     [1, 2].map((node) => nodes.journalOf(node).storage.createShard(`s${node}`, { cleanup: 'keep' })),
@@ -62,7 +61,7 @@ it('of two nodes the one that stays goes on alone, and shares again with the one
   for (const each of records) expect(await each.refused(nodes)).toEqual(new Map());
 });
 
-it('three nodes become one: each one that was taken out is gone before the next', async () => {
+it('three nodes shrink to one, one removal at a time', async () => {
   nodes = await RealNodes.start([1, 2, 3], QUICK);
   const shards = await Promise.all(
     [1, 2].map((node) => nodes.journalOf(node).storage.createShard(`s${node}`, { cleanup: 'keep' })),
@@ -83,7 +82,7 @@ it('three nodes become one: each one that was taken out is gone before the next'
 it.each([
   ['one right after the other', [[3], [2]]],
   ['at the same time', [[2, 3]]],
-])('three nodes become one, and two are removed %s', async (_when, steps) => {
+])('three nodes shrink to one, with two removed %s', async (_when, steps) => {
   nodes = await RealNodes.start([1, 2, 3], QUICK);
   const shards = await Promise.all(
     [1, 2, 3].map((node) => nodes.journalOf(node).storage.createShard(`s${node}`, { cleanup: 'keep' })),
@@ -101,7 +100,7 @@ it.each([
   expect(await openOn()).toEqual([[1], [1], [1]]);
 });
 
-it('an idle shard leaves a node that was lost for one that joined, so that the next one may go', async () => {
+it('an idle shard moves from a lost node to a new one, so that another node may fail', async () => {
   nodes = await RealNodes.start([1, 2, 3], QUICK);
   const shard = await nodes.journalOf(1).storage.createShard('idle', { cleanup: 'keep' });
   const records = new Records(shard);
@@ -119,7 +118,7 @@ it('an idle shard leaves a node that was lost for one that joined, so that the n
   expect(await records.refused(nodes)).toEqual(new Map());
 });
 
-it('a node that is gone is in no new segment, and writes again once it is back', async () => {
+it('a dead node is in no new segment, and writes again once it returns', async () => {
   nodes = await RealNodes.start([1, 2, 3], { ...QUICK, spreadAfterMs: 500 });
   await nodes.stop(3);
   const names = Array.from({ length: 6 }, (_, i) => `s${i}`);
@@ -130,7 +129,7 @@ it('a node that is gone is in no new segment, and writes again once it is back',
   await until(async () => new Set(await writers()).size === 3);
 });
 
-it('who follows a shard and appends nothing hears of its end after it moved to another node too', async () => {
+it('a follower that never appends is still notified of the log end after the shard moves', async () => {
   nodes = await RealNodes.start([1, 2, 3], QUICK);
   const shard = await nodes.journalOf(1).storage.createShard('moves', { cleanup: 'keep' });
   const records = new Records(shard);

@@ -1,4 +1,4 @@
-// What a follower has to be sent again, when that is more than one message takes.
+// Tests resending more data to a follower than fits in one message.
 
 import { expect, it } from '@jest/globals';
 import { parseShardId } from '@robustmq/storage-adapter';
@@ -7,7 +7,7 @@ import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 const SHARD = parseShardId('s');
 const RECORDS = 200;
 
-it('a shard goes on when all that its quorum lacks was lost with a stream', async () => {
+it('a shard continues if all the data that its quorum lacks was lost with a stream', async () => {
   const cluster = new SimulatedNodes();
   const [writer, , gone] = cluster.nodes;
   await cluster.pass(1_000, () => {

@@ -1,4 +1,4 @@
-// A journal that is restored from a directory whose node died while it compacted.
+// Tests restoring a journal from a directory whose node died during compaction.
 
 import { expect, it } from '@jest/globals';
 import { restoreJournal } from '../src/lost-nodes/restore-journal.js';
@@ -6,7 +6,7 @@ import { SimulatedJournal } from './simulated-journal.js';
 
 const KEYS = 40;
 
-it('has every key, whatever was written of the compacted segment', async () => {
+it('has every key, however much of the compacted segment was written', async () => {
   const world = new SimulatedJournal({ segmentBytes: 1024 * 1024, compactSegmentBytes: 1024 * 1024 });
   const { disk, clock, meta } = world;
   const old = await world.start();

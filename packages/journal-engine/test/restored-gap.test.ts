@@ -1,11 +1,11 @@
-// A journal that is restored from a directory that has one of the segments in part.
+// Tests restoring a journal from a directory with an incomplete segment.
 
 import { describe, expect, it } from '@jest/globals';
 import { restoreJournal } from '../src/lost-nodes/restore-journal.js';
 import { startJournal } from '../src/start-journal.js';
 import { readAll, SimulatedJournal, texts } from './simulated-journal.js';
 
-/** A journal that has ended: in order, or because the machine lost its power. */
+/** Writes records, then closes the journal or cuts its power. */
 async function writeSome(segmentBytes: number, end: 'closed' | 'killed' = 'closed') {
   const world = new SimulatedJournal({ segmentBytes, flushBytes: 1 });
   const old = await world.start();
@@ -17,7 +17,7 @@ async function writeSome(segmentBytes: number, end: 'closed' | 'killed' = 'close
   return { world, shard, written };
 }
 
-it('has from the log what did not reach the file of a segment', async () => {
+it('recovers from the WAL the records that did not reach the segment file', async () => {
   const { world, shard, written } = await writeSome(64 * 1024, 'killed');
   const { disk, clock, meta } = world;
   const file = `/data/segments/${(await world.files('log'))[0]}`;
@@ -33,7 +33,7 @@ it('has from the log what did not reach the file of a segment', async () => {
   await journal.close();
 });
 
-it('is read past what is missing between two segments', async () => {
+it('is readable across a gap between two segments', async () => {
   const { world, shard, written } = await writeSome(2048);
   const { disk, clock, meta } = world;
   const [, second = ''] = await world.files('log');
@@ -73,8 +73,8 @@ it.each([0, 1])(
   },
 );
 
-describe('a journal that is restored from two damaged copies', () => {
-  /** A directory with the same segments is beside the old one. */
+describe('a journal that is restored from two damaged replicas', () => {
+  /** Creates a second directory with the same segments. */
   async function copied() {
     const { world, shard, written } = await writeSome(64 * 1024);
     const { disk, clock, meta } = world;
@@ -88,7 +88,7 @@ describe('a journal that is restored from two damaged copies', () => {
       const from = ['/data', '/copy'].map((path) => ({ segments: `${path}/segments`, wal: `${path}/wal` }));
       const { records, lost } = await restoreJournal(meta.connect(), { ...options, from }, { disk, clock });
       const journal = await startJournal({ ...options, diskReserveBytes: 0 }, { disk, clock, meta: meta.connect() });
-      const found = await readAll(journal, shard, lost.at(-1)?.to); // behind what is lost
+      const found = await readAll(journal, shard, lost.at(-1)?.to); // after the lost records
       await journal.close();
       return { records, lost, found };
     };
@@ -96,14 +96,14 @@ describe('a journal that is restored from two damaged copies', () => {
     return { written, damage, restore };
   }
 
-  it('has what either of them has', async () => {
+  it('has the records of both', async () => {
     const { written, damage, restore } = await copied();
     damage('/data', 2000);
     damage('/copy', 5000);
     expect(await restore()).toEqual({ records: 60, lost: [], found: written });
   });
 
-  it('names what both lack, and is read on behind it', async () => {
+  it('reports the records that both lack, and is readable after them', async () => {
     const { written, damage, restore } = await copied();
     damage('/data', 2000);
     damage('/copy', 2000);

@@ -1,4 +1,4 @@
-// A new node made of old metadata and of the directories that nodes left which are gone.
+// Tests restoring a new node from old metadata and the directories of lost nodes.
 
 import fs from 'node:fs/promises';
 import path from 'node:path';
@@ -18,7 +18,7 @@ jest.setTimeout(120_000); // a busy machine
 let nodes: RealNodes;
 afterEach(() => nodes.close());
 
-it('has every record that any of them has, also those that are younger than the metadata', async () => {
+it('has every record of any directory, including those newer than the metadata', async () => {
   nodes = await RealNodes.start([1, 2, 3], { segmentBytes: 2048, auditIntervalMs: 200, diskReserveBytes: 0 });
   const shard = await nodes.journalOf(1).storage.createShard('s', { cleanup: 'keep' });
   const records = new Records(shard);
@@ -56,7 +56,7 @@ it('has every record that any of them has, also those that are younger than the 
   await journal.close();
 });
 
-it('gives no offset again that a session may remember, whatever is left', async () => {
+it('reuses no offset that a session may have stored, regardless of what remains', async () => {
   nodes = await RealNodes.start([1, 2, 3], { segmentBytes: 2048, auditIntervalMs: 200, diskReserveBytes: 0 });
   const shard = await nodes.journalOf(1).storage.createShard('s', { cleanup: 'keep' });
   const records = new Records(shard);
@@ -66,7 +66,7 @@ it('gives no offset again that a session may remember, whatever is left', async 
   const { kvs } = await nodes.meta.range({ prefix: '' });
   await nodes.stop(1);
   await nodes.stop(2);
-  const old = nodes.directoryOf(3); // it had gone long before the snapshot
+  const old = nodes.directoryOf(3); // removed long before the snapshot
   const late = { segments: path.join(old, 'segments'), wal: path.join(old, 'wal') };
 
   for (const [nodeId, from] of [

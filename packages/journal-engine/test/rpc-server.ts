@@ -1,4 +1,4 @@
-// A journal behind a real gRPC server on a loopback port, as a node has it.
+// A journal behind a real gRPC server on a loopback port, as in a node.
 
 import { Server, ServerCredentials, type ServiceDefinition, type UntypedServiceImplementation } from '@grpc/grpc-js';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
@@ -18,7 +18,7 @@ export interface JournalServerOptions {
   readonly windowBytes?: number;
   readonly claims?: ServedClaims;
   readonly onLeft?: JournalServiceDeps['onLeft'];
-  /** With services on it already. */
+  /** A server that already has services. */
   readonly server?: Server;
 }
 
@@ -54,7 +54,7 @@ export class JournalServer {
     return new JournalServer(server, { node, address: `127.0.0.1:${bound}` }, () => service.close());
   }
 
-  /** As a process that is killed: connections break, nothing is said. */
+  /** Breaks all connections without notice, like a killed process. */
   kill(): void {
     this.#server.forceShutdown();
   }

@@ -1,4 +1,4 @@
-// Copies of closed segments, and disks that cannot take them.
+// Tests replicas of closed segments, and disks that cannot accept them.
 
 import { expect, it, jest } from '@jest/globals';
 import { parseShardId } from '@robustmq/storage-adapter';
@@ -10,7 +10,7 @@ jest.setTimeout(60_000); // a busy machine
 
 const SHARD = parseShardId('s');
 
-/** A closed segment on two nodes, and what the third one answers when it is to copy it. */
+/** Creates a closed segment on two nodes, for the third node to copy. */
 async function closedSegment({ bytes = 4096, ...options }: Partial<JournalOptions> & { readonly bytes?: number } = {}) {
   const standard = { replicationFactor: 2, segmentBytes: 1024, retentionIntervalMs: 100 };
   const cluster = new SimulatedNodes({ ...standard, ...options });
@@ -27,12 +27,12 @@ async function closedSegment({ bytes = 4096, ...options }: Partial<JournalOption
   const record = (await cluster.segments()).find(({ state }) => state === 'closed');
   if (!record || uid === undefined) throw new Error('no segment was closed');
   const other = cluster.nodes.find(({ id }) => !record.replicas.some(({ node }) => node === id)) ?? cluster.nodes[2];
-  const { copier, state, files } = lifeOf(other).engine.disks.all[0] as JournalDisk; // of its one directory
+  const { copier, state, files } = lifeOf(other).engine.disks.all[0] as JournalDisk; // it has one directory
   const fetch = () => cluster.pass(5_000, () => copier.fetch({ shardUid: uid, record, sources: record.replicas }));
   return { cluster, record, uid, fetch, copier, state, files, other };
 }
 
-it('a disk that is to take no records takes no copies, until there is space', async () => {
+it('a disk that accepts no records accepts no replicas until there is space', async () => {
   const { fetch, copier, state } = await closedSegment();
   state.becomeReadOnly('there is too little space');
   expect(await fetch()).toMatchObject({ kind: 'failed', reason: expect.stringContaining('too little space') });
@@ -60,14 +60,14 @@ it('a replica that was reported complete is not removed while the metadata may s
   expect(outcomes).toEqual([false, true]);
 });
 
-it('nothing is left of a copy for which there was no room', async () => {
+it('a replica that did not fit is removed completely', async () => {
   const { fetch, files, other } = await closedSegment();
   for (const { disk } of other.disks) disk.failNext('write', { code: 'ENOSPC', writtenBytes: 100 });
   expect(await fetch()).toMatchObject({ kind: 'failed' });
   expect(await files.list()).toEqual([]);
 });
 
-it('a copy that takes longer than a request counts when it is made', async () => {
+it('a replica whose copy outlasts the request counts once it is complete', async () => {
   const options = { requestTimeoutMs: 100, auditIntervalMs: 100, repairGraceMs: 0, livenessMs: 1_000 };
   const { cluster, record, other } = await closedSegment({ bytes: 8 * 2 ** 20, ...options });
   const { host, disks } = other;
@@ -80,7 +80,7 @@ it('a copy that takes longer than a request counts when it is made', async () =>
 });
 
 it.each(['with a tombstone', 'that came too late for one'])(
-  'a copy of what only the store has goes, one %s',
+  'a local replica of a segment that belongs only in the object store is removed, one %s',
   async (which) => {
     const { cluster, record, fetch, files, other } = await closedSegment();
     const { removal } = lifeOf(other).engine.replication;
@@ -101,7 +101,7 @@ it.each(['with a tombstone', 'that came too late for one'])(
   },
 );
 
-it('a copy that was being made while its shard was deleted goes when it is made', async () => {
+it('a replica whose shard was deleted during the copy is removed when the copy completes', async () => {
   const { cluster, fetch, files, other } = await closedSegment();
   const { removal } = lifeOf(other).engine.replication;
   const registry = cluster.registryOf(other);
@@ -119,7 +119,7 @@ it('a copy that was being made while its shard was deleted goes when it is made'
   expect(await registry.tombstones()).toEqual([]);
 });
 
-it('a copy that nobody put on a list goes, and cannot be listed any more on the word of its disk', async () => {
+it('a replica that was never listed is removed, and an earlier report from its disk can no longer list it', async () => {
   const { cluster, record, fetch, files, other } = await closedSegment();
   const { removal } = lifeOf(other).engine.replication;
   const registry = cluster.registryOf(other);
@@ -127,7 +127,7 @@ it('a copy that nobody put on a list goes, and cannot be listed any more on the 
   const life = await cluster.pass(1_000, () => copies.instanceOf(other.id));
   expect(await fetch()).toEqual({ kind: 'done' });
   await cluster.pass(5_000, async () => {
-    await removal.sweep(); // until now somebody may have been about to
+    await removal.sweep(); // until now it could still have been listed
     const shard = await registry.findShard(SHARD);
     const from = shard && (await registry.findSegment(shard.record.uid, record.epoch));
     const replicas = [...record.replicas, { node: other.id, incarnation: other.disks[0]?.incarnation ?? '' }];

@@ -1,4 +1,4 @@
-// One node with several disks, of which one fills, fails, is swapped, or is not there.
+// Tests a node with several disks, one of which fills up, fails, is swapped or is missing.
 
 import { describe, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -38,7 +38,7 @@ class Machine {
     for (const disk of Object.values(this.disks)) disk.kill();
   }
 
-  /** Appends one record; it is held against what is read later. */
+  /** Appends one record, and remembers it for comparison with later reads. */
   async append({ storage }: RunningJournal, shard: string, value: string): Promise<void> {
     const { firstOffset } = await storage.append(shard as ShardId, texts(value)); // created
     this.acknowledged.set(shard, [...(this.acknowledged.get(shard) ?? []), `${firstOffset}:${value}`]);
@@ -53,7 +53,7 @@ class Machine {
     for (const [shard, records] of this.acknowledged) expect(await readAll(journal, shard as ShardId)).toEqual(records); // created
   }
 
-  /** Lets the rounds happen that look after disks. */
+  /** Runs the disk maintenance rounds. */
   async settle(): Promise<void> {
     for (let i = 0; i < 4; i++) await this.clock.advanceAndSettle(1000);
   }
@@ -68,7 +68,7 @@ function newDisk(name: string): SimDisk {
 const shardsOn = ({ disks }: RunningJournal) =>
   Object.fromEntries(disks.map(({ directory, shards }) => [directory, shards]));
 
-/** Which of the shards a disk refuses now. */
+/** Returns the shards whose appends a disk currently rejects. */
 async function refusedOf(machine: Machine, journal: RunningJournal, code: string): Promise<string[]> {
   const refused: string[] = [];
   for (const shard of SHARDS) {
@@ -83,7 +83,7 @@ async function refusedOf(machine: Machine, journal: RunningJournal, code: string
 }
 
 describe('a node with two disks', () => {
-  it('spreads its shards over them and has all of them after a restart and a kill', async () => {
+  it('spreads its shards across them, and has all shards after a restart and a kill', async () => {
     const machine = new Machine();
     let journal = await machine.start();
     await machine.fill(journal);
@@ -99,7 +99,7 @@ describe('a node with two disks', () => {
     await journal.close();
   });
 
-  it('says that a disk hangs, and has its shards wait for it: what they were given has no outcome yet', async () => {
+  it('reports a hung disk and makes its shards wait, because their appends have no outcome yet', async () => {
     const machine = new Machine();
     const journal = await machine.start();
     await machine.fill(journal);
@@ -127,7 +127,7 @@ describe('a node with two disks', () => {
   it.each([
     { what: 'loses what it was given last', pages: 'dropped' },
     { what: 'keeps more than it ever said', pages: undefined },
-  ] as const)('goes on with one when the other fails a sync and $what', async ({ pages }) => {
+  ] as const)('continues with one disk when the other fails a sync and $what', async ({ pages }) => {
     const machine = new Machine();
     let journal = await machine.start({ tailCacheBytes: 0, flushBytes: MiB });
     await machine.fill(journal);
@@ -155,7 +155,7 @@ describe('a node with two disks', () => {
     ['/a', '/b'],
     ['/b', '/a'],
   ] as const)(
-    'frees what is trimmed behind records that %s had not in its files when it failed',
+    'frees trimmed data after records that %s had not written to its files when it failed',
     async (failed, other) => {
       const machine = new Machine();
       const journal = await machine.start({ flushBytes: MiB, segmentBytes: 300 });
@@ -169,14 +169,14 @@ describe('a node with two disks', () => {
       for (const shard of SHARDS as unknown as readonly ShardId[])
         await journal.storage.trim(shard, (await journal.storage.describeShard(shard)).end); // created
       const { kvs } = await machine.meta.connect().range({ prefix: 'journal/segments/' });
-      expect(kvs).toHaveLength(SHARDS.length); // those that take appends
+      expect(kvs).toHaveLength(SHARDS.length); // the shards that accept appends
       const files = (await machine.mounts.list(`${other}/segments`)).filter((name) => name.endsWith('.log'));
       expect(files.length).toBeLessThanOrEqual(SHARDS.length);
       await journal.close();
     },
   );
 
-  it('lets the shards of a full disk go on on the other, and new ones begin there', async () => {
+  it('moves the shards of a full disk to the other disk, and creates new shards there', async () => {
     const machine = new Machine();
     let journal = await machine.start({ diskReserveBytes: MiB, flushBytes: MiB, tailCacheBytes: 0 });
     await machine.fill(journal);
@@ -195,7 +195,7 @@ describe('a node with two disks', () => {
     await journal.close();
   });
 
-  it('takes a disk that was added for new segments of old shards, whole or compacted', async () => {
+  it('uses an added disk for new segments of existing shards, compacted or not', async () => {
     const machine = new Machine();
     let journal = await machine.start({ directory: '/a' });
     await machine.fill(journal);
@@ -225,7 +225,7 @@ describe('a node with two disks', () => {
   });
 });
 
-it('brings to the object store what a disk had not in its files when it failed', async () => {
+it('offloads records that a disk had not written to its files when it failed', async () => {
   const machine = new Machine();
   const options = { flushBytes: MiB, segmentBytes: 300, tailCacheBytes: 0, tierAfterMs: 0, tierKeepLocalBytes: 0 };
   const journal = await machine.start(options, new MemoryObjects(createPrng('objects')).connect(machine.clock));
@@ -244,8 +244,8 @@ it('brings to the object store what a disk had not in its files when it failed',
   await journal.close();
 });
 
-describe('a disk that is not there', () => {
-  it('and had the only copy of something keeps the node from starting, and is named', async () => {
+describe('a missing disk', () => {
+  it('that had the only replica of a segment prevents startup, and is named', async () => {
     const machine = new Machine();
     let journal = await machine.start();
     await machine.fill(journal);
@@ -264,7 +264,7 @@ describe('a disk that is not there', () => {
     await journal.close();
   });
 
-  it('and never was is a mistake', async () => {
+  it('that never existed is an error', async () => {
     const machine = new Machine();
     await expect(machine.start({ directory: ['/a', '/c'] })).rejects.toMatchObject({
       code: 'DISK_MISSING',
@@ -274,7 +274,7 @@ describe('a disk that is not there', () => {
     await expect(machine.start({ directory: ['/a', '/b', '/c'] })).rejects.toMatchObject({ code: 'DISK_MISSING' });
   });
 
-  it('can be given up: what it had is a hole, its offsets are not given again, and the rest is there', async () => {
+  it('can be declared lost: its records become a gap, its offsets are not reused, and the rest remains', async () => {
     const machine = new Machine();
     let journal = await machine.start({ segmentBytes: 300 });
     await machine.fill(journal);
@@ -302,7 +302,7 @@ describe('a disk that is not there', () => {
 });
 
 describe('compaction', () => {
-  it('goes on over what a disk had not in its files when it failed', async () => {
+  it('continues across records that a disk had not written to its files when it failed', async () => {
     const machine = new Machine();
     const shards = ['k0', 'k1'] as unknown as readonly ShardId[]; // created next
     let journal = await machine.start({ flushBytes: MiB, compactSegmentAgeMs: 1 });
@@ -329,7 +329,7 @@ describe('compaction', () => {
     await journal.close();
   });
 
-  it('goes on over what a disk took with it that was given up', async () => {
+  it('continues across the records of a disk that was declared lost', async () => {
     const machine = new Machine();
     const shards = ['k0', 'k1'] as unknown as readonly ShardId[]; // created next
     let journal = await machine.start();
@@ -355,7 +355,7 @@ describe('compaction', () => {
 });
 
 describe('directories that do not belong together', () => {
-  it('are refused: the same twice, a copy, one of another node', async () => {
+  it('are rejected: a duplicate, a copy, or a directory of another node', async () => {
     const machine = new Machine();
     await expect(machine.start({ directory: ['/a', '/a/'] })).rejects.toMatchObject({ code: 'INVALID_OPTION' });
     const journal = await machine.start();

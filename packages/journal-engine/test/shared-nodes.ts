@@ -1,4 +1,4 @@
-// Journal nodes that run as long as a client of theirs is open: what a test of storage opens and closes is a client.
+// Journal nodes that run while any of their clients is open. The storage suite opens and closes only clients.
 
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { JournalNode } from '../src/client/node-connection.js';
@@ -11,9 +11,7 @@ export interface RunningNodes {
 export class SharedNodes {
   readonly #running = new Map<string, { readonly nodes: Promise<RunningNodes>; clients: number }>();
 
-  /**
-   * Starts the nodes of a directory unless they run, and connects a client that takes them along when it is the last.
-   */
+  /** Starts the nodes of a directory if necessary, and connects a client. Closing the last client stops the nodes. */
   async use<Client extends ShardStorage>(
     directory: string,
     start: () => Promise<RunningNodes>,

@@ -1,4 +1,4 @@
-// A journal on a simulated disk and a manual clock, for tests that say what happens when.
+// A journal on a simulated disk and a manual clock, for tests that control the timing.
 
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
@@ -33,14 +33,14 @@ export class SimulatedJournal {
     return this.#running;
   }
 
-  /** As if the process had been killed: nothing is closed. */
+  /** Restarts without closing anything, as after a kill. */
   async killAndStart(): Promise<RunningJournal> {
     this.#connection?.cut();
     this.disk.kill();
     return await this.start();
   }
 
-  /** Of the segments directory, by kind. */
+  /** Lists the files of one kind in the segments directory. */
   async files(ending: 'log' | 'idx' | 'lbl'): Promise<string[]> {
     return (await this.disk.list('/data/segments')).filter((name) => name.endsWith(`.${ending}`));
   }
@@ -50,7 +50,7 @@ export function texts(...values: string[]): AppendRecord[] {
   return values.map((value) => ({ payload: Buffer.from(value) }));
 }
 
-/** `offset:payload` of everything from `start` on, read in small pages. */
+/** Returns `offset:payload` for each record from `start`, read in small pages. */
 export async function readAll(journal: RunningJournal, shard: ShardId, start?: number): Promise<string[]> {
   const found: string[] = [];
   let next = start ?? (await journal.storage.describeShard(shard)).logStart;

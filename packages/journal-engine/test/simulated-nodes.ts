@@ -1,4 +1,4 @@
-// Three journal nodes on simulated disks, network and time, where nothing goes wrong but what a test does.
+// Three journal nodes with simulated disks, network and time. Only the test injects faults.
 
 import { type SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import { createPrng } from '@robustmq/stdx/prng';
@@ -37,7 +37,7 @@ export class SimulatedNodes {
     ) as unknown as ThreeNodes; // one per host
   }
 
-  /** Does something, and lets so much time pass; undefined when it is not settled by then. */
+  /** Runs `act` and advances the clock by `forMs`. Returns undefined if the result is still pending. */
   async pass<T>(forMs: number, act: () => T | Promise<T>): Promise<T | undefined> {
     let settled: T | undefined;
     let failure: unknown;
@@ -55,17 +55,17 @@ export class SimulatedNodes {
     return settled;
   }
 
-  /** Of the metadata, for one node. */
+  /** Sets whether a node can reach the metadata. */
   setReachability({ id }: SimJournalNode, reachability: 'reachable' | 'unreachable'): void {
     this.#meta.setReachability(id, reachability);
   }
 
-  /** Of the metadata: how often it was changed. */
+  /** Returns the revision of the metadata. */
   async revision(): Promise<number> {
     return (await this.#meta.memory.range({ prefix: 'journal/' })).revision;
   }
 
-  /** Calls `opened` once, with the next segment that is opened, before its writer has the answer. */
+  /** Calls `opened` once, for the next segment that is opened, before its writer gets the response. */
   async onOpened(opened: (segment: SegmentKey & { readonly baseOffset: number }) => void): Promise<void> {
     for await (const { events } of this.#meta.memory.watch({ prefix: 'journal/segments/' }))
       for (const event of events) {
@@ -78,7 +78,7 @@ export class SimulatedNodes {
       }
   }
 
-  /** What a node would read and write of the metadata. */
+  /** Returns the metadata store as a node sees it. */
   registryOf({ id }: SimJournalNode): JournalMetadataStore {
     return new JournalMetadataStore(this.#meta.memory, id);
   }
@@ -89,9 +89,9 @@ export class SimulatedNodes {
   }
 }
 
-/** Of a node that runs. */
+/** The node must be running. */
 export function lifeOf({ running }: SimJournalNode): JournalInstance {
-  return running as JournalInstance; // said above
+  return running as JournalInstance; // see above
 }
 
 const newHost = (id: number): SimHost => ({ id, rate: 1, wallOffsetMs: 0, life: 0, pausedUntilMs: 0 });

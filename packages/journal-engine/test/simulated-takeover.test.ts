@@ -1,4 +1,4 @@
-// A node that another one has overtaken as the writer of a shard, and that hears late of it.
+// Tests a writer that learns late that another node has taken over its shard.
 
 import { expect, it, jest } from '@jest/globals';
 import { parseShardId, type ShardStorage } from '@robustmq/storage-adapter';
@@ -36,7 +36,7 @@ class Cluster extends SimulatedNodes {
     this.network.cut((from, to) => from === node || to === node);
   }
 
-  /** The next segment that is opened is fenced before its writer hears that it has it. */
+  /** Fences the next opened segment before its writer gets the response. */
   fenceNext({ engine }: JournalInstance) {
     void this.onOpened((opened) => {
       void engine.disks.all[0]?.store.fence({ ...opened, writerEpoch: opened.epoch + 1 });
@@ -47,7 +47,7 @@ class Cluster extends SimulatedNodes {
 const roll = ({ engine }: JournalInstance) => engine.replication.replicator.roll(engine.shards.get(SHARD));
 const resign = ({ engine }: JournalInstance) => engine.replication.replicator.resign(engine.shards.get(SHARD).log);
 
-it('writes a shard again that is given back before it has heard that it lost it', async () => {
+it('writes a shard again that is reassigned to it before it learns that it lost the shard', async () => {
   const cluster = await Cluster.start();
   const [first, second] = [lifeOf(cluster.nodes[0]), lifeOf(cluster.nodes[1])];
   await cluster.create(first);
@@ -62,7 +62,7 @@ it('writes a shard again that is given back before it has heard that it lost it'
   expect(await cluster.read(first)).toEqual(['a', 'b', 'c']);
 });
 
-it('stops serving a shard that it lost while it was cut off, although nobody appends to it there', async () => {
+it('stops serving a shard that it lost during a partition, even without local appends', async () => {
   const cluster = await Cluster.start();
   const [first, second] = [lifeOf(cluster.nodes[0]), lifeOf(cluster.nodes[1])];
   await cluster.create(first);
@@ -75,7 +75,7 @@ it('stops serving a shard that it lost while it was cut off, although nobody app
   expect(await cluster.read(second)).toEqual(['a']);
 });
 
-it('stops serving a shard at once when it finds that it was taken for gone', async () => {
+it('stops serving a shard as soon as it finds that it was considered dead', async () => {
   const cluster = await Cluster.start();
   const [node] = cluster.nodes;
   const first = lifeOf(node);
@@ -91,7 +91,7 @@ it('stops serving a shard at once when it finds that it was taken for gone', asy
   await expect(cluster.read(first)).rejects.toMatchObject({ code: 'NOT_LEADER' });
 });
 
-it('takes a shard over for each reason that came up during another attempt', async () => {
+it('repeats a takeover for each reason that arose during another attempt', async () => {
   const cluster = await Cluster.start();
   const [first, second] = [lifeOf(cluster.nodes[0]), lifeOf(cluster.nodes[1])];
   await cluster.create(first);
@@ -104,7 +104,7 @@ it('takes a shard over for each reason that came up during another attempt', asy
   expect(second.engine.shards.find(SHARD)).toBeDefined();
 });
 
-it('takes a shard over again that was fenced before it heard that it created it', async () => {
+it('takes over a shard again that was fenced before its creation was confirmed', async () => {
   const cluster = await Cluster.start();
   const writer = lifeOf(cluster.nodes[0]);
   cluster.fenceNext(writer);
@@ -116,7 +116,7 @@ it('takes a shard over again that was fenced before it heard that it created it'
 it.each([
   ['took it over', resign],
   ['may go on in the next segment', roll],
-])('takes a shard over again that was fenced before it heard that it %s', async (_what, begin) => {
+])('takes over a shard again that was fenced before the node learned that it %s', async (_what, begin) => {
   const cluster = await Cluster.start();
   const writer = lifeOf(cluster.nodes[0]);
   await cluster.create(writer);
@@ -129,7 +129,7 @@ it.each([
   expect(writer.engine.shards.get(SHARD).log.isReplicated).toBe(true);
 });
 
-it('says that nobody knows what becomes of an append that was under way', async () => {
+it('reports an unknown outcome for an append that was in flight', async () => {
   const cluster = await Cluster.start();
   const [node] = cluster.nodes;
   const writer = lifeOf(node);

@@ -10,18 +10,18 @@ import { JournalMetadataStore } from '../src/registry/journal-metadata-store.js'
 import { NodeListCache } from '../src/registry/node-list-cache.js';
 import { ReplicaClient } from '../src/replica/replica-client.js';
 
-/** More than are taken over at the same time. */
+/** More than the limit of concurrent takeovers. */
 const WAITING = 40;
 const REPLICAS = [1, 2, 3].map((node) => ({ node, incarnation: 'a' }));
 
-it('takes over what can be taken over, however many shards wait for their disks', async () => {
+it('takes over available shards, however many others wait for their disks', async () => {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock }).connect();
   const registry = new JournalMetadataStore(meta, 1);
   const record = { config: { cleanup: 'keep' }, epoch: 1, logStart: 0, replication: 3 } as const;
   const first: SegmentRecord = { epoch: 1, state: 'open', base: 0, generation: 0, replicas: REPLICAS };
   const names = Array.from({ length: WAITING + 1 }, (_, at) => `s${at}`);
-  let present: number | undefined; // the last one: its disks are there
+  let present: number | undefined; // the last one, whose disks are available
   for (const name of names)
     present = (await registry.createShard({ ...record, name, writer: { node: 2, token: 't' } }, first))?.record.uid;
   for (const { node, incarnation } of REPLICAS) {

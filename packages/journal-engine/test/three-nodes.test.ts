@@ -1,4 +1,4 @@
-// Three journals that replicate to each other over real sockets, and a client of theirs: the whole contract of storage.
+// Runs the storage contract against three journals that replicate over real sockets.
 
 import path from 'node:path';
 import { jest } from '@jest/globals';
@@ -13,14 +13,14 @@ import { REPLICA_SERVICE } from '../src/transport/grpc-service-definitions.js';
 import { CLUSTER, JournalServer, newServer, remoteOf } from './rpc-server.js';
 import { SharedNodes } from './shared-nodes.js';
 
-// A busy machine takes its time over hundreds of syncs on three disks.
+// Hundreds of syncs on three disks are slow on a busy machine.
 jest.setTimeout(120_000);
 
 const NODES = [1, 2, 3] as const;
-/** ... and over the largest record, in milliseconds. */
+/** Timeouts in milliseconds that allow for the largest record. */
 const PATIENCE = { giveUpMs: 60_000, requestTimeoutMs: 60_000, attemptTimeoutMs: 30_000 };
 
-/** Meta outlives the journals: one per directory. */
+/** The metadata outlives the journals, so there is one instance per directory. */
 const metas = new Map<string, MemoryMeta>();
 const nodes = new SharedNodes();
 
@@ -84,7 +84,7 @@ async function open(directory: string): Promise<ShardStorage> {
   );
 }
 
-describeShardStorage('three journals that replicate', {
+describeShardStorage('three replicated journals', {
   persistent: true,
   openers: 'many',
   raceRounds: 50,

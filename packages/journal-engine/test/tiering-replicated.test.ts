@@ -1,4 +1,4 @@
-// Tiering of a shard that three nodes hold: one uploads, all let their copies go, another writer reads them.
+// Tests tiering with three replicas: one node uploads, all remove their files, and another writer reads the objects.
 
 import fs from 'node:fs/promises';
 import os from 'node:os';
@@ -17,7 +17,7 @@ import { readAll, texts } from './simulated-journal.js';
 
 jest.setTimeout(120_000); // a busy machine
 
-it('lets the copies of all nodes go, and another writer goes on with what is in the store', async () => {
+it('removes the replicas on all nodes, and another writer continues from the object store', async () => {
   const directory = await fs.mkdtemp(path.join(os.tmpdir(), 'tiering-replicated-'));
   const meta = createMemoryMeta({ clock: systemClock });
   const objects = new MemoryObjects(createPrng('replicated'));

@@ -36,7 +36,7 @@ import { readAll, texts } from './simulated-journal.js';
     await fs.rm(directory, { recursive: true, force: true });
   });
 
-  it('moves segments there, reads them after a restart, and says what is wrong with them', async () => {
+  it('offloads segments, reads them after a restart, and reports their errors', async () => {
     const { endpoint, credentials } = server;
     const objects = await S3Objects.load({ bucket: Bucket, endpoint, credentials, prefix: 'c/journal/' });
     await objects.probe();

@@ -26,7 +26,7 @@ const DAY_MS = 86_400_000;
 const all = { maxRecords: 1_000, maxBytes: 1e9 };
 const offset = (value: number) => value as Offset;
 
-/** A shard with a hundred records over many closed segments, all of them in files. */
+/** Creates a shard with a hundred records in many closed segments, all on disk. */
 async function filled(world: SimulatedJournal, config: ShardConfig = { cleanup: 'keep' }) {
   world.hasObjects = true;
   const journal = await world.start();
@@ -54,7 +54,7 @@ const codeOf = async (promise: Promise<unknown>) =>
   );
 
 describe('tiering', () => {
-  it('uploads closed segments that are old enough, lets their files go, and reads on as before', async () => {
+  it('uploads closed segments that are old enough, removes their files, and still reads them', async () => {
     const world = new SimulatedJournal(SMALL);
     const { journal, shard, expected } = await filled(world);
     const files = (await world.files('log')).length;
@@ -77,7 +77,7 @@ describe('tiering', () => {
     await again.close();
   });
 
-  it('keeps as many bytes on disk as it is told to', async () => {
+  it('retains the configured number of bytes on disk', async () => {
     const world = new SimulatedJournal({ ...SMALL, tierKeepLocalBytes: 7_000 });
     const { journal } = await filled(world);
     await tier(world, journal);
@@ -92,7 +92,7 @@ describe('tiering', () => {
     await journal.close();
   });
 
-  it('says that it is the store that is away, and goes on when it is back', async () => {
+  it('reports that the object store is unavailable, and resumes when it returns', async () => {
     const world = new SimulatedJournal(SMALL);
     const { journal, shard, expected } = await filled(world);
     world.objects.state = 'away';
@@ -103,14 +103,14 @@ describe('tiering', () => {
     world.objects.state = 'away';
     expect(await codeOf(journal.storage.read(shard, { ...all, from: offset(3) }))).toBe('UNAVAILABLE');
     const page = await journal.storage.read(shard, { ...all, from: offset(95) });
-    expect(page.records.length).toBeGreaterThan(0); // what is on disk is there
+    expect(page.records.length).toBeGreaterThan(0); // local segments are still readable
     await journal.storage.append(shard, texts('more'));
     world.objects.state = 'answers';
     expect(await readAll(journal, shard)).toEqual([...expected, '100:more']);
     await journal.close();
   });
 
-  it('closes although the store hangs, and goes on with the upload in the next life', async () => {
+  it('closes although the store hangs, and resumes the upload after a restart', async () => {
     const world = new SimulatedJournal(SMALL);
     const { journal, shard, expected } = await filled(world);
     world.objects.state = 'silent';
@@ -131,7 +131,7 @@ describe('tiering', () => {
     await again.close();
   });
 
-  it('refuses a damaged and a missing object, and keeps nothing of a bad transfer', async () => {
+  it('rejects a damaged and a missing object, and retains nothing from a bad transfer', async () => {
     const world = new SimulatedJournal(SMALL);
     const { journal, shard, expected } = await filled(world);
     await tier(world, journal);
@@ -141,7 +141,7 @@ describe('tiering', () => {
     expect(await codeOf(reading)).toBe('FAILED');
     expect(errorMessage(await reading.catch((error: unknown) => error))).toMatch(/objects under .* are corrupt/);
     world.objects.flipBit(first, 150);
-    expect(await readAll(journal, shard)).toEqual(expected); // a bad transfer is not kept
+    expect(await readAll(journal, shard)).toEqual(expected); // a bad transfer is discarded
     const missing = others[0] ?? '';
     const kept = world.objects.objects.get(missing);
     world.objects.objects.delete(missing);
@@ -150,7 +150,7 @@ describe('tiering', () => {
     await journal.close();
   });
 
-  it('keeps the file when what is read back is not what was written', async () => {
+  it('keeps the file if the uploaded object fails verification', async () => {
     const world = new SimulatedJournal(SMALL);
     const { journal, shard, expected } = await filled(world);
     const files = await world.files('log');
@@ -187,13 +187,13 @@ describe('tiering', () => {
     await without.close();
   });
 
-  it('removes the objects of what trim, retention and deletion remove', async () => {
+  it('removes the objects of segments that trim, retention and deletion remove', async () => {
     const world = new SimulatedJournal(SMALL);
     const { journal, shard } = await filled(world, { cleanup: 'delete', retentionMs: DAY_MS });
     await tier(world, journal);
     const before = world.objects.keys;
     await journal.storage.trim(shard, offset(50));
-    while (world.objects.keys.length === before.length) await world.clock.advanceAndSettle(0); // nobody waits for it
+    while (world.objects.keys.length === before.length) await world.clock.advanceAndSettle(0); // not awaited
     expect(await codeOf(journal.storage.read(shard, { ...all, from: offset(49) }))).toBe('OFFSET_OUT_OF_RANGE');
     expect((await readAll(journal, shard))[0]).toMatch(/^50:/);
     world.clock.advance(2 * DAY_MS);
@@ -203,7 +203,7 @@ describe('tiering', () => {
     await journal.close();
   });
 
-  it('removes orphans after a day, and nothing that meta names', async () => {
+  it('removes orphans after a day, but no object that the metadata references', async () => {
     const world = new SimulatedJournal(SMALL);
     const { journal, shard, expected } = await filled(world);
     await tier(world, journal);
@@ -224,7 +224,7 @@ describe('tiering', () => {
     expect(world.objects.keys).toEqual(['segments/of-somebody']);
   });
 
-  it('does not miss a file that went while the log still has the end of its segment', async () => {
+  it('does not report a removed file as missing while the WAL still has the end of its segment', async () => {
     const world = new SimulatedJournal({ ...SMALL, checkpointBytes: 1 << 20 });
     world.hasObjects = true;
     const journal = await world.start();
@@ -244,7 +244,7 @@ describe('tiering', () => {
     await again.close();
   });
 
-  it('gives readers their records while files go', async () => {
+  it('serves readers while files are being removed', async () => {
     const world = new SimulatedJournal(SMALL);
     const { journal, shard, expected } = await filled(world);
     let isDone = false;
@@ -254,14 +254,15 @@ describe('tiering', () => {
     const reader = async () => {
       while (!isDone) {
         expect(await readAll(journal, shard)).toEqual(expected);
-        await new Promise((resolve) => world.clock.setImmediate(() => resolve(undefined))); // the disk takes no turns
+        // the disk needs no event-loop iterations
+        await new Promise((resolve) => world.clock.setImmediate(() => resolve(undefined)));
       }
     };
     await Promise.all([tiering, reader(), reader(), reader()]);
     await journal.close();
   });
 
-  it('leaves compacted shards alone', async () => {
+  it('skips compacted shards', async () => {
     const world = new SimulatedJournal(SMALL);
     const { journal } = await filled(world, { cleanup: 'compact' });
     await tier(world, journal);
@@ -269,7 +270,7 @@ describe('tiering', () => {
     await journal.close();
   });
 
-  it('knows the producers after a restart that finds older segments in the store only', async () => {
+  it('recovers the producers after a restart if older segments are only in the store', async () => {
     const world = new SimulatedJournal(SMALL);
     const { journal, shard } = await filled(world);
     const producer = { id: 'p', epoch: 1, sequence: 0 };
@@ -285,7 +286,7 @@ describe('tiering', () => {
     await again.close();
   });
 
-  it('tells a node that takes a shard over who the producers were, when no disk has the newest segment any more', async () => {
+  it('recovers the producers in a takeover if no disk has the newest segment', async () => {
     const world = new SimulatedJournal(SMALL);
     const { journal, shard } = await filled(world);
     const producer = { id: 'p', epoch: 1, sequence: 0 };
@@ -296,7 +297,7 @@ describe('tiering', () => {
     const deps = { disk: world.disk, clock: world.clock, meta: world.meta.connect() };
     const other = { ...world.options, directory: '/other', nodeId: 2 };
     const engine = await startEngine(other, { ...deps, objects: world.objects.connect(world.clock) });
-    const [{ files }] = engine.disks.all as readonly [JournalDisk]; // of its one directory
+    const [{ files }] = engine.disks.all as readonly [JournalDisk]; // it has one directory
     const registry = new JournalMetadataStore(deps.meta, 2);
     const registered = await registry.findShard(shard);
     const segments = (await registry.segmentsOf(registered?.record.uid ?? 0)).map(({ record }) => record);
@@ -309,14 +310,14 @@ describe('tiering', () => {
         {
           disks: engine.disks,
           files,
-          remote: engine.replication.remote, // reaches nobody
+          remote: engine.replication.remote, // has no effect
           tier: engine.tiered,
           producersMax: 100,
           indexIntervalBytes: 256,
         },
       );
     world.objects.flipBit(`${newest.tier.objects}/0000`, 100);
-    expect(await codeOf(takeOver())).toBe('CORRUPT'); // it waits: a table with a gap would count an append twice
+    expect(await codeOf(takeOver())).toBe('CORRUPT'); // it waits, because an incomplete table would duplicate an append
     world.objects.flipBit(`${newest.tier.objects}/0000`, 100);
     const { producers } = await takeOver();
     expect(producers.admit(producer, 1, 1_000)).toEqual({ kind: 'repeated', firstOffset });

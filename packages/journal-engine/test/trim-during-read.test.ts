@@ -1,4 +1,4 @@
-// A read that is under way while the segments in front of it go.
+// Tests a read that is in progress while the segments ahead of it are removed.
 
 import { expect, it } from '@jest/globals';
 import { type Offset, parseShardId, type ShardConfig } from '@robustmq/storage-adapter';
@@ -12,7 +12,7 @@ async function append({ storage }: RunningJournal, name: string): Promise<void> 
   for (let i = 0; i < RECORDS; i++) await storage.append(SHARD, [{ key: `${name} ${i}`, payload: Buffer.alloc(100) }]);
 }
 
-/** What a read of everything finds when something else happens once it is at the first segment file. */
+/** Reads all records, and runs `act` when the read reaches the first segment file. */
 async function readWhile(config: ShardConfig, act: (journal: RunningJournal) => Promise<void>): Promise<unknown> {
   const world = new SimulatedJournal({
     segmentBytes: 1024,
@@ -41,12 +41,12 @@ async function readWhile(config: ShardConfig, act: (journal: RunningJournal) => 
   return found;
 }
 
-it('is told of what was trimmed, and does not pass over it', async () => {
+it('a read reports trimmed records instead of skipping them', async () => {
   const trim = readWhile({ cleanup: 'keep' }, ({ storage }) => storage.trim(SHARD, 30 as Offset));
   expect(await trim).toBe('OFFSET_OUT_OF_RANGE');
 });
 
-it('finds the rest in what compaction made of them', async () => {
+it('a read finds the remaining records in the compacted segment', async () => {
   const compacted = readWhile({ cleanup: 'compact' }, async (journal) => {
     await append(journal, 'meanwhile');
     await journal.checkpoint();

@@ -1,4 +1,4 @@
-// A journal of two nodes, which goes on with one of them.
+// Tests a two-node journal that continues with one node.
 
 import { expect, it, jest } from '@jest/globals';
 import { type Offset, parseShardId } from '@robustmq/storage-adapter';
@@ -16,7 +16,7 @@ async function startTwo(leftAlone?: 'goes on') {
     second.start();
   });
   await cluster.pass(1_000, () => lifeOf(first).storage.createShard(SHARD, { cleanup: 'keep' }));
-  /** Whether it was acknowledged by the node that writes the shard then. */
+  /** Returns whether the current writer acknowledged the record. */
   const append = async (text: string, waitMs = 30_000) => {
     for (const untilMs = cluster.world.nowMs + waitMs; cluster.world.nowMs < untilMs; ) {
       const writer = cluster.nodes.find(({ running }) => running?.engine.shards.find(SHARD));
@@ -43,7 +43,7 @@ async function startTwo(leftAlone?: 'goes on') {
 }
 
 it.each(['first', 'second'])(
-  'goes on when its %s node is gone, and loses nothing when the nodes fail in turn',
+  'continues when its %s node is down, and loses nothing when the nodes fail one after the other',
   async (name) => {
     const two = await startTwo('goes on');
     const { cluster, append, payloads } = two;

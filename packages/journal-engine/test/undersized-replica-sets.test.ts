@@ -1,4 +1,4 @@
-// Segments that were opened while a node was away, and so have fewer disks than they should.
+// Tests segments that were opened while a node was offline, and therefore have too few replicas.
 
 import { beforeEach, expect, it, jest } from '@jest/globals';
 import { type Offset, parseShardId } from '@robustmq/storage-adapter';
@@ -15,7 +15,7 @@ beforeEach(() => {
   cluster = new SimulatedNodes();
 });
 
-/** One record is acknowledged by the first two nodes while the third one is away. */
+/** The first two nodes acknowledge one record while the third is offline. */
 async function appendOnTwo(mode: NodeMode = 'serves') {
   const [other, writer, late] = cluster.nodes;
   await cluster.pass(1_000, () => {
@@ -50,7 +50,7 @@ const loseDisks = (node: SimJournalNode) => {
   for (const disk of node.disks) node.swapDisk(disk);
 };
 
-it('lose nothing acknowledged with one disk, also while the other one is away', async () => {
+it('lose no acknowledged record with one disk, even while the other is offline', async () => {
   const { other, writer, late } = await appendOnTwo();
   await cluster.pass(1, () => {
     writer.crash('power');
@@ -78,7 +78,7 @@ it('are not closed on one disk while the other one is slow', async () => {
   expect(await payloads()).toEqual(['acknowledged']);
 });
 
-it('are closed with a copy on the new disk of a node that lost the other one', async () => {
+it('are closed with a replica on the new disk of a node that lost its old one', async () => {
   const { other, writer } = await appendOnTwo();
   await cluster.pass(1, () => {
     loseDisks(writer);
@@ -91,7 +91,7 @@ it('are closed with a copy on the new disk of a node that lost the other one', a
   expect(await payloads()).toEqual(['acknowledged']);
 });
 
-it('are closed with a copy on a node that drains when there is no other', async () => {
+it('are closed with a replica on a draining node if there is no other node', async () => {
   const { writer, late } = await appendOnTwo('drains');
   await cluster.pass(10_000, () => late.start());
   expect(await holders(0)).toEqual([2, 1]);

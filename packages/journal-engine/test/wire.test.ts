@@ -1,4 +1,4 @@
-// The bytes that travel between nodes.
+// Tests the wire formats between nodes.
 
 import { describe, expect, it } from '@jest/globals';
 import type { AppendRecord, Offset, StoredRecord } from '@robustmq/storage-adapter';
@@ -59,7 +59,7 @@ function frameOf(appends: readonly (typeof append extends fc.Arbitrary<infer T> 
   return sealMessage(message);
 }
 
-/** No change of one byte may pass for what was sent, nor end in anything but a RangeError. */
+/** Checks that no single-byte change is decoded as the original, or throws anything but a RangeError. */
 function refusesFlips(whole: Buffer, read: (changed: Buffer) => unknown, at: number): void {
   const changed = Buffer.from(whole);
   const place = at % changed.length;
@@ -75,7 +75,7 @@ function refusesFlips(whole: Buffer, read: (changed: Buffer) => unknown, at: num
 }
 
 describe('appends over gRPC', () => {
-  it('arrive as they were sent, and other protobuf codecs read the message', () => {
+  it('survive a round trip, and other protobuf codecs can read the message', () => {
     fc.assert(
       fc.property(fc.array(append, { maxLength: 3 }), (appends) => {
         const message = frameOf(appends);
@@ -100,7 +100,7 @@ describe('appends over gRPC', () => {
     );
   });
 
-  it('are refused when a bit of them changed on the way', () => {
+  it('are rejected if a bit flips in transit', () => {
     fc.assert(
       fc.property(append, fc.nat(), (each, at) => {
         const frame = Buffer.from(openMessage(frameOf([each])));
@@ -109,7 +109,7 @@ describe('appends over gRPC', () => {
     );
   });
 
-  it('are answered by outcomes that arrive as they were given', () => {
+  it('have outcomes that survive a round trip', () => {
     const outcome: fc.Arbitrary<Outcome> = fc.oneof(
       fc.record({ kind: fc.constant('done' as const), ordinal: u64, firstOffset: u64 }),
       fc.record({ kind: fc.constant('refused' as const), ordinal: u64, code: fc.string(), message: fc.string() }),
@@ -126,7 +126,7 @@ describe('appends over gRPC', () => {
 });
 
 describe('pages of records', () => {
-  it('arrive as they were read, in runs of one time, over gaps', () => {
+  it('survive a round trip, in runs with one timestamp and across gaps', () => {
     const stored = fc.record({
       gap: fc.nat(5),
       later: fc.nat(1),
@@ -159,7 +159,7 @@ describe('between journal nodes', () => {
     batches: fc.array(bytes(80), { maxLength: 4 }),
   });
 
-  it('frames and answers arrive as they were sent', () => {
+  it('frames and responses survive a round trip', () => {
     const reason = fc.constantFrom('fenced', 'gap', 'busy', 'unknown', 'invalid' as const);
     const answer: fc.Arbitrary<PushAnswer> = fc.oneof(
       fc.record({ shardUid: u32, epoch: u32, kind: fc.constant('durable' as const), bytes: u64 }),
@@ -174,7 +174,7 @@ describe('between journal nodes', () => {
     );
   });
 
-  it('bytes that are none end in a RangeError', () => {
+  it('malformed bytes cause a RangeError', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 200 }), (array) => {
         const garbage = Buffer.from(array);
@@ -189,7 +189,7 @@ describe('between journal nodes', () => {
     );
   });
 
-  it('requests and their answers arrive as they were given', () => {
+  it('requests and responses survive a round trip', () => {
     const segment = { shardUid: 3, epoch: 4 };
     const batches = [Buffer.from('one'), Buffer.from('two')];
     for (const request of [

@@ -40,14 +40,14 @@ interface TestNode {
 }
 
 class Cluster {
-  /** Of the metadata, the journal, and every node that does not stand still. */
+  /** The clock of the metadata, the journal, and every node that is not paused. */
   readonly clock = new ManualClock({ wallTimeMs: WALL_TIME_MS });
   readonly meta = createMemoryMeta({ clock: this.clock });
   /** Where the sessions are stored. */
   sessions = this.meta;
   readonly #nodes = new Map<string, TestNode>();
 
-  /** A node that wants to be the broker; it has another clock where it is to stand still. */
+  /** Creates a node that competes for the broker role. A node that will be paused has its own clock. */
   async node(
     node: number,
     { clock = this.clock, disk = 'shared' }: { clock?: ManualClock; disk?: BrokerClaimOptions['disk'] } = {},
@@ -180,7 +180,7 @@ describe('the claim', () => {
       void second.claiming.then(() => {
         taken = true;
       });
-      first.state = state; // and its clock, which renews its lease, stands still
+      first.state = state; // its clock, which renews its lease, is paused
       await cluster.clock.advanceAndSettle(withinMs);
       expect({ state, taken }).toEqual({ state, taken: true });
     }

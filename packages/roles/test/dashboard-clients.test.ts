@@ -138,7 +138,7 @@ it('why does not say that nobody publishes a topic before the nodes have counted
   const timer = api.broker.clock.setTimer(1_000, () => sensor.publish({ topicName: 'garden/valve', payload: 'open' }));
   expect(await api.whileTimePasses(why('garden/valve'))).toBe('hub receives the messages published to garden/valve.');
   timer.cancel();
-  // the nodes have counted for long enough: the answer comes while time stands still
+  // The nodes have counted for long enough, so the response arrives without advancing the clock.
   expect(await why('garden/pump')).toBe(
     'hub would receive messages, but none were published to garden/pump in the last 3 seconds.',
   );

@@ -4,8 +4,8 @@ import { Role } from '../src/api-schemas/index.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
 /**
- * The API of the last release: a line for each route and each schema, and what it has. Write the file anew for a
- * release: RELEASE=1 node ../../scripts/jest.mjs test/dashboard-openapi.test.ts
+ * The API of the last release, with one line per route and schema. Regenerate the file for a release: RELEASE=1 node
+ * ../../scripts/jest.mjs test/dashboard-openapi.test.ts
  */
 const RELEASED = new URL('./released-api.txt', import.meta.url);
 

@@ -32,7 +32,7 @@ async function nodeThere() {
 
 function newcomer(settings: readonly string[], directoryId = 'disk-new'): Node {
   const { config } = loadConfig({ set: [...settings, 'roles=broker', 'meta.peers.3=127.0.0.1:1'] });
-  // The deadline of a question is made of it: a machine may stand still for longer than the second that one has.
+  // Request deadlines derive from this clock. A busy machine may pause for longer than their one second.
   const clock = { ...systemClock, wallTime: () => Date.now() + 60_000 };
   const directory = { id: directoryId, path: '/data' };
   return { config, clock, tls: undefined, directory, processId: 'here' } as unknown as Node; // as above

@@ -3,7 +3,7 @@ import { BatchMemory, type Slab } from './batch-memory-pool.js';
 
 const KiB = 1024;
 
-it('uses memory again when all that lay in it was given back, and no earlier', () => {
+it('reuses a slab only after all of its buffers are released', () => {
   const memory = new BatchMemory(0);
   const taken: Slab[] = [];
   const take = () => {
@@ -13,9 +13,9 @@ it('uses memory again when all that lay in it was given back, and no earlier', (
     return part;
   };
   for (let i = 0; i < 6; i++) take();
-  expect(new Set(taken).size).toBe(2); // three parts in each
+  expect(new Set(taken).size).toBe(2); // three buffers per slab
   const [first] = taken;
-  first?.hold(); // somebody reads there
+  first?.hold(); // still in use by a reader
   for (const slab of taken.splice(0)) slab.giveBack();
   take();
   expect(taken).not.toContain(first);
@@ -33,12 +33,12 @@ it('uses memory again when all that lay in it was given back, and no earlier', (
   expect(slabs.size).toBeLessThanOrEqual(3);
 });
 
-it('has no part for a batch that would fill a slab', () => {
+it('does not pool a batch that would fill a slab', () => {
   expect(new BatchMemory(0).take(30 * KiB)).toBeUndefined();
   expect(new BatchMemory(64 * KiB * KiB).take(5 * KiB * KiB)?.buffer).toHaveLength(5 * KiB * KiB);
 });
 
-it('has small parts that are never given back in memory that they share', () => {
+it('allocates small buffers that are never released from shared memory', () => {
   const memory = new BatchMemory(0);
   expect(new Set(Array.from({ length: 200 }, () => memory.takeForGood(300).buffer)).size).toBe(1);
 });

@@ -7,7 +7,7 @@ import type { AppendConnection, ConnectedQueue } from './append-connection.js';
 import type { AppendGroup } from './append-group.js';
 import { AppendQueueManager } from './append-queue-manager.js';
 
-it('says within seconds which shard takes nothing, and why, and when that is over', async () => {
+it('reports within seconds which shard is stalled and why, and when it recovers', async () => {
   const clock = new ManualClock();
   const said: string[] = [];
   const say = (...given: unknown[]) => void said.push(String(given.at(-1)));
@@ -24,7 +24,7 @@ it('says within seconds which shard takes nothing, and why, and when that is ove
     },
   );
   const refused = queues.append(parseShardId('a'), [{ payload: Buffer.from('x') }], {}).catch(({ code }) => code);
-  await new Promise((resolve) => setImmediate(resolve)); // the end of the turn, when appends go
+  await new Promise((resolve) => setImmediate(resolve)); // appends are sent at the end of the event-loop iteration
   for (let second = 0; second < 2; second++) await clock.advance(1_000);
   expect(queues.trouble).toBeUndefined();
   for (let second = 0; second < 3; second++) await clock.advance(1_000);
@@ -36,12 +36,12 @@ it('says within seconds which shard takes nothing, and why, and when that is ove
   expect(said.at(-1)).toBe('appends are no longer stalled');
 });
 
-it('leaves a node that cannot be connected to as soon as another one writes the shard', async () => {
+it('abandons an unreachable node as soon as the shard has another writer', async () => {
   const clock = new ManualClock();
   const taken = (queue: ConnectedQueue, group: AppendGroup) =>
     queue.settled(group, group.attempt, { kind: 'done', firstOffset: 7 });
   const nodes = [
-    { node: 1, isUp: false, want: () => {}, withdraw: () => {} }, // no answer to the connection comes
+    { node: 1, isUp: false, want: () => {}, withdraw: () => {} }, // the connection attempt gets no response
     { node: 2, isUp: true, send: taken },
   ] as unknown as readonly AppendConnection[];
   let writer = 1;

@@ -7,7 +7,7 @@ import type { AppendConnection } from './append-connection.js';
 import type { AppendGroup } from './append-group.js';
 import { AppendQueue } from './append-queue.js';
 
-/** A connection that keeps what it is given, and answers when a test says so. */
+/** A connection that records appends, and responds when the test tells it to. */
 class HeldConnection {
   readonly isUp = true;
   readonly isClosed = false;
@@ -28,7 +28,7 @@ function queueOf(connection: HeldConnection): { readonly queue: AppendQueue; rea
     clock,
     backoff: new Backoff({ firstMs: 20, longestMs: 250 }, createPrng('queue')),
     producerId: 'client',
-    findWriter: async () => connection as unknown as AppendConnection, // all that a queue asks of it
+    findWriter: async () => connection as unknown as AppendConnection, // the queue uses nothing else
     forgetWriter: () => {},
     onEnd: () => {},
     onSettled: () => {},
@@ -39,7 +39,7 @@ function queueOf(connection: HeldConnection): { readonly queue: AppendQueue; rea
 const record = { payload: Buffer.from('a') };
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-it('what is appended while a group waits to be sent again has sequences of its own', async () => {
+it('appends that arrive while a group awaits a retry get their own sequences', async () => {
   const connection = new HeldConnection();
   const { queue, clock } = queueOf(connection);
   const appended = [queue.append([record], {}, 13)];
@@ -64,7 +64,7 @@ it('what is appended while a group waits to be sent again has sequences of its o
   ]);
 });
 
-it('what waits behind a refused group is refused with it, and the next one begins anew', async () => {
+it('appends queued after a rejected group are rejected too, and the next append starts over', async () => {
   const connection = new HeldConnection();
   const { queue } = queueOf(connection);
   const codes: string[] = [];
@@ -86,7 +86,7 @@ it('what waits behind a refused group is refused with it, and the next one begin
   ]);
 });
 
-it('what waits behind an append with a producer of its own is not given up with it', async () => {
+it('appends queued after an append with its own producer do not fail with it', async () => {
   const connection = new HeldConnection();
   const { queue, clock } = queueOf(connection);
   const codes: string[] = [];

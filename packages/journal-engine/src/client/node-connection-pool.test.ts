@@ -4,16 +4,16 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { NodeConnectionPool } from './node-connection-pool.js';
 import { resolveRemoteStorageOptions } from './remote-options.js';
 
-it('a node is found as it was known while the metadata does not answer, and only the first call waits', async () => {
+it('uses the cached address of a node while the metadata is unresponsive, and only the first call waits', async () => {
   const clock = new ManualClock();
   let answer: Promise<void> = Promise.resolve();
   const findNodes = async () => {
     await answer;
-    return [{ node: 1, address: 'localhost:1' }]; // nothing is sent there
+    return [{ node: 1, address: 'localhost:1' }]; // nothing is sent to it
   };
   const deps = { clock, prng: createPrng('nodes'), findNodes };
   const nodes = new NodeConnectionPool(resolveRemoteStorageOptions({ clusterName: 'test' }), deps);
-  /** How long it takes, in milliseconds. */
+  /** Returns the duration of the lookup in milliseconds. */
   const find = async (): Promise<number> => {
     const sinceMs = clock.now();
     let state = 'waits';

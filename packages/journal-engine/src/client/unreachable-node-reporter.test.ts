@@ -9,12 +9,12 @@ import { UnreachableNodeReporter } from './unreachable-node-reporter.js';
 const REPORT = 'journal/unreached/3/c by node 1';
 
 let clock: ManualClock;
-/** Of node 3. */
+/** The state of node 3. */
 let state: 'answers' | 'is silent';
-/** Of the two others. */
+/** The state of the other two nodes. */
 let others: 'answers' | 'is silent';
 let questions: number;
-/** How long the answer of node 3 takes, or the end of the wait for it. */
+/** The time until node 3 responds or the request times out. */
 let answerMs: number;
 let reported: () => Promise<string[]>;
 let unreached: UnreachableNodeReporter;
@@ -46,7 +46,7 @@ async function pass(ms: number) {
   }
 }
 
-it('a node that stays silent is reported, until it answers', async () => {
+it('reports an unresponsive node until it responds', async () => {
   unreached.check(3);
   await pass(3_000);
   expect(await reported()).toEqual([]);
@@ -57,14 +57,14 @@ it('a node that stays silent is reported, until it answers', async () => {
   expect(await reported()).toEqual([]);
 });
 
-it('a node that stays silent is reported within 6 s, however long each answer is waited for', async () => {
+it('reports an unresponsive node within 6 s, regardless of the request timeout', async () => {
   answerMs = 2_000;
   unreached.check(3);
   await pass(6_000);
   expect(await reported()).toEqual([REPORT]);
 });
 
-it('nothing is reported by who reaches one node of three', async () => {
+it('reports nothing if it reaches only one node of three', async () => {
   others = 'is silent';
   unreached.check(3);
   await pass(10_000);
@@ -74,14 +74,14 @@ it('nothing is reported by who reaches one node of three', async () => {
   expect(await reported()).toEqual([REPORT]);
 });
 
-it('a node that answers is asked once', async () => {
+it('probes a responsive node once', async () => {
   state = 'answers';
   unreached.check(3);
   await pass(10_000);
   expect([questions, await reported()]).toEqual([1, []]);
 });
 
-it('nothing is reported because this process stood still', async () => {
+it('reports nothing because of a pause of this process', async () => {
   unreached.check(3);
   await settle();
   clock.advance(60_000);
@@ -90,7 +90,7 @@ it('nothing is reported because this process stood still', async () => {
   expect(await reported()).toEqual([]);
 });
 
-it('what was reported ends with the client', async () => {
+it('withdraws its reports when the client closes', async () => {
   unreached.check(3);
   await pass(10_000);
   unreached.close();

@@ -5,7 +5,7 @@ import { JOURNAL_KEYS } from '../model/meta-records.js';
 import { noPeers } from '../model/replica-transport.js';
 import { CrashDetector } from './crash-detector.js';
 
-it('takes back the lease of a node where nobody listens any more, and of no other', async () => {
+it('revokes the lease of a node only if its port is closed', async () => {
   const memory = createMemoryMeta();
   const meta = memory.connect();
   for (const node of [1, 2, 3]) {

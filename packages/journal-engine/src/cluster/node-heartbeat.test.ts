@@ -6,16 +6,16 @@ import { JOURNAL_KEYS } from '../model/meta-records.js';
 import { NodeHeartbeat, type NodeHeartbeatDeps } from './node-heartbeat.js';
 
 const nothing = async () => {};
-/** All that it needs of them. */
+/** Only the members that the heartbeat uses. */
 const neighbours = {
   ...{ self: () => undefined, lookAfterOwn: nothing, resignOvertaken: nothing },
   ...{ directory: { load: nothing, known: [] }, auditor: { runRound: nothing, repair: nothing } },
 };
 
-it('who audits says so under a lease, also when the one it had runs out meanwhile', async () => {
+it('the auditor registers under a lease, even if its previous lease expires meanwhile', async () => {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
-  const deps = { clock, logger: nullLogger, meta, ...neighbours } as unknown as NodeHeartbeatDeps; // said above
+  const deps = { clock, logger: nullLogger, meta, ...neighbours } as unknown as NodeHeartbeatDeps; // see above
   const rounds = new NodeHeartbeat({ nodeId: 1, livenessMs: 3000 }, deps);
   const granted = jest.spyOn(meta, 'grantLease');
   await meta.put(JOURNAL_KEYS.auditor, Buffer.from('2'));
@@ -46,13 +46,13 @@ it('who audits says so under a lease, also when the one it had runs out meanwhil
   await meta.close();
 });
 
-it('says once that the metadata does not answer, and once that it does again', async () => {
+it('logs a metadata outage once, and the recovery once', async () => {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
   const logger = { ...nullLogger, warn: jest.fn(), info: jest.fn() };
   const rounds = new NodeHeartbeat({ nodeId: 1, livenessMs: 3000 }, {
     ...{ clock, logger, meta, ...neighbours },
-  } as unknown as NodeHeartbeatDeps); // said above
+  } as unknown as NodeHeartbeatDeps); // see above
   const grant = jest.spyOn(meta, 'grantLease').mockRejectedValue(new Error('there is no majority'));
   await rounds.start();
   for (let beats = 0; beats < 5; beats++) await clock.advanceAndSettle(750);
@@ -69,7 +69,7 @@ const record = { incarnation: 'a', freeBytes: 0, open: 0, leads: 0 };
 function roundsOf(more: object) {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
-  const deps = { clock, logger: nullLogger, meta, ...neighbours, ...more } as unknown as NodeHeartbeatDeps; // said above
+  const deps = { clock, logger: nullLogger, meta, ...neighbours, ...more } as unknown as NodeHeartbeatDeps; // see above
   return { clock, meta, rounds: new NodeHeartbeat({ nodeId: 1, livenessMs: 3000 }, deps) };
 }
 
@@ -87,7 +87,7 @@ async function end({ clock, meta, rounds }: ReturnType<typeof roundsOf>) {
   await meta.close();
 }
 
-it('stays alive for the others where the answers to its renewals are lost', async () => {
+it('stays live for its peers if the responses to its renewals are lost', async () => {
   const { clock, meta, rounds } = roundsOf({ self: () => record });
   await rounds.start();
   const { keepLeaseAlive } = meta;
@@ -99,7 +99,7 @@ it('stays alive for the others where the answers to its renewals are lost', asyn
   await end({ clock, meta, rounds });
 });
 
-it('stays alive for the others while what it says of itself waits to be written', async () => {
+it('stays live for its peers while the write of its status is pending', async () => {
   let open = 0;
   const { clock, meta, rounds } = roundsOf({ self: () => ({ ...record, open }) });
   await rounds.start();
@@ -109,7 +109,7 @@ it('stays alive for the others while what it says of itself waits to be written'
   await end({ clock, meta, rounds });
 });
 
-it('says again that it lives when its lease was lost while it said so, also while a round goes on', async () => {
+it('registers as live again if its lease was lost while it registered, even during a round', async () => {
   let open = 0;
   const directory = { load: nothing, known: [] };
   const { clock, meta, rounds } = roundsOf({ self: () => ({ ...record, open }), directory });
@@ -120,7 +120,7 @@ it('says again that it lives when its lease was lost while it said so, also whil
   let answer = () => {};
   jest.spyOn(meta, 'put').mockImplementationOnce(async (...given) => {
     const written = await put.apply(meta, given);
-    await meta.revokeLease(given[2]?.lease ?? ''); // and with it goes what was written
+    await meta.revokeLease(given[2]?.lease ?? ''); // this also deletes the written key
     await new Promise<void>((resolve) => {
       answer = resolve;
     });
@@ -133,7 +133,7 @@ it('says again that it lives when its lease was lost while it said so, also whil
   await end({ clock, meta, rounds });
 });
 
-it('leaves what others took over as soon as it finds that its lease ran out, and what they take over just then', async () => {
+it('releases shards that peers took over as soon as it detects its expired lease, including concurrent takeovers', async () => {
   const resignOvertaken = jest.fn(nothing);
   const { clock, meta, rounds } = roundsOf({ self: () => record, resignOvertaken });
   await rounds.start();
@@ -148,13 +148,14 @@ it('leaves what others took over as soon as it finds that its lease ran out, and
   await end({ clock, meta, rounds });
 });
 
-it('does not say that it lives when it was stopped while it got its lease', async () => {
+it('does not register as live if it was stopped while it acquired its lease', async () => {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
   const self = () => ({ incarnation: 'a', freeBytes: 0, open: 0, leads: 0 });
-  const load = () => new Promise<void>((resolve) => clock.setTimer(100, resolve)); // rounds lie between renewals
+  const load = () => new Promise<void>((resolve) => clock.setTimer(100, resolve)); // rounds run between renewals
   const directory = { load, known: [] };
-  const deps = { clock, logger: nullLogger, meta, ...neighbours, self, directory } as unknown as NodeHeartbeatDeps; // said above
+  // see above
+  const deps = { clock, logger: nullLogger, meta, ...neighbours, self, directory } as unknown as NodeHeartbeatDeps;
   const rounds = new NodeHeartbeat({ nodeId: 1, livenessMs: 3000 }, deps);
   const started = rounds.start();
   await clock.advanceAndSettle(100);
@@ -182,7 +183,7 @@ it('does not say that it lives when it was stopped while it got its lease', asyn
 it.each([
   ['drains', 2],
   ['serves', 0],
-])('a node that %s looks %i times in a minute for files that nobody needs', async (mode, times) => {
+])('a node that %s scans for orphaned files %i times a minute', async (mode, times) => {
   const removal = { removeTombstoned: nothing, sweep: jest.fn(nothing) };
   const directory = { load: nothing, known: [{ replica: { node: 1 }, mode }] };
   const parts = roundsOf({ self: () => record, removal, directory });

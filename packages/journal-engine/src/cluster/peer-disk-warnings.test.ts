@@ -3,14 +3,14 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import type { NodeView } from '../model/replica-placement.js';
 import { PeerDiskWarnings } from './peer-disk-warnings.js';
 
-it('the others say once that the disks of a node are full, and once that it takes records again', () => {
+it('peers log once that the disks of a node are full, and once that it accepts records again', () => {
   const lines: string[] = [];
   const say = (fields: object | string, text?: string) => void lines.push(`${JSON.stringify(fields)} ${text}`);
   const nodes = new PeerDiskWarnings(1, { ...nullLogger, warn: say, info: say });
   const disk = (node: number, incarnation: string, full?: true): NodeView => ({
     ...{ replica: { node, incarnation }, standing: 'live', mode: 'serves', freeBytes: 0, open: 0, leads: 0, full },
   });
-  nodes.update([disk(1, 'a', true), disk(2, 'b', true), disk(2, 'c')]); // of itself it has said so
+  nodes.update([disk(1, 'a', true), disk(2, 'b', true), disk(2, 'c')]); // it has already logged its own state
   expect(lines).toEqual([]);
   for (let i = 0; i < 2; i++) nodes.update([disk(2, 'b', true), disk(2, 'c', true)]);
   nodes.update([{ ...disk(2, 'b'), standing: 'gone' }]);

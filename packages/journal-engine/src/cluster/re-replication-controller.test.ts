@@ -8,8 +8,8 @@ import { NodeListCache } from '../registry/node-list-cache.js';
 import { Auditor, type AuditorDeps } from './re-replication-controller.js';
 
 /**
- * The requests to take over from node 2, which node 1 knows as gone. `auditors`: which node looks after the others, in
- * one round of node 1 after the other.
+ * Returns the requests to take over from node 2, which node 1 considers dead. `auditors` names the auditor in each
+ * successive round of node 1.
  */
 async function takeOvers(...auditors: readonly number[]): Promise<readonly string[]> {
   const clock = new ManualClock();
@@ -43,8 +43,8 @@ async function takeOvers(...auditors: readonly number[]): Promise<readonly strin
 }
 
 /**
- * The nodes that have a closed segment of nodes 1, 2 and 3 after each round, while some of all nodes drain.
- * `leftAlone`: what the nodes do that do not drain.
+ * Returns, for each round, the nodes that have a closed segment that started on nodes 1, 2 and 3, while some nodes
+ * drain. `leftAlone` is the policy of the nodes that do not drain.
  */
 async function holders(nodes: number, draining: readonly number[], leftAlone?: 'goes on'): Promise<readonly string[]> {
   const clock = new ManualClock();
@@ -67,10 +67,10 @@ async function holders(nodes: number, draining: readonly number[], leftAlone?: '
   const directory = new NodeListCache(meta);
   await directory.load();
   const options = { nodeId: 1, auditIntervalMs: 1, repairGraceMs: 1, spreadAfterMs: 1e9, repairBytesPerSecond: 1e9 };
-  const access = { request: async () => ({ kind: 'done' }) }; // every copy can be made
+  const access = { request: async () => ({ kind: 'done' }) }; // every copy succeeds
   const auditor = new Auditor(options, {
     ...{ clock, logger: nullLogger, meta, registry, directory, access },
-  } as unknown as AuditorDeps); // it needs no more of the access
+  } as unknown as AuditorDeps); // no other member is used
   const found: string[] = [];
   for (let round = 0; round < 5; round++) {
     clock.advance(1_000);
@@ -88,24 +88,24 @@ async function holders(nodes: number, draining: readonly number[], leftAlone?: '
   return found;
 }
 
-it('empties nodes that drain together one copy after the other', async () => {
+it('empties nodes that drain together, one replica at a time', async () => {
   expect(await holders(6, [1, 2, 3])).toEqual(['124', '145', '456', '456', '456']);
 });
 
-it('leaves copies on nodes that drain while there are too few others', async () => {
+it('leaves replicas on draining nodes while there are too few other nodes', async () => {
   expect(await holders(4, [1, 2, 3])).toEqual(['124', '124', '124', '124', '124']);
   expect(await holders(5, [1, 2])).toEqual(['134', '345', '345', '345', '345']);
   expect(await holders(3, [1])).toEqual(['123', '123', '123', '123', '123']);
 });
 
-it('empties nodes that drain where two nodes stay that go on alone, and never leaves a copy alone', async () => {
+it('empties draining nodes if two nodes remain that can each continue alone, and never leaves a single replica', async () => {
   expect(await holders(5, [1, 2, 3], 'goes on')).toEqual(['14', '45', '45', '45', '45']);
   expect(await holders(4, [1, 2, 3], 'goes on')).toEqual(['14', '14', '14', '14', '14']);
   expect(await holders(3, [1], 'goes on')).toEqual(['23', '23', '23', '23', '23']);
   expect(await holders(6, [1, 2, 3], 'goes on')).toEqual(['124', '145', '456', '456', '456']);
 });
 
-it('gives a shard another writer while it is the one that looks after them, and not after it was cut off', async () => {
+it('reassigns the writer of a shard while it is the auditor, but not after it was partitioned', async () => {
   expect(await takeOvers(1)).toEqual([expect.stringMatching(/^journal\/take-overs\/[13]\/s$/)]);
   expect(await takeOvers(3)).toEqual([]);
   expect(await takeOvers(3, 1)).toHaveLength(1);

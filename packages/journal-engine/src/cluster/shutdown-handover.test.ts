@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { Handover, type HandoverDeps } from './shutdown-handover.js';
 
-it('waits for nobody when the metadata has no majority, and says so', async () => {
+it('does not wait if the metadata has no quorum, and logs that', async () => {
   const clock = new ManualClock();
   const log: string[] = [];
   let rounds = 'run';

@@ -30,16 +30,16 @@ function afterNode1(
   return selectWriter({ writer: { ...diskOf(1), token: 't' }, replication: 3 }, { replicas }, views)?.node;
 }
 
-it('others write the shards of a node whose disk is full', () => {
+it('peers write the shards of a node whose disk is full', () => {
   expect(afterNode1('full', 'roomy', 'roomy')).toBe(2);
 });
 
-it('a node whose disk hung before keeps its shards, and gets no other', () => {
+it('a node whose disk hung recently keeps its shards, but gets no new ones', () => {
   expect(afterNode1('hung', 'roomy', 'roomy')).toBeUndefined();
   expect(afterNode1('gone', 'hung', 'roomy', 'roomy')).toBe(3);
 });
 
-it('others write what lies on a hanging disk of a node whose other disk works', () => {
+it('peers write the shards on a hung disk of a node whose other disk works', () => {
   const view = (node: number, incarnation: string, hangs?: 'now'): NodeView => ({
     ...{ replica: { node, incarnation }, standing: 'live', mode: 'serves', leads: 1, freeBytes: 0, open: 1 },
     ...{ hangs, full: hangs && true },
@@ -52,7 +52,7 @@ it('others write what lies on a hanging disk of a node whose other disk works', 
   expect([writerAfter('a'), writerAfter('b')]).toEqual([2, undefined]);
 });
 
-it('a node that everybody reaches writes the shards of one that somebody does not', () => {
+it('a fully reachable node takes over the shards of a partially reachable one', () => {
   expect(afterNode1('cut', 'cut', 'roomy')).toBe(3);
   expect(afterNode1('gone', 'cut', 'roomy')).toBe(3);
   expect(afterNode1('gone', 'cut', 'cut')).toBe(2);
@@ -62,29 +62,29 @@ it('a node that everybody reaches writes the shards of one that somebody does no
   expect(afterNode1('cut', 'gone', 'gone')).toBeUndefined();
 });
 
-it('a node that does not reach another one writes shards of others only where nobody else can', () => {
+it('a node that cannot reach a peer takes over shards only as a last resort', () => {
   expect(afterNode1('cut', 'misses', 'roomy')).toBe(3);
   expect(afterNode1('gone', 'misses', 'roomy')).toBe(3);
   expect(afterNode1('cut', 'misses', 'gone')).toBe(2);
   expect(afterNode1('misses', 'roomy', 'roomy')).toBeUndefined();
 });
 
-it('a full node refuses appends itself where too few others could acknowledge them', () => {
+it('a full node rejects appends itself if too few peers could acknowledge them', () => {
   expect(afterNode1('full', 'full', 'roomy')).toBeUndefined();
   expect(afterNode1('full', 'roomy', 'gone')).toBeUndefined();
   expect(afterNode1('full', 'full', 'full')).toBeUndefined();
 });
 
-it('the shards of a node that is gone can be read from others, full or not', () => {
+it('the shards of a dead node can be read from its peers, even full ones', () => {
   expect(afterNode1('gone', 'full', 'full')).toBe(2);
   expect(afterNode1('gone', 'full', 'roomy')).toBe(2);
 });
 
-it('the shards of a node that drains go to one with space', () => {
+it('the shards of a draining node move to a node with free space', () => {
   expect(afterNode1('drains', 'full', 'roomy')).toBe(3);
 });
 
-it('a node that drains gets a shard only where no other can write it, whoever has copies', () => {
+it('a draining node gets a shard only if no other node can write it, regardless of replicas', () => {
   expect(afterNode1('gone', 'drains', 'roomy')).toBe(3);
   expect(afterNode1('gone', 'drains', 'gone', 'roomy')).toBe(4);
   expect(afterNode1('drains', 'drains', 'gone', 'roomy')).toBe(4);

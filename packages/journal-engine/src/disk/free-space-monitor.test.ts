@@ -7,7 +7,7 @@ import { SimDisk } from '@robustmq/wal/testing';
 import { DiskState } from '../model/disk-state.js';
 import { FreeSpaceMonitor } from './free-space-monitor.js';
 
-it('says how much space a full disk has now, and how much to free until it takes records again', async () => {
+it('reports the free space of a full disk, and how much must be freed before it accepts records again', async () => {
   const disk = new SimDisk(createPrng('free space'));
   const state = new DiskState('/data', nullLogger);
   const deps = { disk, state, clock: new ManualClock(), logger: nullLogger };

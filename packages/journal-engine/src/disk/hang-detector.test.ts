@@ -10,7 +10,7 @@ function newWatch() {
   return { clock, state, watch: new HangDetector({ diskHangMs: 5_000 }, { clock, state }) };
 }
 
-it('tells a disk that hangs from one that writes slowly without a pause', async () => {
+it('distinguishes a hung disk from a slow disk that writes continuously', async () => {
   const { clock, state, watch } = newWatch();
   for (let i = 0; i < 10; i++) {
     watch.began();
@@ -25,7 +25,7 @@ it('tells a disk that hangs from one that writes slowly without a pause', async 
   expect(state.hangs).toBe(true);
 });
 
-it('has the others wait for a while before they rely on a disk that hung', async () => {
+it('makes peers wait before they rely on a disk that hung', async () => {
   const { clock, state, watch } = newWatch();
   watch.began();
   await clock.advanceAndSettle(6_000);
@@ -38,7 +38,7 @@ it('has the others wait for a while before they rely on a disk that hung', async
   expect(watch.isUnsteady).toBe(false);
 });
 
-it('gives the disk its time again after a pause of the process', async () => {
+it('restarts the disk timeout after a process pause', async () => {
   const { clock, state, watch } = newWatch();
   const timers: (() => void)[] = []; // they fire late
   clock.setTimer = (_, run) => {
@@ -57,11 +57,11 @@ it('gives the disk its time again after a pause of the process', async () => {
   }
 });
 
-it('does not take a pause of the process for one of the disk', async () => {
+it('does not mistake a process pause for a hung disk', async () => {
   const { clock, state, watch } = newWatch();
   watch.began();
   clock.advance(60_000);
-  watch.ended(); // the answer was there when the process went on
+  watch.ended(); // the result was ready when the process resumed
   await clock.advanceAndSettle(0);
   expect(state.hangs).toBe(false);
 });

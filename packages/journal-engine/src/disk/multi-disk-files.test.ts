@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import type { DirectoryFiles } from '../segment/segment-file-handles.js';
 import { MultiDiskFiles } from './multi-disk-files.js';
 
-it('removes what one disk refuses from the others, and says that it was refused', async () => {
+it('removes files from the other disks if one disk fails, and reports the failure', async () => {
   const removed: string[] = [];
   const diskWith = (own: string, remove: DirectoryFiles['remove']) => ({
     files: { holds: (name: string) => name === own, remove } as DirectoryFiles,

@@ -20,8 +20,8 @@ const open = (base: number, ...nodes: number[]): SegmentRecord => ({
   replicas: nodes.map(disk),
 });
 
-describe('a shard without nodes that are given up', () => {
-  it('stays as it is where enough are left, but for a writer that is gone', () => {
+describe('a shard after nodes are declared lost', () => {
+  it('is unchanged if enough replicas remain, except for a lost writer', () => {
     const segments = [closed(3, [0, 10], 2, 3), open(10, 1, 2, 3)];
     expect(planNodeLoss({ ...shard, writer: { node: 1, token: 'old' } }, segments, given(3))).toBeUndefined();
     expect(planNodeLoss(shard, segments, given(3))).toEqual({
@@ -31,20 +31,20 @@ describe('a shard without nodes that are given up', () => {
     });
   });
 
-  it('asks everyone that is left where too few are left to know its end', () => {
+  it('queries all remaining replicas if too few remain to determine its end', () => {
     const result = planNodeLoss(shard, [open(10, 3, 2, 1, 4, 5)], given(3, 4, 5));
     expect(result?.put).toEqual([{ ...open(10, 2, 1), votes: 'all' }]);
-    expect(result?.shard.epoch).toBe(shard.epoch + 1); // the hole behind it needs a number
+    expect(result?.shard.epoch).toBe(shard.epoch + 1); // the gap after it needs a number
   });
 
-  it('counts no disk that was given up at another time, and nobody who need not vote any more', () => {
+  it('counts neither disks that were declared lost at another time, nor replicas whose vote is no longer needed', () => {
     const twice = { ...given(2), disks: new Set(['disk-3']) };
     expect(planNodeLoss(shard, [open(10, 1, 2, 3)], twice)?.put).toEqual([{ ...open(10, 1), votes: 'all' }]);
     const all = { ...open(10, 1, 2), votes: 'all' } as const;
     expect(planNodeLoss(shard, [all], given(2))?.put).toEqual([{ ...open(10, 1), votes: 'all' }]);
   });
 
-  it('has gaps where nobody is left, and goes on behind them', () => {
+  it('has gaps where no replica remains, and continues after them', () => {
     const end = 10 + OFFSETS_OF_SEGMENT_MAX;
     const result = planNodeLoss(shard, [closed(3, [0, 10], 2, 3), open(10, 3, 2)], given(2, 3));
     expect(result?.lost).toEqual([
@@ -59,7 +59,7 @@ describe('a shard without nodes that are given up', () => {
     expect(result?.shard).toMatchObject({ epoch: 5, writer: { node: 1, token: 'new' } });
   });
 
-  it('leaves what the object store has to it', () => {
+  it('leaves offloaded segments to the object store', () => {
     const tiered = { ...closed(3, [0, 10], 2, 3), tier: { objects: 'o', partBytes: 1 } };
     const result = planNodeLoss(shard, [tiered, open(10, 1, 2, 3)], given(2, 3));
     expect(result).toMatchObject({ put: [{ epoch: 3, tier: tiered.tier, replicas: [] }, { votes: 'all' }], lost: [] });

@@ -11,7 +11,7 @@ const chainOf = (...found: OldSegment[]) =>
   restoredChain(found).map(({ segment: { name, bytes }, limit }) => [name.epoch, bytes, limit]);
 const END = Number.MAX_SAFE_INTEGER;
 
-it('takes the longest copy of each segment, up to where the next one begins', () => {
+it('uses the longest replica of each segment, up to the start of the next segment', () => {
   expect(chainOf(segment(2, 10), segment(1, 0), segment(1, 0, { bytes: 5 }), segment(4, 30))).toEqual([
     [1, 5, 10],
     [2, 1, 30],
@@ -19,7 +19,7 @@ it('takes the longest copy of each segment, up to where the next one begins', ()
   ]);
 });
 
-it('takes what compaction made for all it stands for', () => {
+it('uses a compacted segment in place of all segments that it replaces', () => {
   const merged = segment(3, 0, { generation: 1, bytes: 7 });
   expect(chainOf(segment(1, 0), segment(2, 10), segment(3, 20), merged, segment(4, 30))).toEqual([
     [3, 7, 30],
@@ -27,7 +27,7 @@ it('takes what compaction made for all it stands for', () => {
   ]);
 });
 
-it('takes what compaction made without a sidecar only where the segments that it stands for are gone', () => {
+it('uses a compacted segment without a sidecar only if the segments that it replaces are missing', () => {
   const merged = segment(2, 0, { generation: 1, bytes: 7, hasSidecar: false });
   const [first, last, next] = [segment(1, 0), segment(2, 10), segment(4, 30)];
   expect(chainOf(first, last, merged, next)).toEqual([

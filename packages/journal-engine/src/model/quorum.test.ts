@@ -3,13 +3,13 @@ import fc from 'fast-check';
 import { ackQuorum, committedOf, fenceQuorum } from './quorum.js';
 
 describe('a replica set', () => {
-  it('acknowledges with a majority and fences enough to meet it', () => {
+  it('acknowledges with a majority, and fences enough replicas to overlap with it', () => {
     expect([1, 2, 3, 4, 5].map(ackQuorum)).toEqual([1, 2, 2, 3, 3]);
     expect([1, 2, 3, 4, 5].map(fenceQuorum)).toEqual([1, 1, 2, 2, 3]);
     for (let r = 1; r < 10; r++) expect(ackQuorum(r) + fenceQuorum(r)).toBeGreaterThan(r);
   });
 
-  it('has committed what Qa replicas have', () => {
+  it('commits the data that Qa replicas have', () => {
     fc.assert(
       fc.property(fc.array(fc.nat(50), { minLength: 1, maxLength: 7 }), (durable) => {
         const committed = committedOf(durable);

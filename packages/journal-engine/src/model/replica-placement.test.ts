@@ -17,13 +17,13 @@ const node = (id: number, change: Partial<NodeView> = {}): NodeView => ({
 const nodesOf = (replicas: readonly { node: number }[] | undefined) => replicas?.map(({ node: id }) => id);
 
 describe('placement', () => {
-  it('puts the writer first and prefers space, then less work', () => {
+  it('puts the writer first, and prefers free space, then lower load', () => {
     const nodes = [node(1), node(2, { leads: 9 }), node(3, { freeBytes: 50 * GB }), node(4), node(5)];
     expect(nodesOf(placeSegment(disk(1), nodes, 3))).toEqual([1, 4, 5]);
     expect(nodesOf(placeSegment(disk(1), nodes, 5))).toEqual([1, 4, 5, 2, 3]);
   });
 
-  it('takes no dead node, one that is to be emptied only when nothing could be acknowledged without it', () => {
+  it('uses no dead node, and a draining node only if a quorum requires it', () => {
     const [dead, draining, full] = [{ standing: 'gone' }, { mode: 'drains' }, { freeBytes: GB }] as const;
     const nodes = [node(1), node(2, dead), node(3, draining), node(4, full)];
     expect(nodesOf(placeSegment(disk(1), nodes, 3))).toEqual([1, 4]);
@@ -33,19 +33,19 @@ describe('placement', () => {
     expect(placeSegment(disk(1), [node(1), node(2, dead), node(3, dead)], 3)).toBeUndefined();
   });
 
-  it('takes no disk that takes no records, unless nothing could be acknowledged without it', () => {
+  it('uses a disk that accepts no records only if a quorum requires it', () => {
     const [full, draining] = [{ full: true }, { mode: 'drains' }] as const;
     expect(nodesOf(placeSegment(disk(1), [node(1), node(2, full), node(3)], 3))).toEqual([1, 3]);
     expect(nodesOf(placeSegment(disk(1), [node(1), node(2, full), node(3, draining)], 3))).toEqual([1, 3]);
     expect(nodesOf(placeSegment(disk(1), [node(1), node(2, full)], 3))).toEqual([1, 2]);
   });
 
-  it('relies on disks that are registered, alive and stay', () => {
+  it('relies on disks that are registered, live and not draining', () => {
     const nodes = [node(1), node(2, { standing: 'gone' }), node(3, { mode: 'drains' }), node(4)];
     expect(countReliable([disk(1), disk(2), disk(3), { node: 4, incarnation: 'replaced' }, disk(5)], nodes)).toBe(1);
   });
 
-  it('chooses among the disks of a node by space for each segment that grows there, and takes one of them only', () => {
+  it('chooses a single disk per node, by free space per open segment', () => {
     const second = (id: number, change: Partial<NodeView>) => node(id, { replica: other(id), ...change });
     const other = (id: number) => ({ node: id, incarnation: `other-${id}` });
     const nodes = [node(1), second(1, {}), node(2, { open: 3 }), second(2, { open: 1, freeBytes: 60 * GB }), node(3)];
@@ -55,7 +55,7 @@ describe('placement', () => {
     expect(placeReplacement([disk(1), disk(2), disk(3)], failed)).toEqual(other(4));
   });
 
-  it('replaces a replica on a live node that has none, and a writer by a holder', () => {
+  it('moves a replica to a live node that has none, and replaces a writer with a replica holder', () => {
     const nodes = [node(1, { standing: 'gone' }), node(2, { leads: 3 }), node(3), node(4)];
     expect(placeReplacement([disk(1), disk(2), disk(3)], nodes)).toEqual(disk(4));
     expect(placeReplacement([disk(2), disk(3), disk(4)], nodes)).toBeUndefined();
@@ -63,7 +63,7 @@ describe('placement', () => {
     expect(placeWriter([disk(1), { node: 3, incarnation: 'old' }], nodes)).toBeUndefined();
   });
 
-  it('evens out who writes, and moves a shard only to a node that has its open segment', () => {
+  it('balances writers, and moves a shard only to a node that has its open segment', () => {
     const written = (by: readonly number[], copies: readonly number[]): LoadedRegistry => {
       const config = { cleanup: 'keep' } as const;
       const shards = by.map((writer, uid) => ({

@@ -18,7 +18,7 @@ describe('the end of a segment', () => {
     expect(decideEnd([vote(10)])).toMatchObject({ kind: 'end', source: 0, targets: [], copies: 0 });
   });
 
-  it('is the largest vote, copied from there to the others', () => {
+  it('is the largest vote, copied from that replica to the others', () => {
     expect(decideEnd([vote(10), vote(40, 10), vote(20)])).toMatchObject({
       kind: 'end',
       source: 1,
@@ -28,14 +28,14 @@ describe('the end of a segment', () => {
     expect(decideEnd([undefined, vote(0), vote(0)])).toMatchObject({ kind: 'end', source: 1, targets: [2] });
   });
 
-  it('waits for the votes of as many disks as must have the segment', () => {
+  it('waits for votes from as many disks as must store the segment', () => {
     expect(decideEnd([undefined, vote(10)])).toEqual({ kind: 'wait', votes: 1, needed: 2 });
     expect(decideEnd([undefined, vote(10)], { disks: 1 })).toMatchObject({ kind: 'end', source: 1, copies: 0 });
     expect(decideEnd([vote(0), vote(10)])).toMatchObject({ kind: 'end', source: 1, targets: [0], copies: 1 });
     expect(decideEnd([vote(0), vote(10), undefined, undefined])).toEqual({ kind: 'wait', votes: 2, needed: 3 });
   });
 
-  it('is not decided when more was committed than anybody has', () => {
+  it('is undecided if more was committed than any replica has', () => {
     expect(decideEnd([vote(10, 10), vote(10, 20), undefined])).toEqual({
       kind: 'data-loss',
       committedBytes: 20,
@@ -44,15 +44,15 @@ describe('the end of a segment', () => {
   });
 });
 
-describe('the disks a segment is closed on', () => {
-  it('are as many as acknowledged it, whatever it was opened with', () => {
+describe('the disks on which a segment is closed', () => {
+  it('are as many as acknowledged it, regardless of its initial replica set', () => {
     expect(disksToClose(2, 3)).toBe(2);
     expect(disksToClose(3, 3)).toBe(2);
     expect(disksToClose(3, 5)).toBe(3);
     expect(disksToClose(5, 5)).toBe(3);
   });
 
-  it('are no more than there are nodes, or disks of the set that may come back', () => {
+  it('are limited by the number of nodes, and of disks in the set that may return', () => {
     expect(disksToClose(2, 1)).toBe(1);
     expect(disksToClose(1, 3)).toBe(1);
     expect(disksToClose(0, 3)).toBe(1);

@@ -8,7 +8,7 @@ import { GroupOffsets } from './group-offsets.js';
 const shard = parseShardId('orders');
 const at = (offset: number) => [{ shard, offset: offset as Offset }];
 
-/** The way from one process to meta: it can hang, and what was sent arrives when nobody waits for it any more. */
+/** A connection to the metadata that can hang, and deliver a request after the caller has timed out. */
 class SlowWay {
   readonly client: MetaClient;
   state: 'open' | 'hangs' = 'open';
@@ -23,7 +23,7 @@ class SlowWay {
       delete: near.delete.bind(near),
       transact: async (transaction, options) => {
         if (this.state === 'open') return await near.transact(transaction, options);
-        this.#late.push(() => meta.connect().transact(transaction)); // a service that does not know it again, as etcd
+        this.#late.push(() => meta.connect().transact(transaction)); // like etcd, it does not deduplicate requests
         throw new MetaError('DEADLINE', 'no answer in time');
       },
       grantLease: near.grantLease.bind(near),
@@ -57,13 +57,13 @@ describe('group offsets', () => {
     way.state = 'open';
   });
 
-  it('keep a commit when an older one arrives behind it', async () => {
+  it('keep a commit if an older one arrives after it', async () => {
     await offsets.commit('group', at(433));
     await way.arrive();
     expect(await offsets.committed('group')).toEqual(at(433));
   });
 
-  it('keep that of another process, too', async () => {
+  it('keep the commit of another process, too', async () => {
     await others.commit('group', at(433));
     await way.arrive();
     expect(await others.committed('group')).toEqual(at(433));
@@ -75,21 +75,21 @@ describe('group offsets', () => {
     expect(await offsets.committed('group')).toEqual([]);
   });
 
-  it('go back when they are told to, and are not taken for old ones', async () => {
+  it('can be moved back, and such commits are not treated as stale', async () => {
     await others.commit('group', at(433));
     await offsets.commit('group', at(12));
     await way.arrive();
     expect(await others.committed('group')).toEqual(at(12));
   });
 
-  it('go on when the one that nobody waited for was carried out first', async () => {
+  it('continue if an abandoned commit was applied first', async () => {
     await way.arrive();
     expect(await others.committed('group')).toEqual(at(57));
     await offsets.commit('group', at(58));
     expect(await others.committed('group')).toEqual(at(58));
   });
 
-  it('are all kept when many processes commit at once', async () => {
+  it('are all stored when many processes commit concurrently', async () => {
     const clock = new ManualClock();
     const many = Array.from({ length: 8 }, () => new GroupOffsets(meta.connect(), clock, 0));
     for (let round = 1; round <= 5; round++)
@@ -102,7 +102,7 @@ describe('generations of a group', () => {
   const clock = new ManualClock();
   const fenced = { code: 'GENERATION_FENCED' };
 
-  it('refuse what still waits here when a later one comes', async () => {
+  it('reject locally queued commits when a later generation starts', async () => {
     const meta = createMemoryMeta();
     const offsets = new GroupOffsets(meta.connect(), clock, 0);
     const older = offsets.commit('group', at(1), 1);
@@ -113,7 +113,7 @@ describe('generations of a group', () => {
     await expect(offsets.commit('group', at(1), 1)).rejects.toMatchObject(fenced);
   });
 
-  it('are asked for again when a take-over is repeated: the group may have been deleted since', async () => {
+  it('are requested again when a takeover is repeated, because the group may have been deleted', async () => {
     const meta = createMemoryMeta();
     const [one, another] = [1, 2].map(() => new GroupOffsets(meta.connect(), clock, 0)) as [GroupOffsets, GroupOffsets]; // two
     await one.commit('group', [], 2);
@@ -122,13 +122,13 @@ describe('generations of a group', () => {
     await expect(another.commit('group', at(1), 1)).rejects.toMatchObject(fenced);
   });
 
-  it('refuse one of many that share a transaction, and keep the others however large they are', async () => {
+  it('reject one commit of a shared transaction, and store the others regardless of their size', async () => {
     const meta = createMemoryMeta();
     const [one, another] = [1, 2].map(() => new GroupOffsets(meta.connect(), clock, 0)) as [GroupOffsets, GroupOffsets]; // two
     const large = Array.from({ length: 500 }, (_, n) => ({ shard: parseShardId(`${n}`), offset: n as Offset }));
     await one.commit('taken', at(1), 1);
     await another.commit('taken', at(2), 2);
-    await one.commit('between', at(0)); // it knows the newest change now, and not what that was
+    await one.commit('between', at(0)); // it now knows the latest revision, but not its content
     const outcomes = await Promise.allSettled([
       one.commit('plain', at(3)),
       one.commit('taken', at(4), 1),
@@ -143,7 +143,7 @@ describe('generations of a group', () => {
   });
 });
 
-describe('ends of groups', () => {
+describe('group deletions', () => {
   const fenced = { code: 'GENERATION_FENCED' };
   let meta: MemoryMeta;
   let clock: ManualClock;
@@ -155,7 +155,7 @@ describe('ends of groups', () => {
     offsets = new GroupOffsets(meta.connect(), clock, 100);
   });
 
-  it('share transactions, however many come at once', async () => {
+  it('share transactions, however many are concurrent', async () => {
     const groups = Array.from({ length: 400 }, (_, n) => `group ${n}`);
     const committed = Promise.all(groups.map((group) => offsets.commit(group, at(1))));
     await clock.advanceAndSettle(100);
@@ -168,16 +168,16 @@ describe('ends of groups', () => {
     const ended = Promise.all(groups.map((group) => ending.deleteGroup(group)));
     await clock.advanceAndSettle(100);
     await ended;
-    expect(transactions).toBeLessThanOrEqual(8); // 60 groups each, and one to learn of the newest change
+    expect(transactions).toBeLessThanOrEqual(8); // 60 groups each, and one to learn the latest revision
     expect(meta.revision - before).toBe(7);
     for (const group of groups) expect(await offsets.committed(group)).toEqual([]);
   });
 
-  it('come in the order they were asked for, among the commits of the group', async () => {
+  it('are applied in request order with the commits of the group', async () => {
     const changes = [
       offsets.commit('back again', at(1), 7),
       offsets.deleteGroup('back again'),
-      offsets.commit('back again', at(2), 1), // its generations begin anew
+      offsets.commit('back again', at(2), 1), // its generations restart
       offsets.commit('gone', at(1)),
       offsets.deleteGroup('gone'),
       offsets.commit('gone', at(2)),
@@ -189,7 +189,7 @@ describe('ends of groups', () => {
     expect(await offsets.committed('gone')).toEqual([]);
   });
 
-  it('do not let a commit pass that a later generation has fenced', async () => {
+  it('do not admit a commit that a later generation has fenced', async () => {
     const others = new GroupOffsets(meta.connect(), clock, 0);
     const taken = others.commit('group', [], 2);
     await clock.advanceAndSettle(0);
@@ -217,7 +217,7 @@ describe('ends of groups', () => {
   });
 });
 
-it('offsets are read for more groups than one answer brings', async () => {
+it('offsets are read for more groups than fit in one response', async () => {
   const offsets = new GroupOffsets(createMemoryMeta().connect(), new ManualClock(), 0);
   const committed = new Map(Array.from({ length: 1050 }, (_, n) => [`fleet/${2 * n}`, 2 * n]));
   await Promise.all(Array.from(committed, ([group, offset]) => offsets.commit(group, at(offset))));
@@ -230,7 +230,7 @@ describe('groups with long names', () => {
   const longest = parseShardId('s'.repeat(255));
   const lengths = [3_567, 3_824, 3_825, 4_050, 4_076, 4_077, 65_535];
 
-  it('commit, are read and end like others, whatever their length', async () => {
+  it('are committed, read and deleted like others, regardless of length', async () => {
     const offsets = new GroupOffsets(createMemoryMeta().connect(), new ManualClock(), 0);
     const names = ['short', ...lengths.map((length) => 'g'.repeat(length))];
     const own = (n: number) => [...at(n), { shard: longest, offset: (n + 1) as Offset }];
@@ -242,7 +242,7 @@ describe('groups with long names', () => {
     expect(await offsets.committedOf(names)).toEqual(names.map(() => []));
   });
 
-  it('go on from where earlier versions left them', async () => {
+  it('resume at the offsets that earlier versions stored', async () => {
     const client = createMemoryMeta().connect();
     const offsets = new GroupOffsets(client, new ManualClock(), 0);
     const names = [3_567, 3_825, 4_050, 4_073].map((length) => 'g'.repeat(length));
@@ -253,7 +253,7 @@ describe('groups with long names', () => {
   });
 });
 
-it('a commit that meta never takes is refused alone', async () => {
+it('a commit that the metadata can never accept is rejected without affecting others', async () => {
   const client = createMemoryMeta().connect();
   const transact = client.transact.bind(client);
   client.transact = async (transaction, options) => {

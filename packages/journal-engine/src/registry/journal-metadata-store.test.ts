@@ -1,4 +1,4 @@
-// What a change of a shard takes for its own when its first answer was lost.
+// Tests how a shard change recognizes its own first attempt after a lost response.
 
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -19,13 +19,13 @@ async function createShard() {
   return { meta, registry, from, change };
 }
 
-it('is what it did before, by a change that leaves the shard record as it was', async () => {
+it('recognizes its own earlier change, even if the shard record is unchanged', async () => {
   const { registry, change } = await createShard();
   const done = await registry.change(change);
   expect(await registry.change(change)).toEqual(done);
 });
 
-it('is nothing that another writer did who left the same shard record', async () => {
+it("does not mistake another writer's change with the same shard record for its own", async () => {
   const { meta, registry, from, change } = await createShard();
   await meta.put(JOURNAL_KEYS.shard('s'), encodeRecord(from.record));
   await expect(registry.change(change)).rejects.toMatchObject({ code: 'FENCED' });

@@ -4,7 +4,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { encodeRecord, JOURNAL_KEYS } from '../model/meta-records.js';
 import { listJournalNodes } from './node-admin.js';
 
-it('names the disks of a live node that do not work', async () => {
+it('names the failed disks of a live node', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() }).connect();
   const disks = ['a', 'b'].map((incarnation) => ({ incarnation, directory: `/${incarnation}` }));
   for (const node of [1, 2, 3]) await meta.put(JOURNAL_KEYS.node(node), encodeRecord({ incarnation: 'a', disks }));

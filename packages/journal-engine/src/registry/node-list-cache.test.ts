@@ -6,7 +6,7 @@ import { NodeListCache } from './node-list-cache.js';
 const disk = (incarnation: string) => ({ incarnation, directory: `/${incarnation}` });
 const live = (incarnation: string, open: number) => ({ incarnation, freeBytes: 100 * 1024 ** 3, leads: 0, open });
 
-it('places segments that are begun at one moment on all disks of a node, before the node has told of them', async () => {
+it('spreads segments that open concurrently across all disks of a node, before the node reports them', async () => {
   const meta = createMemoryMeta().connect();
   const tell = async (open: number) => {
     const disks = [live('a', open), live('b', open)];

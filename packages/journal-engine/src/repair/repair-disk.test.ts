@@ -10,14 +10,14 @@ jest.setTimeout(120_000); // a busy machine
 
 const IDENTITY = { clusterName: 'test', nodeId: 1 };
 const SHARDS = ['orders', 'states', 'alarms'];
-/** Written last: damage of the last write cannot be told from one that a power cut tore. */
+/** Written last, because damage to the last write is indistinguishable from a torn write. */
 const LAST = 'last';
 
-/** How often it is tried. */
+/** The number of attempts. */
 const TRIES = 40;
 const DIRECTORY = '/data/journal';
 
-/** A disk as `kill -9` leaves it, and what the metadata said then. */
+/** A disk after `kill -9`, and the metadata at that time. */
 let used: {
   readonly files: ReadonlyMap<string, Buffer>;
   readonly kvs: readonly (readonly [string, Buffer])[];
@@ -81,7 +81,7 @@ function start(disk: SimDisk, meta: MemoryMeta): Promise<RunningJournal> {
   );
 }
 
-/** Returns all records by offset. Like sessions do, it goes on reading behind damaged records. */
+/** Returns all records by offset. Like a session, it continues after damaged records. */
 async function readAll(journal: RunningJournal, shard: string): Promise<Map<number, string>> {
   const found = new Map<number, string>();
   for (let next = 0; ; ) {
@@ -109,7 +109,7 @@ async function metaAsItWas(): Promise<MemoryMeta> {
 const DAMAGES = ['flipped', 'zeroed', 'cut', 'gone'] as const;
 const ZEROED_BYTES = 4096;
 
-/** Damages a file where something was written; undefined: it is gone. */
+/** Damages the written part of a file. Returns undefined for a deleted file. */
 function damaged(bytes: Buffer, how: (typeof DAMAGES)[number], prng: Prng) {
   const written = bytes.findLastIndex((byte) => byte !== 0) + 1;
   if (how === 'gone') return { at: 0, bytes: undefined };
@@ -130,7 +130,7 @@ interface Outcome {
   readonly lost: number;
 }
 
-/** Damages a copy, repairs it where it does not start, and compares what is missing with what was named. */
+/** Damages a copy, repairs it if it does not start, and compares the missing records with the reported ones. */
 async function tryOnce(prng: Prng, how: (typeof DAMAGES)[number], files: readonly string[]): Promise<Outcome> {
   const path = prng.pick(files);
   const { bytes, at } = damaged(used.files.get(path) ?? Buffer.alloc(0), how, prng);
@@ -154,7 +154,7 @@ async function tryOnce(prng: Prng, how: (typeof DAMAGES)[number], files: readonl
       if (isNamed) lost++;
       else expect({ place, shard, offset, text: found.get(offset) }).toEqual({ place, shard, offset, text });
     }
-    // No offset is given again.
+    // No offset is reused.
     const { firstOffset } = await journal.storage.append(shard as ShardId, [record('next')]);
     expect({ place, isBehind: firstOffset >= 120 }).toEqual({ place, isBehind: true });
     expect((await readAll(journal, shard)).get(firstOffset)).toBe('next');
@@ -163,8 +163,8 @@ async function tryOnce(prng: Prng, how: (typeof DAMAGES)[number], files: readonl
   return { place, start: first instanceof Error ? 'refused' : 'went on', lost };
 }
 
-describe('a disk of which a file is damaged', () => {
-  it.each(DAMAGES)('starts after a repair, and misses what was named and nothing else: %s', async (how) => {
+describe('a disk with a damaged file', () => {
+  it.each(DAMAGES)('starts after a repair, and lacks only the reported records: %s', async (how) => {
     const prng = createPrng(`damaged disks: ${how}`);
     const outcomes: Outcome[] = [];
     const files = [...used.files.keys()];

@@ -12,11 +12,11 @@ import { RemoteSegmentReader } from './remote-segment-reader.js';
 import { ReplicaClient } from './replica-client.js';
 
 const MiB = 2 ** 20;
-/** How long the link needs for the record. */
+/** The transfer time of the record. */
 const LINK_MS = 10_000;
 const noSink = { receive: () => {}, ended: () => {} };
 
-/** A segment on these nodes, of which node 4 answers after `linkMs` and the others never do. */
+/** A segment on these nodes. Node 4 responds after `linkMs`, and the others never respond. */
 function segmentOn(nodes: readonly number[], linkMs: number) {
   const clock = new ManualClock();
   const batch = Buffer.alloc(64 + 4); // an opening without producers
@@ -41,7 +41,7 @@ function segmentOn(nodes: readonly number[], linkMs: number) {
   const segment = Segment.closed(7, record);
   segment.noteHolders(replicas);
   const remote = new RemoteSegmentReader(access, registry, clock);
-  /** What a reader gets, and after how long. */
+  /** Returns the result of a read and its duration. */
   const read = async () => {
     let outcome: unknown;
     const beganMs = clock.now();
@@ -55,12 +55,12 @@ function segmentOn(nodes: readonly number[], linkMs: number) {
   return { batch, asked, read };
 }
 
-it('waits for a large record as long as a slow link needs for it', async () => {
+it('allows a large record the time that a slow network needs', async () => {
   const { batch, read } = segmentOn([4], LINK_MS);
   expect((await read()).outcome).toEqual([batch]);
 });
 
-it('asks another holder soon when one is silent, and that one first the next time', async () => {
+it('soon tries another replica if one is unresponsive, and prefers it the next time', async () => {
   const { batch, asked, read } = segmentOn([2, 3, 4], 10);
   const first = await read();
   expect(first.outcome).toEqual([batch]);
@@ -70,7 +70,7 @@ it('asks another holder soon when one is silent, and that one first the next tim
   expect(asked).toEqual([4]);
 });
 
-it('keeps a reader of a large record waiting for silent holders no longer than for one of them', async () => {
+it('waits only one timeout for a large record, however many replicas are unresponsive', async () => {
   const slow = await segmentOn([2, 3, 4], LINK_MS).read();
   expect(slow.outcome).not.toBe('UNAVAILABLE');
   expect(slow.ms).toBeLessThan(20_000);

@@ -3,7 +3,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { noPeers } from '../model/replica-transport.js';
 import { ReplicaClient } from './replica-client.js';
 
-it('waits for a disk of its own node no longer than for others', async () => {
+it('uses the same timeout for a local disk as for remote ones', async () => {
   const clock = new ManualClock();
   const server = { handle: () => new Promise<never>(() => {}), accept: () => ({ receive: () => {}, ended: () => {} }) };
   const access = new ReplicaClient({ node: 1, clock, server, transport: noPeers, timeoutMs: 3_000 });

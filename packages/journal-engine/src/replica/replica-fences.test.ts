@@ -9,7 +9,7 @@ import { DiskState } from '../model/disk-state.js';
 import type { PushAnswer } from '../model/replica-transport.js';
 import { ReplicaStore } from './replica-store.js';
 
-/** A header, and how many producers there are. */
+/** A header and the producer count. */
 const BATCH_BYTES = 64 + 4;
 const KEY = { shardUid: 7, epoch: 3 };
 const FENCE = { ...KEY, writerEpoch: 4, baseOffset: 0 };
@@ -31,13 +31,13 @@ function pushTo(store: ReplicaStore, position = 0): Promise<PushAnswer> {
   return new Promise((resolve) => store.append(frame, resolve));
 }
 
-it('refuses a deposed writer whose segment it never had', async () => {
+it('rejects a deposed writer whose segment it never had', async () => {
   const store = await openStore();
   expect(await store.fence(FENCE)).toMatchObject({ kind: 'vote', bytes: 0 });
   expect(await pushTo(store)).toMatchObject(fenced);
 });
 
-it('refuses a deposed writer while the fence is being written', async () => {
+it('rejects a deposed writer while the fence is being written', async () => {
   const store = await openStore();
   await pushTo(store);
   const vote = store.fence(FENCE);
@@ -45,14 +45,14 @@ it('refuses a deposed writer while the fence is being written', async () => {
   expect(await vote).toMatchObject({ kind: 'vote', bytes: BATCH_BYTES });
 });
 
-it('refuses appends to a damaged replica', async () => {
+it('rejects appends to a damaged replica', async () => {
   const store = await openStore();
   await pushTo(store);
   store.find(KEY)?.segment.markCorrupt(0, 1);
   expect(await pushTo(store, BATCH_BYTES)).toMatchObject({ kind: 'refused', reason: 'unknown' });
 });
 
-it('refuses appends to a closed replica', async () => {
+it('rejects appends to a closed replica', async () => {
   const store = await openStore();
   await pushTo(store);
   store.close(7, { epoch: 3, state: 'closed', base: 0, end: 0, bytes: BATCH_BYTES, generation: 0, replicas: [] });

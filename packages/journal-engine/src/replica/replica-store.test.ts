@@ -9,7 +9,7 @@ import { DiskState } from '../model/disk-state.js';
 import type { PushAnswer } from '../model/replica-transport.js';
 import { ReplicaStore } from './replica-store.js';
 
-/** A header, and how many producers there are. */
+/** A header and the producer count. */
 const BATCH_BYTES = 64 + 4;
 const options = { indexIntervalBytes: 1024, producersMax: 10, replicaBytesMax: 1024 };
 
@@ -20,7 +20,7 @@ async function openStore() {
   return { wal, store: new ReplicaStore(options, { wal, state, logger: nullLogger, stored: () => {} }) };
 }
 
-/** Sends an opening without producers, or what looks like one behind it. */
+/** Sends an opening batch without producers, or an identical batch at a later position. */
 function pushTo(store: ReplicaStore, epoch: number, position = 0): Promise<PushAnswer> {
   const batch = Buffer.alloc(BATCH_BYTES);
   const place = { baseOffset: 0, position, timestampMs: 0, recordCount: 0, offsetSpan: 0 };
@@ -29,7 +29,7 @@ function pushTo(store: ReplicaStore, epoch: number, position = 0): Promise<PushA
   return new Promise((resolve) => store.append(frame, resolve));
 }
 
-it('takes nothing from a writer whose segment it had, was closed, and is gone', async () => {
+it('rejects a writer whose segment was closed and then removed', async () => {
   const { wal, store } = await openStore();
   expect(await pushTo(store, 3)).toMatchObject({ kind: 'durable', bytes: BATCH_BYTES });
   store.forget({ shardUid: 7, epoch: 3 });
@@ -39,7 +39,7 @@ it('takes nothing from a writer whose segment it had, was closed, and is gone', 
   await wal.close();
 });
 
-it('lets nobody fence a segment of a later writer, also where it has none of it', async () => {
+it('rejects a fence on a segment of a later writer, even without data of that segment', async () => {
   const { wal, store } = await openStore();
   const late = { shardUid: 7, epoch: 3, writerEpoch: 2, baseOffset: 0 };
   expect(await store.fence(late)).toEqual({ kind: 'higher-epoch', fencedEpoch: 3 });
@@ -48,7 +48,7 @@ it('lets nobody fence a segment of a later writer, also where it has none of it'
   await wal.close();
 });
 
-it('answers for what was sent twice behind the end of a segment that is closed meanwhile', async () => {
+it('responds to a duplicate push beyond the end of a segment that was closed meanwhile', async () => {
   const { wal, store } = await openStore();
   await pushTo(store, 3);
   const answers = [pushTo(store, 3, BATCH_BYTES), pushTo(store, 3, BATCH_BYTES)];

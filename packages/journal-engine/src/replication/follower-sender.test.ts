@@ -12,7 +12,7 @@ const DISK = { node: 2, incarnation: 'disk' };
 const BATCH_BYTES = 100;
 const BATCHES = 100;
 
-/** A follower that owes `BATCHES`, each as large as a message may be, and what it was sent. */
+/** Returns a follower that lacks `BATCHES` of the maximum message size, and the messages sent to it. */
 async function owing() {
   const clock = new ManualClock();
   const sent: PushFrame[] = [];
@@ -39,7 +39,8 @@ async function owing() {
   };
   const follower = new Follower(DISK, push, owner);
   for (let i = 0; i < BATCHES; i++) {
-    const batch = { position: owner.sentBytes, buffer: Buffer.alloc(BATCH_BYTES) } as StoredBatch; // what is read of it
+    // no other member is read
+    const batch = { position: owner.sentBytes, buffer: Buffer.alloc(BATCH_BYTES) } as StoredBatch;
     batches.push(batch);
     owner.sentBytes += BATCH_BYTES;
     follower.add(batch);
@@ -54,7 +55,7 @@ async function owing() {
   return { clock, sent, push, follower, answer };
 }
 
-it('is sent so much at once, and more as it acknowledges', async () => {
+it('is sent a limited window, and more as it acknowledges', async () => {
   const { sent, push, follower, answer } = await owing();
   expect(sent.length).toBeLessThan(BATCHES / 4);
   expect(push.owedBytes).toBe(BATCHES * BATCH_BYTES);
@@ -64,11 +65,11 @@ it('is sent so much at once, and more as it acknowledges', async () => {
   expect(push.owedBytes).toBe(0);
 });
 
-it('is sent again once what it refused, however many messages were under way behind it', async () => {
+it('is resent rejected data once, however many later messages were in flight', async () => {
   const { clock, sent, answer } = await owing();
   const underWay = sent.length;
   for (let i = 0; i < underWay; i++) await answer({ kind: 'refused', reason: 'gap', bytes: 0 });
   expect(sent).toHaveLength(2 * underWay);
   await clock.advanceAndSettle(1_000);
-  expect(sent).toHaveLength(3 * underWay); // the last answers may have been to what was sent again
+  expect(sent).toHaveLength(3 * underWay); // the last responses may belong to resent data
 });

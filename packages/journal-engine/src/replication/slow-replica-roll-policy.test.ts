@@ -13,7 +13,7 @@ const follower = (change: Partial<FollowerState> = {}): FollowerState => ({
 });
 
 describe('a slow replica', () => {
-  it('is overdue after a silence or over its budget', () => {
+  it('is overdue when it is unresponsive or over its budget', () => {
     expect(isOverdue(follower(), limits, at(99_999))).toBe(false);
     expect(isOverdue(follower({ unackedSinceMs: 1_000 }), limits, at(5_999))).toBe(false);
     expect(isOverdue(follower({ unackedSinceMs: 1_000 }), limits, at(6_000))).toBe(true);
@@ -22,7 +22,7 @@ describe('a slow replica', () => {
     expect(isOverdue(follower({ unackedSinceMs: 0, droppedSinceMs: 5_000 }), limits, at(60_000))).toBe(false);
   });
 
-  it('has the time that a large record takes', () => {
+  it('is allowed the time that a large record takes', () => {
     const bytes = 65 * 2 ** 20;
     const large = follower({ unackedSinceMs: 0, largestBytes: bytes, unackedBytes: bytes });
     const roomy = { ...limits, followerBytesMax: bytes };
@@ -30,7 +30,7 @@ describe('a slow replica', () => {
     expect(isOverdue(large, roomy, at(40_000))).toBe(true);
   });
 
-  it('makes the writer roll at once when only Qa are left, later otherwise, and never to a set as bad', () => {
+  it('makes the writer roll immediately if only Qa remain, later otherwise, and only to a better set', () => {
     const dropped = follower({ droppedSinceMs: 10_000 });
     const three = { followers: [follower(), dropped], quorum: 2, now: at(10_001) };
     expect(shouldRoll({ ...three, placeableLive: 3 }, limits)).toBe(true);

@@ -13,7 +13,7 @@ const written = (bytes: number, more: Partial<CompactableSegment> = {}): Compact
 const compacted = (bytes: number, more: Partial<CompactableSegment> = {}) => written(bytes, { generation: 1, ...more });
 
 describe('the segments to compact', () => {
-  it('are none, or the first one, until there is enough behind the older ones', () => {
+  it('are none, or only the first, until enough data follows the older ones', () => {
     expect(compactionRun([], times)).toBeUndefined();
     expect(compactionRun([written(10)], times)).toEqual({ from: 0, to: 1 });
     expect(compactionRun([compacted(10)], times)).toBeUndefined();
@@ -22,7 +22,7 @@ describe('the segments to compact', () => {
     expect(compactionRun([compacted(100), written(10), written(10)], times)).toEqual({ from: 1, to: 3 });
   });
 
-  it('are all up to a tombstone, or anything else, that has lain there for long', () => {
+  it('are all segments up to an old tombstone or other old record', () => {
     const still = { lastTimestampMs: 8_499 };
     expect(compactionRun([compacted(100), compacted(1, still), written(1)], times)).toEqual({ from: 0, to: 2 });
     expect(compactionRun([compacted(100, still), written(1)], times)).toBeUndefined();
@@ -33,7 +33,7 @@ describe('the segments to compact', () => {
     expect(compactionRun([compacted(100, { oldestTombstoneMs: 8_500 })], times)).toBeUndefined();
   });
 
-  it('are soon few, and a byte is rewritten a few times only, whatever the size of what stays', () => {
+  it('soon become few, and each byte is rewritten only a few times, regardless of the retained size', () => {
     fc.assert(
       fc.property(fc.double({ min: 0, max: 1, noNaN: true }), (kept) => {
         let segments: CompactableSegment[] = [];

@@ -3,7 +3,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
 import { DirectoryFiles } from './segment-file-handles.js';
 
-it('removes a file that somebody else removes at the same time', async () => {
+it('tolerates the concurrent removal of a file', async () => {
   const disk = new SimDisk(createPrng('segment files'));
   await disk.makeDirectory('/segments');
   const files = await DirectoryFiles.open(disk, '/segments', { openFilesMax: 2, syncFailed: () => {} });

@@ -14,10 +14,10 @@ function batchAt(position: number): Buffer {
   return batch;
 }
 
-it('goes on behind a large hole, and others get their turn meanwhile', async () => {
+it('continues after a large hole, and yields to the event loop meanwhile', async () => {
   const hole = 1_000_003;
   const bytes = Buffer.concat([batchAt(0), Buffer.alloc(hole), batchAt(batchAt(0).length + hole)]);
-  bytes.writeUInt32BE(BATCH_MAGIC, 65_534); // looks like the beginning of a batch, over the edge of a chunk
+  bytes.writeUInt32BE(BATCH_MAGIC, 65_534); // resembles the start of a batch, across a chunk boundary
   let reads = 0;
   const read = async (_name: string, into: Uint8Array, position: number) => {
     reads++;

@@ -2,11 +2,11 @@ import { expect, it } from '@jest/globals';
 import type { StoredBatch } from './pending-batch-types.js';
 import { ShardTail, TailCache } from './tail-cache.js';
 
-it('counts the objects of small batches, which take more memory than their bytes', () => {
+it('counts the object overhead of small batches, which exceeds their bytes', () => {
   const [cache, tail] = [new TailCache(64 * 1024), new ShardTail()];
   for (let offset = 0; offset < 1000; offset++) {
     const batch = { tail, segment: {}, buffer: Buffer.alloc(64), baseOffset: offset, endOffset: offset + 1 };
-    cache.add({ ...batch, written: true } as unknown as StoredBatch); // all that the cache reads
+    cache.add({ ...batch, written: true } as unknown as StoredBatch); // the cache reads nothing else
   }
   expect([...tail.from(tail.start ?? 0)]).toHaveLength(204);
   expect(cache.bytes).toBeLessThanOrEqual(64 * 1024);

@@ -4,7 +4,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { KeyWatch } from '../../cluster/metadata-prefix-watch.js';
 import { SimMeta } from './sim-meta.js';
 
-it('hears and does nothing for a process that died, whatever happens in the next life of its node', async () => {
+it('ignores a dead process, regardless of the next instance of its node', async () => {
   const world = new SimWorld();
   const host: SimHost = { id: 1, rate: 1, wallOffsetMs: 0, life: 0, pausedUntilMs: 0 };
   const meta = new SimMeta(world, createPrng('meta'), 1);
@@ -24,7 +24,7 @@ it('hears and does nothing for a process that died, whatever happens in the next
   host.life++;
   for (const second of [2, 3, 4]) {
     await others.put(`told/${second}`, Buffer.alloc(0));
-    await world.runUntil(second * 10_000); // longer than a watch that broke waits before it begins again
+    await world.runUntil(second * 10_000); // longer than the retry delay of a broken watch
   }
   expect(heard).toEqual(['told/1']);
   expect((await others.get('done'))?.value.toString()).toBe('1');
