@@ -15,7 +15,7 @@ import { canMount, fill, mountSmall, unmount } from '../src/small-disk.js';
 const PAGE = 'docs/backup.md';
 const CREATE = 'robust-server backup create';
 const CHECK = 'robust-server backup check --from /backup';
-const RESTORE = 'robust-server restore';
+const RESTORE = 'robust-server restore --config';
 const READY = /"msg":"ready"/;
 const DAY_SECONDS = 86_400;
 const TIMEOUT_MS = 300_000;
