@@ -17,6 +17,7 @@ import {
 } from '@robustmq/storage-adapter';
 import type { Backlog } from '../limits/publisher-backpressure.js';
 import { readRecords } from '../losses/read-skipping-lost-records.js';
+import { scanProgress } from './offset-gaps.js';
 import { ShardAppender, type ShardAppenderDeps } from './shard-appender.js';
 import { type FollowedShardDeps, ShardTailer } from './shard-tailer.js';
 
@@ -109,7 +110,7 @@ export class CompactedShardCache<C> {
       this.#onRead(records);
       from = next;
       const { recordsAre } = this.#options;
-      this.#deps.onProgress?.(`reading the ${recordsAre}, ${from - logStart} of ${end - logStart} so far`);
+      this.#deps.onProgress?.(`reading the ${recordsAre}, ${scanProgress(logStart, from, end)} so far`);
     }
   }
 

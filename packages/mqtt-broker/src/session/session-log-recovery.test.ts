@@ -8,17 +8,17 @@ const stepOf = ({ kind, packetId, offset }: Pick<SessionStep, 'kind' | 'packetId
   encodeStep({ kind, clientId: 'c', epoch: 1, packetId, at: { shard: 0, offset } });
 
 /** Recovers a session log whose only message shard ends at offset 3. */
-function recover(steps: readonly Buffer[]): Promise<RecoveredLog> {
+function recover(steps: readonly Buffer[], gap = 0, onProgress?: (text: string) => void): Promise<RecoveredLog> {
   const log = parseShardId('log');
   const storage = {
-    describeShard: async (id: string) => ({ logStart: 0, end: id === log ? steps.length : 0 }),
+    describeShard: async (id: string) => ({ logStart: 0, end: id === log ? steps.length + gap : 0 }),
     read: async () => ({
       records: steps.map((payload, offset) => ({ offset, payload })),
-      ...{ next: steps.length, end: steps.length },
+      ...{ next: steps.length + gap, end: steps.length + gap },
     }),
   } as unknown as ShardStorage; // no other method is called
   return recoverSessionLog(log, {
-    ...{ storage, logger: nullLogger, messageShards: [parseShardId('messages')], ends: [3] },
+    ...{ storage, onProgress, logger: nullLogger, messageShards: [parseShardId('messages')], ends: [3] },
     ...{ delayedShard: parseShardId('delayed'), firstEpochOf: () => 1, losses: { messagesLost: () => {} } },
   });
 }
@@ -28,6 +28,12 @@ it('A message that reuses a packet id is resent after the messages that were sen
   const steps = [1, 2, 1].map((packetId, offset) => stepOf({ kind: 'sent', packetId, offset }));
   const { sessions } = await recover(steps);
   expect([...(sessions.get('c')?.outbound.values() ?? [])].map(({ at }) => at.offset)).toEqual([1, 2]);
+});
+
+it('The progress excludes the offsets that a restore has skipped', async () => {
+  const reported: string[] = [];
+  await recover([stepOf({ kind: 'sent', packetId: 1, offset: 0 })], 2 ** 32, (text) => reported.push(text));
+  expect(reported).toEqual(['reading the session log, 1 of 1 entries so far']);
 });
 
 it('A client may have received more messages since the last snapshot than a function call accepts as arguments', async () => {

@@ -10,6 +10,7 @@ import { fromLoggedPosition, NO_POSITION } from '../delivery/qos2-log-position-c
 import type { QoS2SnapshotEntry } from '../delivery/qos2-snapshot-entry.js';
 import { offsetOfPublished } from '../log/delayed-publish-marker.js';
 import type { StoredAt } from '../log/message-position.js';
+import { scanProgress } from '../log/offset-gaps.js';
 import { OffsetSets } from '../log/offset-sets.js';
 import { StoredMessage } from '../log/stored-message-codec.js';
 import type { DataLossReporter } from '../losses/data-loss-reporter.js';
@@ -101,7 +102,7 @@ class Recovery {
         if (entry !== undefined) this.#apply(entry);
       }
       from = next;
-      this.#deps.onProgress?.(`reading the session log, ${from - logStart} of ${end - logStart} entries so far`);
+      this.#deps.onProgress?.(`reading the session log, ${scanProgress(logStart, from, end)} entries so far`);
     }
   }
 
@@ -114,7 +115,7 @@ class Recovery {
       const { records, next } = await readRecords(this.#deps, id, { from, ...PAGE });
       for (const { offset, payload } of records) this.#applyMessage({ shard, offset }, payload);
       from = next;
-      this.#deps.onProgress?.(`scanning ${id} for QoS 2 state, ${from - start} of ${until - start} messages so far`);
+      this.#deps.onProgress?.(`scanning ${id} for QoS 2 state, ${scanProgress(start, from, until)} messages so far`);
       // Delayed messages published during the scan are replaced by markers after the original log end, so scan those
       // too.
       if (shard === DELAYED_SHARD && from >= until) until = (await this.#deps.storage.describeShard(id)).end;
