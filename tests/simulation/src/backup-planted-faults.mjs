@@ -66,6 +66,13 @@ export const BACKUP_PLANTED_FAULTS = [
     ],
   },
   {
+    name: 'stale-packet-ids',
+    from: 11,
+    what: 'a packet id from before the restore suppresses messages like any other',
+    file: 'packages/mqtt-broker/src/session/inbound-qos2.ts',
+    changes: [['predatesRestore ? !(dup && isSame) : !(dup || isSame)', '!(dup || isSame)']],
+  },
+  {
     name: 'session-logs-only-first',
     from: 28,
     what: 'the session logs are not read again, so released packet ids stay reserved',

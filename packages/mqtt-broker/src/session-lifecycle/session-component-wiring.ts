@@ -13,6 +13,7 @@ import type { CurrentPermissions } from '../access/permission-recheck.js';
 import type { JoinedCluster } from '../cluster/cluster-handle.js';
 import { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
 import type { MigrationKnowledge } from '../cluster/filter-announcer.js';
+import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
@@ -88,6 +89,7 @@ export class SessionServices {
       clock,
       sessions: () => this.handshakes.sessions(),
       starts: shards.starts,
+      endOf: (shard) => (shard === DELAYED_SHARD ? messages.delayedStore.end : messages.path.settledEnds()[shard]),
     });
     this.ahead = new HandoverRecord(others.fencedMeta(meta), { ...options, logger });
     this.catchUp = new CatchUp({ clock, messages, endsNow: deps.logs.endsNow });

@@ -351,8 +351,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     const { packetId } = packet;
     const { incoming, lifetime } = this.session;
     const content = lifetime === 'durable' ? contentOf(packet) : undefined; // clean sessions never reconnect
-    if (content !== undefined && incoming.isForgotten(packet, content))
-      this.#deps.unreleased.forget(this.session, packetId);
+    if (content !== undefined) this.#deps.unreleased.forgetIfReused(this.session, packet, content);
     const known = incoming.get(packetId);
     // Defer the ack until the packet is resent. Rejecting it now would free the packet id, and a retransmission in
     // transit would count as a new message.

@@ -11,6 +11,8 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { inPortions } from '@robustmq/stdx/time-sliced-loop';
 import type { StoredAt } from '../log/message-position.js';
+import { spansGap } from '../log/offset-gaps.js';
+import type { PublishPacket } from '../protocol/packets.js';
 import type { IncomingPacket } from '../session/inbound-qos2.js';
 import type { Qos2SessionLog } from '../session/qos2-session-log.js';
 import type { Session } from '../session/session.js';
@@ -20,12 +22,15 @@ export interface UnreleasedPacketsDeps {
   readonly clock: Clock;
   readonly sessions: () => Iterable<Session>;
   readonly starts: readonly number[];
+  /** Returns the log end of a message shard or of the delayed messages. */
+  readonly endOf: (shard: number) => number | undefined;
 }
 
 export class UnreleasedPackets {
   readonly #clock: Clock;
   readonly #log: Qos2SessionLog;
   readonly #sessions: () => Iterable<Session>;
+  readonly #endOf: UnreleasedPacketsDeps['endOf'];
   /** For each message shard, the offset below which all unreleased packets are in the session log. */
   #loggedBelow: readonly number[];
 
@@ -33,10 +38,11 @@ export class UnreleasedPackets {
    * `starts` are the log start offsets of the message shards. Packets below them were logged before their messages were
    * trimmed.
    */
-  constructor(log: Qos2SessionLog, { clock, sessions, starts }: UnreleasedPacketsDeps) {
+  constructor(log: Qos2SessionLog, { clock, sessions, starts, endOf }: UnreleasedPacketsDeps) {
     this.#clock = clock;
     this.#log = log;
     this.#sessions = sessions;
+    this.#endOf = endOf;
     this.#loggedBelow = starts;
   }
 
@@ -66,10 +72,15 @@ export class UnreleasedPackets {
     this.#log.appendStep(session, { kind: 'released', packetId, at }, { then: released, failed });
   }
 
-  /** Called when the client has reused the packet id for another message and will never release the old one. */
-  forget(session: Session, packetId: number): void {
+  /** Frees the packet id if the client has reused it for another message, and so will never release the old one. */
+  forgetIfReused(session: Session, publish: PublishPacket, content: number): void {
+    const { packetId } = publish;
     const packet = session.incoming.get(packetId);
-    if (packet?.kind === 'storing')
+    if (packet === undefined) return;
+    const old = positionOf(packet);
+    const predatesRestore = old !== undefined && spansGap(old.offset, this.#endOf(old.shard) ?? 0);
+    if (!session.incoming.isForgotten(publish, content, predatesRestore)) return;
+    if (packet.kind === 'storing')
       packet.ack.onForgottenStored = (at) => this.#log.appendStep(session, { kind: 'released', packetId, at });
     else this.release(session, packetId, () => {});
     session.incoming.take(packetId);

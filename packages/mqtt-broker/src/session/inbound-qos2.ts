@@ -79,11 +79,17 @@ export class IncomingPackets {
 
   /**
    * Returns whether an earlier connection left a different message under this packet id, which the client has
-   * forgotten.
+   * forgotten. Some clients omit DUP, so one sign of a duplicate is normally enough. If the packet `predatesRestore`,
+   * the client has probably released it since, so a duplicate must show both signs.
    */
-  isForgotten({ packetId, dup }: PublishPacket, content: number): boolean {
-    if (dup || this.#inherited?.has(packetId) !== true) return false;
-    return (this.#contents?.get(packetId) ?? content) !== content;
+  isForgotten(
+    { packetId, dup }: Pick<PublishPacket, 'packetId' | 'dup'>,
+    content: number,
+    predatesRestore: boolean,
+  ): boolean {
+    if (this.#inherited?.has(packetId) !== true) return false;
+    const isSame = (this.#contents?.get(packetId) ?? content) === content;
+    return predatesRestore ? !(dup && isSame) : !(dup || isSame);
   }
 
   /** Removes and returns the packet. */

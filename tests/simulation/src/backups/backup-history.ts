@@ -6,7 +6,7 @@
 //     Other subscribers receive no QoS 2 message twice that was published after the restore.
 //   - Every topic has the retained message that it had when the backup began, or a later one.
 //
-// The exceptions are in #mayRepeat() and #mayHaveStaleId().
+// The exceptions are in #mayRepeat().
 
 import {
   type Arrival,
@@ -21,9 +21,6 @@ import {
 /** The simulation times of the backup that is restored. Each is infinite until it has happened. */
 export interface Timeline {
   beganMs: number;
-  /** When the backup learned the end of the message log, and when it had copied the last retained message. */
-  logEndMs: number;
-  copiedMs: number;
   endedMs: number;
   restoredMs: number;
 }
@@ -34,8 +31,6 @@ export interface BackupHistoryDeps {
   readonly timeline: Readonly<Timeline>;
   /** The clients that are offline from before the backup until the restore. */
   readonly offline: ReadonlySet<string>;
-  /** The other clients that were not connected throughout the backup. */
-  readonly interrupted: ReadonlySet<string>;
 }
 
 export class BackupHistory extends History {
@@ -109,19 +104,7 @@ export class BackupHistory extends History {
     const { ackedMs, sentMs } = message;
     if (ackedMs === undefined || message.expirySeconds > 0 || Math.min(qos, message.qos) === 0) return false;
     if (sentMs <= acknowledgedMs || !matches(filter, message.topic)) return false;
-    if (ackedMs < beganMs) return true;
-    return sentMs > restoredMs && !(message.qos === 2 && this.#mayHaveStaleId(message.publisher));
-  }
-
-  /**
-   * Whether the restored broker may hold a packet id that the publisher has since released. It can take the next
-   * message with that id for a resend.
-   */
-  #mayHaveStaleId(client: string): boolean {
-    const { timeline, offline, interrupted } = this.#deps;
-    const spansBackup = ({ publisher, qos, sentMs, completedMs = Number.POSITIVE_INFINITY }: Message) =>
-      publisher === client && qos === 2 && sentMs < timeline.logEndMs && completedMs > timeline.copiedMs;
-    return !offline.has(client) && (interrupted.has(client) || [...this.messages.values()].some(spansBackup));
+    return ackedMs < beganMs || sentMs > restoredMs;
   }
 
   /** Checks the retained messages that a client received from the restored cluster, before anyone published. */

@@ -61,13 +61,10 @@ class BackupSimulation {
   readonly #network: SimNetwork;
   readonly #timeline: Timeline = {
     beganMs: NEVER,
-    logEndMs: NEVER,
-    copiedMs: NEVER,
     endedMs: NEVER,
     restoredMs: NEVER,
   };
   readonly #offline = new Set<string>();
-  readonly #interrupted = new Set<string>();
   readonly #clients: readonly SimClient[];
   readonly #history: BackupHistory;
   readonly #backup: SimBackup;
@@ -85,8 +82,7 @@ class BackupSimulation {
     const violate = (what: string) => this.#violate(what);
     const nowMs = () => world.nowMs;
     this.#network = new SimNetwork(world, this.#prng.fork('network'));
-    const clientSets = { offline: this.#offline, interrupted: this.#interrupted };
-    this.#history = new BackupHistory({ nowMs, violate, timeline: this.#timeline, ...clientSets });
+    this.#history = new BackupHistory({ nowMs, violate, timeline: this.#timeline, offline: this.#offline });
     this.#clients = this.#plans(this.#prng.fork('plans')).map((plan) => this.#client(plan));
     this.#first = this.#cluster = this.#newCluster(1);
     const say = (text: string) => this.#say('backup', text);
@@ -189,11 +185,8 @@ class BackupSimulation {
         return undefined;
       });
     };
-    const connects = this.#clients.map((client) => client.connects);
     attempt().catch((error: unknown) => this.#violate(errorMessage(error)));
     await this.#until('the backup ends', () => this.#timeline.endedMs < NEVER);
-    for (const [i, client] of this.#clients.entries())
-      if (!client.isOpen || client.connects !== connects[i]) this.#interrupted.add(client.plan.clientId);
   }
 
   async #restore(): Promise<void> {

@@ -23,7 +23,6 @@ import {
 } from '@robustmq/storage-adapter';
 import type { SharedMeta } from '../brokers/far-meta.js';
 import type { SharedStorage } from '../brokers/far-storage.js';
-import type { Timeline } from './backup-history.js';
 
 export interface Stores {
   readonly storage: SharedStorage;
@@ -35,7 +34,6 @@ export interface SimBackupDeps {
   readonly host: SimHost;
   readonly prng: Prng;
   readonly say: (text: string) => void;
-  readonly timeline: Timeline;
 }
 
 interface Snapshot {
@@ -142,23 +140,17 @@ export class SimBackup {
   }
 
   #slowStorage(): Pick<ShardStorage, 'listShards' | 'describeShard' | 'read'> {
-    const { world, host, prng, say, timeline } = this.#deps;
+    const { host, prng, say } = this.#deps;
     const storage = this.#source.storage.connect(host);
     return {
       listShards: (prefix) => this.#step().then(() => storage.listShards(prefix)),
-      describeShard: async (shard) => {
-        await this.#step();
-        const described = await storage.describeShard(shard);
-        if (shard.includes('/messages/')) timeline.logEndMs = world.nowMs;
-        return described;
-      },
+      describeShard: (shard) => this.#step().then(() => storage.describeShard(shard)),
       read: async (shard, options) => {
         await this.#step();
         const page = await storage.read(shard, { ...options, maxRecords: prng.pick(PAGE_RECORDS) }).catch((error) => {
           if (error instanceof StorageError && error.code === 'OFFSET_OUT_OF_RANGE') this.counts.trimmedDuringCopy++;
           throw error;
         });
-        if (shard.endsWith('/retained')) timeline.copiedMs = world.nowMs;
         say(`has read ${shard} from ${options.from} to ${page.next}; it ends at ${page.end}`);
         return page;
       },
