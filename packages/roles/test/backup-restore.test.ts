@@ -120,6 +120,21 @@ describe('a restore', () => {
     expect(await readRequest(disk, join(directory, 'data'))).toBeUndefined();
   });
 
+  it.each([
+    [7, [expect.stringMatching(/retained_max_age_seconds .*: 1 retained message$/)]],
+    [9, []],
+  ])('counts the retained messages that exceed a maximum age of %d days', async (days, expected) => {
+    const { ageWarnings } = await restore(FORMAT_1, `mqtt.limits.retained_max_age_seconds=${days * 86_400}`);
+    expect(ageWarnings).toEqual(expected);
+  });
+
+  it('names a bridge with a maximum age', async () => {
+    const settings = ['url=mqtt://127.0.0.1:1', 'out=plant/#', 'max_age=1h'].map((one) => `bridges.cloud.${one}`);
+    expect((await restore(FORMAT_1, ...settings)).ageWarnings).toEqual([
+      expect.stringContaining('bridges.cloud.max_age'),
+    ]);
+  });
+
   it('is refused if the clock is before the time of the backup', async () => {
     const store = new DirectoryStore(FORMAT_1);
     const manifest = await openBackup(store);

@@ -3,7 +3,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { BackupStore } from './backup-store.js';
 import type { Manifest } from './manifest.js';
-import { otherStoragesOf } from './shard-kinds.js';
+import { isStream, otherStoragesOf } from './shard-kinds.js';
 
 export interface BackupTerminal {
   readonly print: (line: string) => unknown;
@@ -34,11 +34,17 @@ export function formatContent({ sessions, messages, retained, users, rules }: Ma
   ].join(', ');
 }
 
-/** Returns a warning for each storage whose messages the backup lacks. */
+/** Returns a warning for each storage and each offset range whose messages the backup lacks. */
 export function omissionsOf({ shards }: Manifest): string[] {
-  return otherStoragesOf(shards).map(
+  const storages = otherStoragesOf(shards).map(
     (storage) => `NOT INCLUDED: the messages that streams or storage rules store in ${storage}`,
   );
+  const ranges = shards.flatMap(({ name, trimmed }) => {
+    if (!trimmed) return [];
+    const why = isStream(name) ? 'its retention deleted them' : 'they were delivered or exceeded the retention';
+    return `NOT INCLUDED: offsets ${trimmed.from} to ${trimmed.to - 1} of ${name}: ${why} before they could be copied`;
+  });
+  return [...storages, ...ranges];
 }
 
 /** Returns a function that reports a line if the previous report, or the start, is several seconds ago. */

@@ -4,6 +4,7 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, parseOffset, type ShardId } from '@robustmq/storage-adapter';
 import { MemoryBackupStore } from '../testing/memory-backup-store.js';
+import { omissionsOf } from './backup-output.js';
 import { listBackups, openBackup } from './catalog.js';
 import { checkBackup } from './check-backup.js';
 import { type BackupDeps, type BackupOptions, createBackup } from './create-backup.js';
@@ -13,6 +14,7 @@ import { readShard } from './record-file.js';
 const MESSAGES = 'mqtt/default/messages/0' as ShardId;
 const RETAINED = 'mqtt/default/retained' as ShardId;
 const DELAYED = 'mqtt/default/delayed' as ShardId;
+const STREAM = 'mqtt/default/streams/sensors' as ShardId;
 const SESSION_LOG = 'mqtt/default/session-log/4' as ShardId;
 
 /** The snapshots of these tests are JSON objects. */
@@ -175,6 +177,25 @@ describe('a backup of a serving cluster', () => {
     });
     await cluster.backup();
     expect(await cluster.payloads(MESSAGES)).toEqual(expected);
+  });
+
+  it('copies a stream before it turns over during the copy of the messages', async () => {
+    const cluster = await Cluster.with('a');
+    await cluster.append(await cluster.storage.createShard(STREAM, { cleanup: 'delete' }), 'reading');
+    cluster.once(MESSAGES, 0, () => cluster.storage.trim(STREAM, parseOffset(1)));
+    expect(omissionsOf((await cluster.backup()).manifest)).toEqual([]);
+    expect(await cluster.payloads(STREAM)).toEqual(['reading']);
+  });
+
+  it('reports the records of a stream that were trimmed before their copy', async () => {
+    const cluster = await Cluster.with();
+    await cluster.storage.createShard(STREAM, { cleanup: 'delete' });
+    for (const text of ['a', 'b', 'c']) await cluster.append(STREAM, text);
+    cluster.once(STREAM, 2, () => cluster.append(STREAM, 'd').then(() => cluster.storage.trim(STREAM, parseOffset(4))));
+    await cluster.backup();
+    expect(omissionsOf(await openBackup(cluster.store))).toEqual([
+      expect.stringContaining(`NOT INCLUDED: offsets 0 to 2 of ${STREAM}`),
+    ]);
   });
 
   it('pauses three times as long as each read at a pace of 0.25', async () => {

@@ -6,7 +6,8 @@
 //   2. The session logs, in case a broker stops and its log is deleted before step 6. If one is deleted even before
 //      this copy, the metadata may refer to it, so the backup returns to step 1.
 //   3. The delayed messages. One that becomes due is deleted there after it was appended to a message shard.
-//   4. The log ends of all message shards and streams, then their records up to those ends.
+//   4. The log ends of all message shards and streams, then their records up to those ends. Streams come first,
+//      because a short retention deletes their records even if nobody has read them.
 //   5. The retained messages, so that none is older than a copied message of its topic.
 //   6. The session logs again, so that they contain the PUBREL of each copied QoS 2 message. Otherwise the restored
 //      broker would take a new message with the same packet id for a duplicate.
@@ -26,7 +27,7 @@ import {
   timeOfBackupName,
 } from './manifest.js';
 import { ShardCopier, type ShardCopierDeps } from './shard-copier.js';
-import { kindOf, type ShardKind } from './shard-kinds.js';
+import { isStream, kindOf, type ShardKind } from './shard-kinds.js';
 
 export interface BackupOptions {
   readonly clusterName: string;
@@ -143,7 +144,8 @@ async function copyShards(copier: ShardCopier, deps: BackupDeps, { metadata, log
   const ofKind = (...kinds: ShardKind[]) => all.filter((shard) => kinds.includes(kindOf(shard)));
   const copied = [...logs];
   for (const shard of ofKind('delayed')) copied.push(await copier.copyCaughtUp(shard));
-  const ends = await Promise.all(ofKind('messages', 'other').map((shard) => copier.describe(shard)));
+  const streamsFirst = ofKind('messages', 'other').sort((a, b) => Number(isStream(b)) - Number(isStream(a)));
+  const ends = await Promise.all(streamsFirst.map((shard) => copier.describe(shard)));
   const inventory = await takeInventory(deps.metadata.keys(readFile(deps.store, metadata)));
   for (const described of ends) {
     if (described?.config.cleanup === 'compact') copied.push(await copier.copyCaughtUp(described.shard));

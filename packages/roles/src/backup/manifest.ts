@@ -41,7 +41,14 @@ const recordFile = file.extend({
 });
 
 /** The files are contiguous up to `end`. The first may start before `logStart`; those records are not restored. */
-const shard = z.object({ name: z.string(), logStart: count, end: count, files: z.array(recordFile) });
+const shard = z.object({
+  name: z.string(),
+  logStart: count,
+  end: count,
+  files: z.array(recordFile),
+  /** The offsets that existed when the log end was read, but were deleted before their copy; `to` is exclusive. */
+  trimmed: z.object({ from: count, to: count }).optional(),
+});
 
 const manifestSchema = z.object({
   name: z.string(),

@@ -105,6 +105,7 @@ export async function restoreCommand(loaded: LoadedConfig, from: string, termina
     ...omissionsOf(manifest),
     counts.expired > 0 &&
       `expired by their Message Expiry Interval and not delivered: ${counted(counts.expired, 'message')}`,
+    ...restored.ageWarnings,
     cluster !== manifest.cluster && `the backup is of the cluster ${manifest.cluster}; it is restored as ${cluster}`,
     (Object.keys(bridges).length > 0 || /^\[bridges\./m.test(settings)) &&
       'if the original cluster still runs, start this one without [bridges]: both would forward the same messages',

@@ -14,6 +14,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { StoredRecord } from '@robustmq/storage-adapter';
 import { writeBackupStatus } from '../node/backup-status.js';
 import { fillDataDirectory } from '../recovery/fill-data-directory.js';
+import { counted } from './backup-output.js';
 import { type BackupStore, readFile } from './backup-store.js';
 import { type BackupShard, type Manifest, successOf } from './manifest.js';
 import { readShard } from './record-file.js';
@@ -27,6 +28,8 @@ export interface RestoreBackupDeps {
 
 export interface RestoredBackup extends RestoredNode {
   readonly counts: MessageCounts;
+  /** A line for each maximum age in the settings that discards restored messages. */
+  readonly ageWarnings: readonly string[];
   /** The settings with which the backup was created, as TOML. */
   readonly settings: string;
 }
@@ -45,7 +48,7 @@ export async function restoreBackup(
   const settings = await text(readFile(store, manifest.settings));
   const nowMs = Math.floor(clock.wallTime());
   assertClockIsAfter(manifest, nowMs);
-  const counter = new MessageCounter(nowMs);
+  const counter = new MessageCounter(nowMs, config.mqtt.limits.retained_max_age_seconds * 1000);
   async function* countedPages(shard: BackupShard): AsyncGenerator<readonly StoredRecord[]> {
     for await (const records of readShard(store, shard)) {
       counter.add(shard.name, records);
@@ -70,11 +73,25 @@ export async function restoreBackup(
     try {
       await writeFile(file, readFile(store, manifest.metadata), { mode: 0o600 });
       const source = { snapshot: { file, groups: config.meta.groups }, messages: { from: [], backup }, finish };
-      return { ...(await restoreNode(loaded, directories, source)), counts: counter.counts, settings };
+      const restored = await restoreNode(loaded, directories, source);
+      return { ...restored, counts: counter.counts, ageWarnings: ageWarningsOf(config, counter), settings };
     } finally {
       await rm(file, { force: true });
     }
   });
+}
+
+/** These limits on staleness include the time in the backup. */
+function ageWarningsOf({ bridges }: Config, { retainedTooOld }: MessageCounter): string[] {
+  const retained = `older than mqtt.limits.retained_max_age_seconds and deleted at startup, unless you raise it first: ${counted(retainedTooOld, 'retained message')}`;
+  return [
+    ...(retainedTooOld > 0 ? [retained] : []),
+    ...Object.entries(bridges).flatMap(([name, { max_age: maxAge }]) =>
+      maxAge === undefined
+        ? []
+        : `the bridge ${name} drops queued messages that are older than its max_age, including the time in the backup. To send them, raise bridges.${name}.max_age first`,
+    ),
+  ];
 }
 
 /** With a clock that is behind, sessions and queues would expire as soon as it is corrected. */

@@ -78,11 +78,11 @@ export class ShardCopier {
   }
 
   /** Copies a shard up to the described end, with one file per closed segment and one for the rest. */
-  copyToEnd(described: ShardDescription, segments: readonly ClosedSegment[]): Promise<BackupShard | undefined> {
+  async copyToEnd(described: ShardDescription, segments: readonly ClosedSegment[]): Promise<BackupShard | undefined> {
     const { shard, end } = described;
     const previous = this.#options.previous?.shards.find(({ name }) => name === shard)?.files ?? [];
     const shareable = new Map(previous.flatMap((file) => (file.segment ? [[file.segment, file] as const] : [])));
-    return this.#copy(described, async (logStart) => {
+    const copied = await this.#copy(described, async (logStart) => {
       const files: RecordFile[] = [];
       for (const { id: segment, end: to } of [...segments.filter((one) => one.end <= end), { id: undefined, end }]) {
         const from = files.at(-1)?.to ?? logStart;
@@ -94,6 +94,9 @@ export class ShardCopier {
       }
       return files;
     });
+    if (!copied) return undefined;
+    const trimmed = { from: described.logStart, to: Math.min(copied.logStart, end) };
+    return trimmed.to > trimmed.from ? { ...copied, trimmed } : copied;
   }
 
   /**

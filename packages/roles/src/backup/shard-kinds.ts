@@ -20,6 +20,8 @@ export function kindOf(shard: string): ShardKind {
   return KINDS.get(/^mqtt\/[^/]+\/([^/]+)/.exec(shard)?.[1]) ?? 'other';
 }
 
+export const isStream = (shard: string): boolean => /^mqtt\/[^/]+\/streams\//.test(shard);
+
 /**
  * Returns the storages other than the journal that hold messages of streams or storage rules
  * (log/stream-shard-assignment.ts).
@@ -39,12 +41,17 @@ export interface MessageCounts {
 
 export class MessageCounter {
   readonly #nowMs: number;
+  readonly #retainedAgeMsMax: number;
+  /** The retained messages that have not expired, but exceed the maximum age. */
+  readonly #tooOld = new Set<string>();
   #messages = 0;
   #expiredMessages = 0;
   /** Whether the latest record of each key has expired. */
   readonly #keyed = { retained: new Map<string, boolean>(), delayed: new Map<string, boolean>() };
 
-  constructor(nowMs: number) {
+  /** `retainedAgeMsMax` is 0 for no limit. */
+  constructor(nowMs: number, retainedAgeMsMax = 0) {
+    this.#retainedAgeMsMax = retainedAgeMsMax;
     this.#nowMs = nowMs;
   }
 
@@ -57,6 +64,8 @@ export class MessageCounter {
       for (const { key, payload } of records) {
         if (payload.length === 0) this.#keyed[kind].delete(`${shard} ${key}`);
         else this.#keyed[kind].set(`${shard} ${key}`, this.#isExpired(payload));
+        if (kind === 'retained' && this.#isTooOld(payload)) this.#tooOld.add(`${shard} ${key}`);
+        else this.#tooOld.delete(`${shard} ${key}`);
       }
     }
   }
@@ -65,6 +74,19 @@ export class MessageCounter {
     const { retained, delayed } = this.#keyed;
     const expired = this.#expiredMessages + [...retained.values(), ...delayed.values()].filter(Boolean).length;
     return { messages: this.#messages, retained: retained.size, delayed: delayed.size, expired };
+  }
+
+  get retainedTooOld(): number {
+    return this.#tooOld.size;
+  }
+
+  #isTooOld(payload: Buffer): boolean {
+    if (this.#retainedAgeMsMax === 0 || payload.length === 0 || this.#isExpired(payload)) return false;
+    try {
+      return new StoredMessage(payload).publishedAtMs + this.#retainedAgeMsMax <= this.#nowMs;
+    } catch {
+      return false; // the broker reports an unreadable message
+    }
   }
 
   #isExpired(payload: Buffer): boolean {
