@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# One session of etcdctl: each command, what it printed, and how it ended, with what may differ left aside.
+# Runs an etcdctl session, and prints each command with its normalised output and exit code.
 #   etcdctl-session.sh ENDPOINTS SCRATCH yes|no
 set -uo pipefail
 endpoints="$1"
@@ -12,7 +12,7 @@ revision() { ctl -w json get revision-of-this | sed 's/.*"revision":\([0-9]*\).*
 base="$(revision)"
 tidy() { node "$here/normalise.mjs" --base "$base"; }
 
-# run COMMAND…: prints and runs it; what is given on stdin is passed on when it is no terminal.
+# run COMMAND…: prints and runs the command, and forwards stdin unless it is a terminal.
 run() {
   echo "$ etcdctl $*" | tidy
   { ctl "$@" 2>&1; echo "=> $?"; } </dev/null | tidy
@@ -89,7 +89,7 @@ ctl put w/1 again >/dev/null
 ctl del w/ --prefix >/dev/null
 printf 'value("a") != "x"\n\nput w/x 1\nput w/y 2\n\n\n' | ctl txn >/dev/null
 ctl put w/2 end >/dev/null
-# until_said FILE WORDS: whatever is shown comes in order, so that all before is there when the last is.
+# until_said FILE WORDS: waits for WORDS. Output is ordered, so all earlier output is then present too.
 until_said() { for _ in $(seq 600); do grep -qE "$2" "$1" && return; sleep 0.1; done; echo "(never said: $2)"; }
 watch() { # NAME ARGUMENTS…: what is shown up to the change that says "end"
   local name="$1" shown="$scratch/watched"; shift
@@ -107,7 +107,7 @@ watch "-w json w/ --prefix --rev=START+5" -w json w/ --prefix --rev=$((start + 5
 echo "$ etcdctl watch live --prefix, from now on"
 etcdctl --endpoints="$endpoints" watch live --prefix >"$scratch/live" 2>&1 </dev/null &
 watcher=$!
-# Until it stands. What that takes is left aside: revisions are counted from $base.
+# Wait until the watch is established. The writes for this are excluded, because revisions count from $base.
 for _ in $(seq 600); do ctl put live/ready yet >/dev/null; base=$((base + 1)); grep -q yet "$scratch/live" && break; done
 ctl put live/1 first >/dev/null
 ctl put elsewhere x >/dev/null
@@ -173,7 +173,7 @@ echo "$ etcdctl endpoint hashkv: how many answers, how many hashes"
 ctl -w json endpoint hashkv | node -e '
   const rows = JSON.parse(require("node:fs").readFileSync(0, "utf8"));
   console.log(rows.length, new Set(rows.map((row) => row.HashKV.hash)).size);'
-# id_of leader|follower: as etcdctl wants it, in hexadecimal.
+# id_of leader|follower: prints the member id in hexadecimal, as etcdctl expects it.
 id_of() {
   ctl -w json endpoint status | node -e '
     const text = require("node:fs").readFileSync(0, "utf8").replace(/("(?:leader|member_id)":)(\d+)/g, "$1\"$2\"");
@@ -221,7 +221,7 @@ grep -c OK "$scratch/oks"
 echo "$ etcdctl get many/ --prefix, counted"
 ctl get many/ --prefix --keys-only | grep -c many
 if [ "$perf" = yes ]; then
-  # Whether the machine is fast enough is not what is compared: only that the check runs to its end. Its numbers are shown at the end.
+  # Only completion is compared, not the speed of the machine. The measurements are printed at the end.
   echo "$ etcdctl check perf --load=s: how many verdicts"
   etcdctl --endpoints="$endpoints" check perf --load=s 2>&1 | tr '\r' '\n' >"$2/perf-$first.txt"
   grep -cE '^(PASS|FAIL)$' "$2/perf-$first.txt"

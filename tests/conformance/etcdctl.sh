@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Runs Debian's etcdctl, which nobody here wrote, against three nodes of ours and three of etcd, and compares what it
-# prints. What may differ (ids, hashes, sizes, timings, addresses) is left aside by normalise.mjs.
+# Runs Debian's etcdctl against three RobustMQ nodes and three etcd nodes, and compares the output.
+# normalise.mjs masks the values that may differ (ids, hashes, sizes, timings, addresses).
 #
 #   etcdctl.sh [--keep DIR] [--perf]
 #
-# --keep DIR leaves both transcripts there. --perf adds `check perf --load=s`, which takes a minute for each cluster.
-# Exit: 0 when both print the same but for known-differences.txt, 1 when not, 77 when etcd or etcdctl are not installed, 70 when a cluster does not start.
+# --keep DIR saves both transcripts in DIR. --perf adds `check perf --load=s`, which takes a minute for each cluster.
+# Exit codes: 0 if the outputs match except for known-differences.txt, 1 if not, 77 if etcd or etcdctl is not installed, 70 if a cluster does not start.
 set -uo pipefail
 here="$(cd "$(dirname "$0")" && pwd)"
 root="$(cd "$here/../.." && pwd)"
@@ -39,7 +39,7 @@ finish() {
 trap finish EXIT
 trap 'exit 130' INT TERM
 
-# Nine ports that were free a moment ago.
+# Nine currently free ports.
 read -r -a ports <<<"$(node -e '
   const net = require("node:net");
   const servers = Array.from({ length: 9 }, () => net.createServer().listen(0, "127.0.0.1"));

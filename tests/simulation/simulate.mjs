@@ -1,11 +1,10 @@
 #!/usr/bin/env node
-// pnpm simulate [--journal | --one-broker | --brokers | --many-brokers | --bridges | --backups] --seeds N
-// [--from SEED] [--seconds S] [--jobs J] [--plant FAULT] [--until violation] [--json FILE] [--programs FOLDER] [--story]
+// pnpm simulate [--journal | --one-broker | --brokers | --many-brokers | --bridges | --backups] --seeds N [--from SEED]
+// [--seconds S] [--jobs J] [--plant FAULT] [--until violation] [--json FILE] [--programs FOLDER] [--story]
 //
-// Runs the simulation of the metadata service, of the journal, of brokers or of a bridge, for a row of seeds, in J
-// processes.
-// Prints each seed with its trace hash, and one line at the end. Ends with 1 on a violation, with the command that
-// replays it. FOLDER keeps what is bundled, for other runs of these sources.
+// Runs a simulation for a range of seeds, in J processes. Prints each seed with its trace hash, and a summary line. On
+// a violation, prints the command that replays it and exits with 1. FOLDER caches the bundles for other runs of the
+// same sources.
 
 import { spawn } from 'node:child_process';
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
@@ -37,7 +36,7 @@ const { values } = parseArgs({
 
 const simulation =
   ['journal', 'one-broker', 'brokers', 'many-brokers', 'bridges', 'backups'].find((name) => values[name]) ?? 'meta';
-/** Of chaos per seed: the journal's faults are small, and more seeds find more than longer ones. */
+/** Seconds of chaos per seed. Journal faults are short, so more seeds find more bugs than longer runs do. */
 values.seconds ??= { meta: '60', journal: '5', bridges: '1', backups: '8' }[simulation] ?? '30';
 
 const [seeds, from, seconds, jobs] = ['seeds', 'from', 'seconds', 'jobs'].map((name) => {
@@ -52,7 +51,7 @@ const [seeds, from, seconds, jobs] = ['seeds', 'from', 'seconds', 'jobs'].map((n
 const folder = values.programs ?? mkdtempSync(join(tmpdir(), 'robustmq-simulation-'));
 const program = await bundle(simulation, { folder, plant: values.plant });
 const total = { seeds: 0, simulatedMs: 0, faults: 0, violations: 0 };
-/** What each simulation counts besides. */
+/** Additional counters of each simulation. */
 const counts = {};
 const PER_SEED = ['seed', 'trace', 'simulatedMs', 'nodes', 'disks', 'replication'];
 const started = process.hrtime.bigint();
@@ -81,15 +80,15 @@ function take(line) {
 }
 
 /**
- * The garbage collector runs less often, and on the thread that waits for it anyway: other threads would take the
- * processor from other seeds. Errors record no stack where nobody reads it.
+ * Run the garbage collector less often and on the main thread, because helper threads would take CPU time from other
+ * seeds. Errors record no stack trace unless it is needed.
  */
 const RUNTIME = [
   ...['--min-semi-space-size=64', '--max-semi-space-size=64', '--initial-old-space-size=512', '--single-threaded-gc'],
   ...(values.story ? [] : ['--stack-trace-limit=0']),
 ];
 
-/** Every J-th seed. */
+/** Runs every J-th seed. */
 function run(job) {
   const count = Math.ceil((seeds - job) / jobs);
   if (count <= 0) return Promise.resolve(0);
@@ -100,7 +99,7 @@ function run(job) {
   });
   children.add(child);
   createInterface({ input: child.stdout }).on('line', (line) => {
-    // A process that is killed may have written half a line.
+    // A killed process may have written a partial line.
     if (line.endsWith('}')) take(line);
   });
   return new Promise((resolve) => child.on('close', resolve));
@@ -108,7 +107,7 @@ function run(job) {
 
 const codes = await Promise.all(Array.from({ length: jobs }, (_, job) => run(job)));
 if (!values.programs) rmSync(folder, { recursive: true });
-/** A process that was killed has no exit code, and what it left out was not looked at. */
+/** A killed process has no exit code, and its remaining seeds were not checked. */
 const missing = values.until === 'violation' && total.violations > 0 ? 0 : seeds - total.seeds;
 const isWhole = missing === 0 && codes.every((code) => code === 0 || total.violations > 0);
 if (!isWhole) process.stdout.write(`NOT WHOLE: ${missing} seeds were not run, exit codes ${codes.join(', ')}\n`);

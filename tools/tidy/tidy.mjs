@@ -1,12 +1,12 @@
 #!/usr/bin/env node
-// Says what is not tidy in this repository: see README.md beside this file.
+// Reports violations of the repository rules. See README.md in this directory.
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { transformFileSync } from '@swc/core';
 
 const here = dirname(fileURLToPath(import.meta.url));
-const compiled = join(here, 'node_modules', `.tidy-${process.pid}`); // where its imports are found
+const compiled = join(here, 'node_modules', `.tidy-${process.pid}`); // so that its imports resolve
 const options = { jsc: { parser: { syntax: 'typescript' }, target: 'es2022' }, module: { type: 'es6' } };
 try {
   mkdirSync(compiled, { recursive: true });

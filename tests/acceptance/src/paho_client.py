@@ -1,4 +1,4 @@
-"""Paho clients that another program directs: python3 paho_client.py. Each line on stdin is a command, each line on stdout an event, both JSON."""
+"""Paho clients controlled by another process: python3 paho_client.py. Each line on stdin is a command, each line on stdout an event, both JSON."""
 
 import json
 import socket
@@ -84,7 +84,7 @@ def leave(connection):
 
 
 def vanish(connection):
-    """The socket ends as it does when the process is killed: without DISCONNECT."""
+    """Closes the socket without DISCONNECT, as if the process were killed."""
     clients[connection].socket().shutdown(socket.SHUT_RDWR)
 
 

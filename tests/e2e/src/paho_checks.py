@@ -1,4 +1,4 @@
-"""What paho-mqtt, a client no one here wrote, sees of a broker: python3 paho_checks.py PORT... One line per check; exit 1 when one fails.
+"""Checks a broker with paho-mqtt: python3 paho_checks.py PORT... One line per check; exit 1 when one fails.
 
 With several ports each connection goes to the next one: they are to be one service.
 """
@@ -20,7 +20,7 @@ failures = []
 
 
 class Peer:
-    """A client with its network loop in a thread, and what it has heard."""
+    """A client with its network loop in a thread, and the messages that it has received."""
 
     def __init__(self, client_id, version, clean=True, expiry=0, will=None):
         self.five = version == mqtt.MQTTv5

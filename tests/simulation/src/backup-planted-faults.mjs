@@ -1,5 +1,5 @@
-// Wrong orders of the steps of a backup, each put into our sources by replacing expressions. The test fails when the
-// simulation misses one, and when an expression is no longer found.
+// Planted faults that reorder the steps of a backup by replacing expressions in the sources. The test fails if the
+// simulation misses a fault, or if an expression is no longer found.
 
 const file = 'packages/roles/src/backup/create-backup.ts';
 

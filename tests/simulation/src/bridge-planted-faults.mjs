@@ -1,4 +1,4 @@
-// Faults that bridges of other brokers have had: planted-faults.mjs says how they are put in.
+// Planted faults modelled on bugs in the bridges of other brokers. planted-faults.mjs explains the mechanism.
 
 const RELAY = 'packages/bridges/src/mqtt/message-relay.ts';
 

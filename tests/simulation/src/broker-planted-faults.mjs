@@ -1,5 +1,5 @@
-// Faults of brokers that follow one another, each put into our sources by replacing one expression. The test fails when
-// the simulation misses one, and when an expression is no longer found.
+// Planted faults for active-standby brokers. Each replaces one expression in the sources. The test fails if the
+// simulation misses a fault, or if an expression is no longer found.
 
 const BROKER = 'packages/mqtt-broker/src';
 const ROLES = 'packages/roles/src';

@@ -1,5 +1,5 @@
-// One file of the simulation and everything it runs, straight from the sources. Planted faults are put in on the way, so
-// that the sources know nothing of them.
+// Bundles a simulation and all the code that it runs from the sources. Planted faults are applied during bundling, so
+// the sources contain no trace of them.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -30,8 +30,9 @@ const SIMULATIONS = {
 };
 
 /**
- * The path of the program of a simulation, such as `meta` or `journal`, in a folder that may have it already. `plant` names
- * a planted fault, or `none`: the program then has all of them, and the variable PLANTED_FAULT of its process chooses.
+ * Returns the path of the bundle for a simulation, such as `meta` or `journal`, and reuses one that is already in
+ * `folder`. `plant` names a planted fault, or is `none`. The bundle then contains all faults, and the PLANTED_FAULT
+ * environment variable selects one.
  */
 export async function bundle(simulation, { folder, plant }) {
   const { program, faults } = SIMULATIONS[simulation];
@@ -54,7 +55,7 @@ export async function bundle(simulation, { folder, plant }) {
   return outfile;
 }
 
-/** A source into which faults are put becomes one module for each of them, and one that chooses. */
+/** A source file with planted faults becomes one module per fault, plus a module that selects among them. */
 function planting(faults) {
   const changes = faults.flatMap(({ name, file, changes }) =>
     changes.map(([original, planted, changed = file]) => ({ name, path: join(root, changed), original, planted })),

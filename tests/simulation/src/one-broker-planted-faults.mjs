@@ -1,5 +1,5 @@
-// Faults that show only when a single broker restarts, each put into our sources by replacing one expression. The test
-// fails when the simulation misses one, and when an expression is no longer found.
+// Planted faults that appear only when a single broker restarts. Each replaces one expression in the sources. The test
+// fails if the simulation misses a fault, or if an expression is no longer found.
 
 const BROKER = 'packages/mqtt-broker/src';
 

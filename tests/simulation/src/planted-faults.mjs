@@ -1,5 +1,5 @@
-// Faults that implementations of Raft have had, each put into our sources by replacing one expression; `what` says
-// what then goes wrong. The test fails when the simulation misses one, and when an expression is no longer found.
+// Planted faults modelled on bugs in Raft implementations. Each replaces one expression in the sources, and `what`
+// describes the effect. The test fails if the simulation misses a fault, or if an expression is no longer found.
 
 const CORE = 'packages/meta-raft/src/core';
 const DRIVER = 'packages/meta-raft/src/driver';
@@ -258,7 +258,7 @@ export const PLANTED_FAULTS = [
   {
     name: 'damaged-log-is-cut',
     what: 'corruption in the middle of the log is treated as a torn write, and truncated',
-    from: 100_265, // few seeds flip a bit that matters, and the database has not seen, before the power goes
+    from: 100_265, // few seeds corrupt a relevant, unapplied entry before a power loss
     file: 'packages/wal/src/frame-scanner.ts',
     changes: [['if (header.sequence - header.groupIndex > sequence)', 'if (header.sequence < 0)']],
   },

@@ -1,4 +1,4 @@
-/** What every simulation says of a seed. */
+/** The fields that every simulation reports for a seed. */
 interface SeedReport {
   readonly violation: string | undefined;
 }
@@ -6,11 +6,11 @@ interface SeedReport {
 interface SeedOptions {
   readonly seed: number;
   readonly seconds: number;
-  /** Hears what happens; not every simulation tells. */
+  /** Receives a line for each event. Not every simulation supports it. */
   readonly story?: (line: string) => void;
 }
 
-/** By the arguments of the process: from, count, seconds, stride, until, story. */
+/** Reads its parameters from the process arguments: from, count, seconds, stride, until, story. */
 export async function runSeeds(simulate: (options: SeedOptions) => Promise<SeedReport>): Promise<void> {
   const [from = '1', count = '1', seconds = '60', stride = '1', until = 'end', story = 'none'] = process.argv.slice(2);
   let rejection: unknown;

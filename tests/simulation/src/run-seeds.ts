@@ -1,4 +1,4 @@
-// Runs a row of seeds of the metadata service, one line of JSON for each. Bundled by simulate.mjs, with or without a
+// Runs a range of seeds of the metadata service, one line of JSON for each. Bundled by simulate.mjs, with or without a
 // planted fault.
 
 import { simulateMeta } from '@robustmq/meta-raft/testing';

@@ -1,8 +1,8 @@
-// Runs a row of seeds of brokers that serve together, one line of JSON for each. Bundled by simulate.mjs, with or
-// without a planted fault.
+// Runs a range of seeds of active-active brokers, one line of JSON for each. Bundled by simulate.mjs, with or without a
+// planted fault.
 
 import { simulateBrokers } from './brokers/broker-simulation.js';
 import { runSeeds } from './run-row.js';
 
 await runSeeds((options) => simulateBrokers({ ...options, serving: 'together' }));
-process.exit(); // brokers that were killed have left timers, which nobody ends
+process.exit(); // killed brokers leave timers behind

@@ -5,8 +5,8 @@ import { eachIsFound } from './planted-faults.js';
 import { reportsOf } from './run-simulation.js';
 
 /**
- * Few, because each takes half a second of processor time: `pnpm simulate --many-brokers --seeds 1000` is for whoever
- * changes what they try.
+ * Few, because each takes half a second of CPU time. Run `pnpm simulate --many-brokers --seeds 1000` after a change to
+ * the cluster code.
  */
 const SEEDS = 8;
 const MINUTES = 60_000;

@@ -19,7 +19,7 @@ describe('the replicated journal under chaos', () => {
       expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
       expect(run.code).toBe(0);
       expect(reports).toHaveLength(SEEDS);
-      // Each fault must have happened often enough: one that was not provoked was not tested.
+      // Each fault must occur often enough, or it is not tested.
       const share = (happened: (report: JournalSimulationReport) => boolean) => reports.filter(happened).length / SEEDS;
       expect(share(({ calls }) => calls.acknowledged > 30)).toBeGreaterThan(0.8);
       expect(share(({ calls }) => calls.unknown > 0)).toBeGreaterThan(0.3);
@@ -50,7 +50,7 @@ describe('the replicated journal under chaos', () => {
   );
 
   it('keeps its guarantees for seeds that exposed a rare bug', async () => {
-    // Files of a disk that came back stayed on it.
+    // Regression: files were left behind on a disk that returned.
     expect(await simulate('--journal', '--from', '310163', '--seeds', '1')).toMatchObject({ code: 0 });
   });
 });

@@ -5,15 +5,15 @@ import { simulate } from './run-simulation.js';
 const MINUTES = 60_000;
 
 interface Search {
-  /** What `simulate.mjs` takes for this simulation; `seconds` of a fault replaces its `--seconds`. */
+  /** The `simulate.mjs` arguments for this simulation. The `seconds` of a fault overrides `--seconds`. */
   readonly simulation: readonly string[];
-  /** A planted fault that shows itself in no seed of so many has survived. */
+  /** A planted fault counts as missed if this many seeds do not expose it. */
   readonly seeds: number;
 }
 
 /**
- * A test for each. In one process: a second one would begin with a seed that is not needed, because `from` names the
- * one that showed the fault last.
+ * Defines one test per fault. Each uses a single process, because `from` is the seed that last exposed the fault, so a
+ * second process would run needless seeds.
  */
 export function eachIsFound(faults: readonly PlantedFault[], { simulation, seeds }: Search): void {
   it(

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll } from '@jest/globals';
 
 const PROGRAM = fileURLToPath(new URL('../simulate.mjs', import.meta.url));
-/** Of this test file: what it simulates is bundled once. */
+/** The bundle cache of this test file. */
 const directory = mkdtempSync(join(tmpdir(), 'robustmq-simulation-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 

@@ -7,7 +7,7 @@ import { SimNetwork } from '../src/brokers/sim-network.js';
 const PORT = 7;
 const host = (id: number): SimHost => ({ id, rate: 1, wallOffsetMs: 0, life: 0, pausedUntilMs: 0 });
 
-/** Two machines that are connected, and what each has heard. */
+/** Returns two connected machines, and the data that each has received. */
 async function connected() {
   const world = new SimWorld();
   const network = new SimNetwork(world, createPrng(1));

@@ -13,7 +13,7 @@ describe('the metadata service under chaos', () => {
       expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
       expect(run.code).toBe(0);
       expect(reports).toHaveLength(SEEDS);
-      // Each fault must have happened often enough: one that was not provoked was not tested.
+      // Each fault must occur often enough, or it is not tested.
       const share = (happened: (report: MetaSimulationReport) => boolean) => reports.filter(happened).length / SEEDS;
       expect(share(({ snapshots }) => snapshots > 0)).toBeGreaterThan(0.05);
       expect(share(({ leasesEnded }) => leasesEnded > 0)).toBeGreaterThan(0.5);

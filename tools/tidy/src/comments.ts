@@ -1,31 +1,30 @@
-// Comments, test titles and documents may cite a file of this repository, or a clause of a specification. A label of
-// one letter and a number says nothing to somebody who has not read where it was given, and a document that is
-// elsewhere cannot be read.
+// Comments, test titles and documents may cite a file in this repository or a clause of a specification. They may not
+// cite labels (a letter and a number) or outside documents, which readers cannot look up.
 //
-// A comment, and a paragraph of a document, also stands by itself: it begins with a noun or a verb, and not with a word
-// that means something of the text before it.
+// Every comment and every paragraph must also be self-contained. It starts with a noun or a verb, not with a reference
+// to the preceding text.
 
 import type { Finding } from './finding.js';
 import type { Remark, SourceFile } from './source-file.js';
 
-/** A text with the place it stands at. */
+/** A text and its location. */
 export interface Passage {
   readonly path: string;
   readonly line: number;
   readonly text: string;
 }
 
-/** Whether the repository has a file of this name, or a path that ends like this. */
+/** Whether the repository has a file with this name or path suffix. */
 export type HasFile = (name: string) => boolean;
 
 const FILE_NAME = /(?<![\w@*{}<>/.-])(?:\.{0,2}\/)?(?:[\w-]+\/)*[\w-][\w.-]*\.(?:ts|mjs|cjs|md|proto|sh)(?![\w*])/g;
 const LABEL = /(?<![\w/.$#-])[A-Z]{1,2}\d{1,2}(?![\w-]|\.\d)/g;
-/** Names of things that look like a label. */
+/** Names that look like labels. */
 const NO_LABELS = new Set(['V8', 'C1']);
-/** A section of a document about this system; those of specifications follow another name, or nothing. */
+/** A section reference to a document about this system. References to specifications have another prefix, or none. */
 const OWN_SECTION = /(?:\b(?:architecture|broker|cluster|design|journal|plan|storage)|\.md),? §/;
 
-/** A beginning that can be understood only by a reader who knows what stood before. */
+/** Opening words that depend on the preceding text. */
 const RIDDLE =
   /^(The same|The other way round|Those|That one|Whoever|Whose|Whether nothing|Its|Their|One that|For (?:one|those|whoever)|Who|What (?:is|was|has)|Of (?:one|those|what|which)|Nobody|Somebody)\b(?!.*\?$)/;
 
@@ -35,7 +34,7 @@ export function checkComments(file: SourceFile, hasFile: HasFile): Finding[] {
   return [...comments, ...titles, ...beginningsOf(file).flatMap((one) => checkBeginning({ path: file.path, ...one }))];
 }
 
-/** The first line with words of each comment. Lines that follow each other with `//` are one comment. */
+/** Returns the first non-empty line of each comment. Consecutive `//` lines are one comment. */
 function beginningsOf({ comments, lines }: SourceFile): readonly Remark[] {
   const beginnings: Remark[] = [];
   let hasBegun = false;
@@ -88,7 +87,7 @@ function checkLabels({ path, line, text }: Passage): Finding[] {
   }));
 }
 
-/** `S3` is the store, unless it stands where labels stand: alone in brackets, or in front of a rule. */
+/** `S3` means the object store, unless it is used like a label: alone in parentheses, or before a rule. */
 function isStore(match: RegExpExecArray | undefined, text: string): boolean {
   if (match?.[0] !== 'S3') return false;
   const [before, after] = [text.slice(0, match.index), text.slice(match.index + 2)];

@@ -1,4 +1,4 @@
-// Time, chance, the environment and the console are used in one place each, and in pure cores not at all.
+// The clock, randomness, the environment and the console are each used in one file only, and never in a pure core.
 
 import type { Finding } from './finding.js';
 import { dottedName, type SourceFile, type SyntaxNode, walk } from './source-file.js';
@@ -34,7 +34,7 @@ const PLACES: readonly OnePlace[] = [
   },
 ];
 
-/** Deterministic code: a function of its arguments, so that a seed replays it. */
+/** Deterministic code, which depends only on its arguments so that a seed replays it. */
 const PURE = /^packages\/meta-raft\/src\/core\//;
 
 const IMPURE_NAMES = new Set([
@@ -74,7 +74,7 @@ function misplacedUse(node: SyntaxNode, path: string): string | undefined {
 
 function plainIdentifier(node: unknown): string | undefined {
   const name = dottedName(node);
-  return name?.includes('.') ? undefined : name; // members are looked at on their own
+  return name?.includes('.') ? undefined : name; // members are checked separately
 }
 
 function impurity(node: SyntaxNode): string | undefined {

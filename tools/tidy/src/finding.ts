@@ -1,4 +1,4 @@
-/** One thing that should be otherwise. `what` says what to do instead. */
+/** A rule violation. `what` explains how to fix it. */
 export interface Finding {
   readonly rule: string;
   readonly path: string;

@@ -1,7 +1,7 @@
 import { describeFinding, type Finding } from './finding.js';
 import { checkRepository } from './repository.js';
 
-/** What `tidy.mjs` prints. The arguments are folders or files, all by default. */
+/** Returns the output of `tidy.mjs`. The arguments are directories or files. Default: the whole repository. */
 export function report(root: string, args: readonly string[]): { readonly text: string; readonly isTidy: boolean } {
   const folders = args.map((arg) => arg.replace(/^\.\/|\/$/g, ''));
   const isAsked = ({ path }: Finding): boolean =>

@@ -1,23 +1,26 @@
 import { checkBeginning, checkPassage, type HasFile } from './comments.js';
 import type { Finding } from './finding.js';
 
-/** A private method or field, as a walk through the code names it: `#answer`. */
+/** A private method or field as documents cite it: `#answer`. */
 const MEMBER = /(?<![\w/&#])#[a-z]\w*/g;
 
 export interface Citable {
   readonly leadsTo: (target: string) => boolean;
   readonly hasFile: HasFile;
-  /** Whether some source has a private member of this name, `#` included. */
+  /** Whether any source file has a private member with this name, including the `#`. */
   readonly hasMember: (name: string) => boolean;
 }
 
-/** A document has one title, on its first line; what it links to and cites is there. Blocks of code are examples. */
+/**
+ * Checks that a document has one title, on its first line, and that its links and citations resolve. Code blocks count
+ * as examples.
+ */
 export function checkMarkdown(path: string, text: string, { leadsTo, hasFile, hasMember }: Citable): Finding[] {
   const findings: Finding[] = [];
   const prose = text.replace(/^```[\s\S]*?^```/gm, (block) => block.replace(/[^\n]/g, ''));
   const lines = prose.split('\n');
   const examples = (text.match(/^```[\s\S]*?^```/gm) ?? []).join('\n');
-  const isKnown: HasFile = (name) => hasFile(name) || examples.includes(name); // readers are told to write it
+  const isKnown: HasFile = (name) => hasFile(name) || examples.includes(name); // a file that readers create
   const titles = lines.flatMap((line, i) => (/^# /.test(line) ? [i + 1] : []));
   if (titles.length !== 1 || titles[0] !== 1)
     findings.push({ rule: 'markdown-title', path, line: titles[1] ?? 1, what: 'one "# Title", on the first line' });

@@ -1,4 +1,4 @@
-// The files of this repository, and every rule over them.
+// Applies every rule to the files of this repository.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -38,7 +38,7 @@ export function checkRepository(root: string): Finding[] {
   ];
 }
 
-/** A file is cited by its path, or by the end of it. */
+/** A file may be cited by its path or by a suffix of it. */
 function endingsOf(paths: readonly string[]): HasFile {
   const endings = new Set(
     paths.flatMap((path) => {
@@ -49,7 +49,7 @@ function endingsOf(paths: readonly string[]): HasFile {
   return (name) => endings.has(name);
 }
 
-/** What git tracks, and what it would: a new file is checked before it is added. */
+/** Returns tracked files and untracked files that are not ignored, so that a new file is checked before it is added. */
 function trackedFiles(root: string): string[] {
   const listed = execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard'], {
     cwd: root,

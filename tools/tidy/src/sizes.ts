@@ -1,17 +1,17 @@
-// How long a file or a function may be, how wide a comment, and how many positional parameters a function takes.
+// Limits on file length, function length, comment width and the number of positional parameters.
 
 import type { Finding } from './finding.js';
 import { type SourceFile, type SyntaxNode, walk } from './source-file.js';
 
 const SIZE_LIMITS = { fileLines: 600, functionLines: 70, parameters: 4 } as const;
 
-/** The longest statement of a list of steps: one that names the parts of an object, a part a line. */
+/** The longest statement in a list of steps, such as an object literal with one property per line. */
 const STEP_LINES_MAX = 25;
 
-/** Where the formatter ends code. */
+/** The line width of the formatter. */
 const COMMENT_WIDTH = 120;
 const COMMENT = /^\s*(?:\/\/|\/?\*+) /;
-/** A table, an address or a note for a tool stays on one line. */
+/** Table rows, URLs and tool directives stay on one line. */
 const ONE_LINE = /\S {3,}\S|:\/\/|biome-ignore/;
 
 const FUNCTIONS = new Set([
@@ -24,7 +24,7 @@ const FUNCTIONS = new Set([
   'MethodProperty',
 ]);
 
-/** Not `try`: what it surrounds is read on in the same direction. */
+/** Excludes `try`, whose body is still read sequentially. */
 const BRANCHES = /^(If|For|ForIn|ForOf|While|DoWhile|Switch)Statement$/;
 
 export function checkSizes(file: SourceFile): Finding[] {
@@ -56,11 +56,11 @@ export function checkSizes(file: SourceFile): Finding[] {
 }
 
 /**
- * Whether a function is read from top to bottom and never sideways: short statements, none of them a branch within a
- * branch. Such a list may be as long as it has steps.
+ * Whether a function is a flat sequence of short statements without nested branches. Such a function has no length
+ * limit.
  */
 function isListOfSteps(file: SourceFile, node: SyntaxNode): boolean {
-  // an arrow may have a mere expression
+  // An arrow function may have an expression body.
   const body = carrierOf(node)['body'] as { readonly stmts?: readonly SyntaxNode[] } | undefined;
   return (body?.stmts ?? []).every(
     (step) => file.lastLine(step) - file.firstLine(step) < STEP_LINES_MAX && branchDepth(step) <= 1,
@@ -92,7 +92,7 @@ function nameOf(node: unknown): string {
   return 'id' in node ? nameOf(node.id) : 'a function';
 }
 
-/** Methods keep their parameters and their body one level down. */
+/** Methods have their parameters and body in a child node. */
 function carrierOf(node: SyntaxNode): SyntaxNode {
   return (node['function'] as SyntaxNode | undefined) ?? node; // undefined for all others
 }

@@ -1,17 +1,17 @@
-// A TypeScript file as the rules see it: its text, its syntax tree, and the line of each node.
+// A TypeScript file as the rules see it: its text, its syntax tree and the line of each node.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseSync } from '@swc/core';
 
-/** Any node of swc's tree. Rules look at a handful of kinds; the rest is only walked through. */
+/** Any node of the swc syntax tree. The rules inspect a few kinds, and only traverse the rest. */
 export interface SyntaxNode {
   readonly type: string;
   readonly span: { readonly start: number; readonly end: number };
   readonly [field: string]: unknown;
 }
 
-/** A text that a file holds for its readers. */
+/** A comment line or a test title. */
 export interface Remark {
   readonly line: number;
   readonly text: string;
@@ -55,7 +55,7 @@ export class SourceFile {
     return this.#module;
   }
 
-  /** The line of a position in the syntax tree: swc counts bytes from 1. */
+  /** Returns the line of a syntax tree position. swc counts bytes from 1. */
   lineAt(position: number): number {
     this.#lineEnds ??= lineEndsOf(this.#bytes);
     let [low, high] = [0, this.#lineEnds.length];
@@ -73,19 +73,19 @@ export class SourceFile {
     return this.#comments;
   }
 
-  /** What tests say they show. */
+  /** The titles of the tests in this file. */
   get testTitles(): readonly Remark[] {
     const titles: Remark[] = [];
     for (const node of walk(this.module)) {
       if (node.type !== 'CallExpression' || !/^(it|test|describe)\b/.test(dottedName(node['callee']) ?? '')) continue;
-      const [first] = node['arguments'] as { expression?: { value?: unknown } }[]; // as every call has
+      const [first] = node['arguments'] as { expression?: { value?: unknown } }[]; // every call has arguments
       if (typeof first?.expression?.value === 'string')
         titles.push({ line: this.firstLine(node), text: first.expression.value });
     }
     return titles;
   }
 
-  /** Whatever begins like a comment outside texts and regular expressions is one. */
+  /** Finds comments by their opening characters, outside strings and regular expressions. */
   *#findComments(): Generator<Remark> {
     const texts = [...walk(this.module)]
       .filter(({ type }) => /^(StringLiteral|TemplateElement|RegExpLiteral)$/.test(type))
@@ -121,7 +121,7 @@ export class SourceFile {
     return this.lineAt(node.span.end);
   }
 
-  /** A reason stands right above, on the line itself, or on a later line of the same statement. */
+  /** A reason may be on the line above, on the same line, or on a later line of the same statement. */
   hasReasonAt(line: number): boolean {
     if (/^\s*(\/\/|\*|\/\*\*)/.test(this.lines[line - 2] ?? '')) return true;
     for (let at = line - 1; at < this.lines.length; at++) {
@@ -155,7 +155,7 @@ function isNode(value: object): value is SyntaxNode {
   return 'type' in value && typeof value.type === 'string' && 'span' in value;
 }
 
-/** The name of a plain identifier or member, as `Date.now`; undefined for anything computed. */
+/** Returns the name of a plain identifier or member, such as `Date.now`, or undefined if it is computed. */
 export function dottedName(node: unknown): string | undefined {
   if (typeof node !== 'object' || node === null || !isNode(node)) return undefined;
   if (node.type === 'Identifier') return String(node['value']);

@@ -1,15 +1,15 @@
-// What the compiler cannot refuse: errors without a code, exports without a name, casts without a reason.
+// Rules that the compiler cannot enforce: no errors without a code, no unnamed exports, no unexplained casts.
 
 import type { Finding } from './finding.js';
 import { dottedName, type SourceFile, type SyntaxNode, walk } from './source-file.js';
 
-/** How many values an index.ts may export: more is a list nobody reads. Types are named as programs need them. */
+/** The maximum number of values that an index.ts may export, to keep it readable. Types are not limited. */
 const EXPORTS_MAX = 35;
-/** Describes an API to servers and pages, a schema for each request and answer. */
+/** Exempt, because it exports a schema for each request and response of an API. */
 const API = /\/api-schemas\/index\.ts$/;
 
 const USE_AT = 'use at(list, index) of @robustmq/stdx/at, which asserts what a cast only hopes';
-/** Notes that repeat what every index is meant to be. */
+/** Boilerplate comments, which do not count as a reason. */
 const NO_REASON =
   /\/\/.*\b(within|inside the (list|array)|in (range|bounds)|as above|likewise|at least one|there is one)\b/;
 
@@ -60,14 +60,14 @@ function isBareError(node: SyntaxNode): boolean {
   return thrown.type === 'NewExpression' && dottedName(thrown['callee']) === 'Error';
 }
 
-/** The kind of the second argument. */
+/** Returns the node type of the second argument. */
 function textOf(call: SyntaxNode): string | undefined {
   const [, text] = call['arguments'] as readonly { readonly expression: SyntaxNode }[]; // it is a call
   return text?.expression.type;
 }
 
 function needsReason(node: SyntaxNode): boolean {
-  // a loop over bytes, where at() costs too much
+  // Allowed in loops over bytes, where at() is too slow.
   if (isIndexCast(node) && isNumber(node['typeAnnotation'])) return false;
   if (node.type === 'TsNonNullExpression') return true;
   if (node.type === 'TsKeywordType') return node['kind'] === 'any';

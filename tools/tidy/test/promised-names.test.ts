@@ -1,6 +1,6 @@
-// Programs, configuration files, scripts and dashboards use these names: each stays, or stays as another name of what
-// replaced it. promised-names.json has those of the first version that others built on. A name is added there, and
-// never taken out.
+// Applications, configuration files, scripts and dashboards depend on these names, so each must remain, at least as an
+// alias. promised-names.json lists the names of the first version that users built on. Names may be added to it, but
+// never removed.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -16,14 +16,14 @@ interface Name {
   readonly value: string;
 }
 
-/** Of a function, class, type or constants: swc puts the name elsewhere in each. */
+/** The declaration of a function, class, type or constants. swc stores the name differently for each. */
 interface Declaration {
   readonly id?: Name;
   readonly identifier?: Name;
   readonly declarations?: readonly { readonly id?: Name }[];
 }
 
-/** The file behind `mqtt-broker/access` or `stdx/clock`. */
+/** Returns the source file of an export path such as `mqtt-broker/access` or `stdx/clock`. */
 function sourceOf(door: string): string {
   const [name = '', ...inner] = door.split('/');
   const { exports } = JSON.parse(read(`packages/${name}/package.json`));

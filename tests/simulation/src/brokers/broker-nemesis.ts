@@ -1,5 +1,5 @@
-// What goes wrong between and on the machines of brokers. Each seed draws its own weather: most faults are absent in
-// most seeds, so that rare combinations are not drowned.
+// Injects machine and network faults into the broker simulation. Each seed enables only a few kinds of fault, so that
+// frequent faults do not mask rare combinations.
 
 import type { SimWorld } from '@robustmq/meta-raft/testing';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -38,41 +38,47 @@ export interface BrokerNemesisDeps {
   readonly storage: SharedStorage;
   readonly meta: SharedMeta;
   readonly say: (who: string, text: string) => void;
-  /** Mean of the time between two faults, in milliseconds. */
+  /** The mean time between two faults, in milliseconds. */
   readonly meanMs: number;
-  /** Brokers that serve together or alone are also shut down gracefully; the former are also partitioned in pairs. */
+  /**
+   * Active-active and standalone brokers are also shut down gracefully. Active-active brokers are also partitioned in
+   * pairs.
+   */
   readonly serving: Serving;
-  /** `stay away`: a machine that is gone comes back when the others have taken over from it. */
+  /** `stay away`: a lost machine returns only after its peers have taken over. */
   readonly machines: 'come back soon' | 'stay away';
 }
 
-/** How long a fault may still be felt when it is over. */
+/** How long the effects of a fault may last after it ends. */
 const AFTER_MS = 8_000;
-/** Mean of the time between two partings of a pair, and how long one lasts at most: the list parts them after 15 s. */
+/**
+ * The mean time between two pairwise partitions, and their maximum duration. After 15 s the membership would exclude
+ * one of the pair.
+ */
 const PARTED_MS = 10_000;
 const PARTED_MS_MAX = 20_000;
-/** Mean of the time between two moments in which the metadata cannot write, and how long one lasts at most. */
+/** The mean time between two metadata write stalls, and their maximum duration. */
 const HANGS_MS = 10_000;
 const HANGS_MS_MAX = 10_000;
-/** A broker that is stopped has ended by then, if storage and metadata are there. */
+/** The time within which a broker shuts down, if storage and metadata are available. */
 const STOPPED_MS = 5_000;
-/** After it brokers have heard each other again. */
+/** The time within which brokers reach each other again. */
 const HEARD_AGAIN_MS = 1_000;
-/** Mean of the time until a machine is gone, and for how long it is at least: the others take over after 10 s. */
+/** The mean time until a machine is lost, and its minimum downtime. Peers take over after 10 s. */
 const LOST_MS = 5_000;
 const LOST_MS_MIN = 12_000;
-/** Mean of the time between two restarts of a broker that is alone. */
+/** The mean time between two restarts of a standalone broker. */
 const RESTARTED_MS = [1_500, 4_000, 10_000];
-/** What can happen to a process whose storage and metadata are its own. */
+/** The faults that apply to a process with its own storage and metadata. */
 const OF_EMBEDDED: readonly BrokerFault[] = ['kill', 'power loss', 'pause', 'long pause', 'no clients', 'no room'];
-/** While they last brokers may not hear each other. */
+/** The faults during which brokers may not reach each other. */
 const PARTING: readonly BrokerFault[] = ['pause', 'long pause', 'only clients', 'isolation', 'one-way cut'];
 
 export class BrokerNemesis {
   readonly #deps: BrokerNemesisDeps;
   readonly #chosen: readonly BrokerFault[];
   readonly counts = new Map<BrokerFault | 'stop' | 'parted pair' | 'hanging metadata' | 'lost machine', number>();
-  /** The cuts in force; all of them together cut the network. */
+  /** The active partitions. A path is cut if any of them cuts it. */
   readonly #cuts = new Set<(from: number, to: number) => boolean>();
   readonly #partings: { readonly fromMs: number; readonly toMs: number }[] = [];
   #state: 'strikes' | 'healed' = 'strikes';
@@ -88,12 +94,12 @@ export class BrokerNemesis {
     });
   }
 
-  /** Since when nothing has gone wrong, and nothing is felt of what had; in the future while something does. */
+  /** The time since which no fault has had any effect. In the future while a fault is active. */
   get calmSinceMs(): number {
     return this.#calmSinceMs;
   }
 
-  /** When all brokers heard each other again that did not do so at this time; the time itself when they did. */
+  /** Returns when the partition at `atMs` was fully healed, or `atMs` if there was none. */
   heardAgainMs(atMs: number): number {
     let untilMs = atMs;
     for (const { fromMs, toMs } of this.#partings) if (fromMs <= untilMs) untilMs = Math.max(untilMs, toMs);
@@ -107,7 +113,7 @@ export class BrokerNemesis {
       return;
     }
     if (serving === 'together') {
-      // by themselves, so that all else goes its way
+      // Separate generators, so that these faults do not change the other random choices.
       const [stops, pairs, disks] = [prng.fork('stops'), prng.fork('pairs'), prng.fork('disks')];
       if (stops.chance(0.3)) this.#stopNext(stops);
       if (pairs.chance(0.3) && this.#deps.nodes.length > 1) this.#partNext(pairs);
@@ -166,7 +172,7 @@ export class BrokerNemesis {
     });
   }
 
-  /** A machine is gone for longer than its place on the list lasts: the others take over from it. */
+  /** Takes a machine down for longer than its registration lasts, so that its peers take over. */
   #loseNext(prng: Prng): void {
     const { world, nodes, say } = this.#deps;
     world.schedule(1_000 - Math.log(1 - prng.next()) * LOST_MS, {
@@ -184,7 +190,7 @@ export class BrokerNemesis {
     });
   }
 
-  /** Two brokers do not reach each other, and everybody else reaches both. */
+  /** Partitions two brokers from each other only. */
   #partNext(prng: Prng): void {
     const { world, nodes, say } = this.#deps;
     world.schedule(-Math.log(1 - prng.next()) * PARTED_MS, {
@@ -204,7 +210,7 @@ export class BrokerNemesis {
     });
   }
 
-  /** The metadata answers who reads, and applies what is written when its caller has given up. */
+  /** Stalls metadata writes until after their callers time out. Reads continue. */
   #hangNext(prng: Prng): void {
     const { world, meta, say } = this.#deps;
     world.schedule(-Math.log(1 - prng.next()) * HANGS_MS, {
@@ -231,7 +237,7 @@ export class BrokerNemesis {
     meta.losses.chance = 0;
     network.slownessMs = SLOWNESS_MS;
     for (const node of nodes) node.start();
-    // who stands still does so to the end
+    // Pauses are not cut short.
     const stillUntilMs = Math.max(this.#hangsUntilMs, ...nodes.map(({ host }) => host.pausedUntilMs));
     this.#calmSinceMs = Math.max(world.nowMs, stillUntilMs) + AFTER_MS;
   }
@@ -249,7 +255,7 @@ export class BrokerNemesis {
     this.#calmSinceMs = Math.max(this.#calmSinceMs, world.nowMs + lastsMs + AFTER_MS);
   }
 
-  /** Returns for how long. */
+  /** Injects the fault, and returns its duration. */
   #do(fault: BrokerFault, node: SimNode, forMs: number): number {
     const { prng, nodes, world, storage, meta, network } = this.#deps;
     const { id } = node.host;

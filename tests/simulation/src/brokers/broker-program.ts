@@ -1,4 +1,4 @@
-// What runs on a simulated machine. Whoever gives the simulation another program tries other brokers with the same
+// The interface of the program on a simulated machine. Different programs test different broker modes with the same
 // clients, faults and checks.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -10,26 +10,26 @@ import type { Prng } from '@robustmq/stdx/prng';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { Route } from './sim-network.js';
 
-/** One life of a process on a machine. */
+/** One instance of a process on a machine. */
 export interface BrokerLife {
-  /** The id of the node, which stays in every life; 1 or more. */
+  /** The node id, at least 1. It is stable across restarts. */
   readonly node: number;
-  /** Another one in each life. */
+  /** Unique per instance. */
   readonly process: string;
-  /** It stops with the life. */
+  /** Stops when the instance ends. */
   readonly clock: Clock;
   readonly prng: Prng;
   readonly logger: Logger & { level: string };
-  /** The storage and the metadata that all brokers share, over a connection of this life. */
+  /** This instance's connections to the storage and the metadata that all brokers share. */
   readonly storage: ShardStorage;
   readonly meta: MetaClient;
-  /** Accepts connections of other machines on a port. */
+  /** Accepts connections from other machines on a port. */
   listen(port: number, accept: (transport: ClientTransport) => void): void;
-  /** `refused`: nobody listens there. Rejects when the machine does not answer in time. */
+  /** Resolves with `refused` if nothing listens on the port. Rejects on timeout. */
   dial(route: Pick<Route, 'to' | 'port'>): Promise<ClientTransport | 'refused'>;
-  /** What asking another machine's process whether it lives would say. */
+  /** Probes whether a process on another machine is alive. */
   ask(process: string): Promise<'answers' | 'silent' | 'gone'>;
-  /** Aborted when the process is to end in order. */
+  /** Aborted to request a graceful shutdown. */
   readonly stop: AbortSignal;
   /** Whether the broker writes checkpoints of its offline index. Default: false. */
   readonly checkpoints?: boolean;
@@ -47,5 +47,5 @@ export type Serving = 'one at a time' | 'together' | 'alone' | 'embedded';
 export const aborted = (signal: AbortSignal): Promise<void> =>
   new Promise((resolve) => onAbort(signal, () => resolve()));
 
-/** Resolves when the process has ended by itself; it is started again then. */
+/** Resolves when the process exits. It is then restarted. */
 export type BrokerProgram = (life: BrokerLife) => Promise<void>;

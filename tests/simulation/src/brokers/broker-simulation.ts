@@ -1,8 +1,8 @@
-// Brokers under chaos: several machines in one thread, and one seed that decides everything.
+// The broker simulation: several machines in one thread, fully determined by one seed.
 //
-//   chaos    clients come, go, publish and listen while things go wrong
-//   healing  nothing goes wrong any more: every client must be served again, and get what is owed to it
-//   verdict  what clients have seen is judged (history.ts)
+//   chaos    clients connect, disconnect, publish and subscribe while faults are injected
+//   healing  faults stop; every client must be served again and receive its pending messages
+//   verdict  the client history is checked (history.ts)
 
 import { isDeepStrictEqual } from 'node:util';
 import { type SimHost, SimWorld } from '@robustmq/meta-raft/testing';
@@ -25,18 +25,18 @@ import { SimNode } from './sim-node.js';
 
 export interface BrokerSimulationOptions {
   readonly seed: number;
-  /** How long faults happen, in simulated seconds. */
+  /** The duration of the chaos phase, in simulated seconds. */
   readonly seconds: number;
-  /** Hears what happens, when and where. */
+  /** Receives a line for each event, with its time and machine. */
   readonly story?: (line: string) => void;
   readonly serving: Serving;
 }
 
 export interface BrokerSimulationReport {
   readonly seed: number;
-  /** The hash of everything that happened: the same seed gives the same. */
+  /** The hash of all events, which is the same for the same seed. */
   readonly trace: number;
-  /** Undefined when everything held. */
+  /** Undefined if all invariants held. */
   readonly violation: string | undefined;
   readonly nodes: number;
   readonly simulatedMs: number;
@@ -48,7 +48,7 @@ export interface BrokerSimulationReport {
     readonly connects: number;
   };
   readonly restarts: number;
-  /** How often a broker took the place of another one. */
+  /** The number of failovers. */
   readonly takeOvers: number;
   readonly faults: Readonly<Record<string, number>>;
 }
@@ -61,16 +61,16 @@ const PROGRAMS: Readonly<Record<Serving, BrokerProgram>> = {
 };
 
 const STEP_MS = 100;
-/** From this seed on whole machines are lost until the others have taken over, and nothing else goes wrong. */
+/** From this seed on, the only fault is the loss of a machine until its peers have taken over. */
 const LOST_FROM_SEED = 1_001;
 /** In each thousand seeds, brokers restore backlogs from index checkpoints from this seed on, and scan below it. */
 const CHECKPOINTS_FROM_SEED = 500;
-/** All clients are served again so long after the last fault. */
+/** All clients must be served within this time after the last fault. */
 const HEALING_MS = 60_000;
-/** While clients meet, packets take so long on average, in milliseconds: the order in which they arrive differs. */
+/** The mean packet delay during race scenarios, which varies the arrival order. */
 const MEETING_SLOWNESS_MS = 3;
 const MEETING_MS_MAX = 40_000;
-/** Nothing comes any more when nothing came for so long. */
+/** Delivery is considered complete after this time without a message. */
 const QUIET_MS = 6_000;
 
 /** Resolves with the report whatever happened. Never run two at once in a process. */
@@ -170,12 +170,12 @@ class BrokerSimulation {
       try {
         await this.#world.runUntil(Math.min(untilMs, this.#world.nowMs + STEP_MS));
       } catch (error) {
-        this.#violate(describe(error)); // what is thrown in an event ends a process
+        this.#violate(describe(error)); // an exception in an event ends the process
       }
     }
   }
 
-  /** Everybody is served, and nothing more comes. */
+  /** Waits until all clients are served and delivery is complete. */
   async #settle(): Promise<void> {
     const untilMs = this.#nemesis.calmSinceMs + HEALING_MS;
     const owners = () => this.#clients.filter(({ isRival, isSettled }) => isRival && isSettled).length;
@@ -196,7 +196,7 @@ class BrokerSimulation {
     if (doubled.length > 0) this.#violate(`an older connection of the same client id stands: ${doubled}`);
   }
 
-  /** Waits until the client is served. Its first tries may go to machines that serve nobody. */
+  /** Waits until the client is served. Its first attempts may reach machines that are not serving. */
   async #serve(client: SimClient): Promise<void> {
     const untilMs = this.#world.nowMs + HEALING_MS;
     client.start();
@@ -207,8 +207,8 @@ class BrokerSimulation {
   }
 
   /**
-   * Checks which of the rivals has the exclusive filter. A client that has lost it is not told, and gets nothing any
-   * more.
+   * Checks which of the competing clients owns the exclusive filter. A client that has lost it is not notified, and
+   * receives no more messages.
    */
   async #judgeRivals(): Promise<void> {
     const plan = { clientId: 'boss', expirySeconds: 0, filters: [], topics: [JOBS] };
@@ -221,7 +221,7 @@ class BrokerSimulation {
     if (owners.length !== 1) this.#violate(`${owners.length} clients have a filter to themselves: ${owners}`);
   }
 
-  /** Where several brokers serve, clients at different ones meet. */
+  /** Runs the race scenarios between clients of different active brokers. */
   async #meet(): Promise<void> {
     const { violate, say, world, network, nodes } = this.#clientDeps;
     let state: 'under way' | 'over' = 'under way';
@@ -254,7 +254,7 @@ class BrokerSimulation {
     this.#history.judgeRetained(first);
   }
 
-  /** Gets all that is retained, by topic. */
+  /** Creates a client that collects all retained messages by topic. */
   #readerAt(nodes: readonly number[]): { readonly client: SimClient; readonly retained: ReadonlyMap<string, string> } {
     const retained = new Map<string, string>();
     const clientId = `reader ${nodes}`;
@@ -269,7 +269,7 @@ class BrokerSimulation {
     return { client, retained };
   }
 
-  /** Where several brokers serve, nothing stays of those that have ended. */
+  /** Checks that stopped brokers of an active-active cluster have left no state behind. */
   async #judgeLeftovers(): Promise<void> {
     const untilMs = this.#nemesis.calmSinceMs + HEALING_MS;
     while (this.#violation === undefined) {
@@ -311,7 +311,7 @@ class BrokerSimulation {
   }
 }
 
-/** Hears of retained messages, and judges nothing. */
+/** Records retained messages without checking them. */
 class RetainedHistory extends History {
   readonly #retained: Map<string, string>;
 

@@ -4,12 +4,12 @@ import { WILLS } from './history.js';
 import type { ClientPlan } from './sim-client.js';
 
 const DAY_SECONDS = 86_400;
-/** One client at a time may have what is published there. */
+/** A topic with an exclusive subscription. */
 export const JOBS = 'jobs';
 
 /**
- * Draws the clients of a seed: publishers, sessions that are kept for long or briefly, clients without one, a group,
- * and rivals for one filter.
+ * Generates the clients of a seed: publishers, long-lived and short-lived persistent sessions, clean sessions, a share
+ * group, and competitors for an exclusive filter.
  */
 export function drawClients(prng: Prng, serving: Serving): readonly ClientPlan[] {
   const publishers = prng.between(1, 3);
@@ -43,18 +43,18 @@ export function drawClients(prng: Prng, serving: Serving): readonly ClientPlan[]
     plan('job0', { filters: [{ filter: 'shared/#', qos: 1, group: 'g' }] }),
     plan('job1', { filters: [{ filter: 'shared/#', qos: 1, group: 'g' }] }),
   ];
-  plans.push(plan('passing', { topics: ['free/passing'] })); // no kept session wants it: it is not stored
+  plans.push(plan('passing', { topics: ['free/passing'] })); // not stored: no persistent session subscribes
   for (let i = 0; i < publishers; i++) {
     const own = `t/pub${i}`;
     const topics = [`${own}/a`, `${own}/a`, `${own}/b`, `${own}/c`, `shared/${i}`, `later/${i}`, `free/${i}`];
     plans.push(plan(`pub${i}`, { topics }));
   }
-  const rival = { filters: [{ filter: `$exclusive/${JOBS}`, qos: 1 }] } as const; // one of them has it to itself
+  const rival = { filters: [{ filter: `$exclusive/${JOBS}`, qos: 1 }] } as const; // exclusive to one of them
   plans.push(
     plan('rival0', { ...rival, expirySeconds: 0 }),
     plan('rival1', { ...rival, expirySeconds: prng.pick([0, 10]) }),
   );
-  // it comes from another broker
+  // Delayed messages are published by another broker.
   if (serving === 'together') plans.push(plan('due', { expirySeconds: 0, filters: [{ filter: 'later/#', qos: 2 }] }));
   return plans;
 }

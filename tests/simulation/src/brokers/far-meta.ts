@@ -17,25 +17,25 @@ export class SharedMeta {
   }
 
   /**
-   * Stops the disks of the metadata for a time: writes are applied after it, in their order, although nobody waits for
-   * them any more. Reads go on, and so do leases.
+   * Stalls the metadata disks. Writes are applied afterwards, in order, even if their callers have timed out. Reads and
+   * leases continue.
    */
   hang(forMs: number): void {
     this.#disksAnswer = Promise.all([this.#disksAnswer, this.#deps.world.passed(forMs, { source: 'wire' })]);
   }
 
-  /** For the present life of a host. */
+  /** Returns a client for the current instance of a host. */
   connect(host: SimHost): MetaClient {
     const client = this.memory.connect();
     const service = new FarService(this.#deps, host, { place: META, losses: this.losses, errorOf, order: 'free' });
-    /** `options` stand last in every call. */
+    /** `options` is the last argument of every call. */
     const far =
       <A extends unknown[], R>(act: (...args: A) => Promise<R>, optionsAt: number) =>
       (...args: A): Promise<R> => {
         const { signal, ...options } = (args[optionsAt] ?? {}) as CallOptions;
-        const unaborted: unknown[] = [...args]; // what was asked for may still happen after an abort
+        const unaborted: unknown[] = [...args]; // a request may still take effect after an abort
         unaborted[optionsAt] = options;
-        // without the signal, which A leaves out too
+        // The signal is removed, as it is from the type A.
         return unlessAborted(signal, () => service.call(() => act(...(unaborted as A))));
       };
     const farWrite = <A extends unknown[], R>(write: (...args: A) => Promise<R>, optionsAt: number) =>

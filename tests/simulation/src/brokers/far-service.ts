@@ -1,5 +1,5 @@
-// What a process has of a service on another machine: calls that take time, that are lost with their answers, and that
-// nobody hears of when the process was killed meanwhile.
+// Simulates calls to a remote service. Calls have latency, requests and responses can be lost, and a killed process
+// receives no response.
 
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -13,19 +13,19 @@ export interface FarServiceDeps {
   readonly owners: Owners;
 }
 
-/** How often an answer is lost, and how long its caller waits for it. */
+/** The probability that a response is lost, and how long the caller waits for it. */
 export interface Losses {
   chance: number;
 }
 
-/** `unsent`: nothing was done, and nothing will be. `unanswered`: it was done, or not. */
+/** `unsent`: the call had no effect and never will. `unanswered`: its outcome is unknown. */
 export type Failure = 'unsent' | 'unanswered';
 
-/** How long a call is repeated while its service cannot be reached. */
+/** How long a call is retried while the service is unreachable. */
 const PATIENCE_MS = 2_000;
-/** How soon what did not get through is sent again. */
+/** The retransmission delay. */
 const REPEAT_MS = 200;
-/** Between two that keep their order: more than rounding takes away. */
+/** The minimum gap between two ordered messages, larger than any rounding error. */
 const APART_MS = 1e-3;
 
 export class FarService {
@@ -36,7 +36,7 @@ export class FarService {
   readonly #losses: Losses;
   readonly #errorOf: (failure: Failure) => Error;
   readonly #order: 'kept' | 'free';
-  /** When the last request and the last answer arrive. */
+  /** The arrival times of the last request and the last response. */
   #thereMs = 0;
   #backMs = 0;
 
@@ -47,7 +47,7 @@ export class FarService {
       readonly place: number;
       readonly losses: Losses;
       readonly errorOf: (failure: Failure) => Error;
-      /** `kept`: neither requests nor answers overtake each other. */
+      /** `kept`: requests and responses are never reordered. */
       readonly order: 'kept' | 'free';
     },
   ) {
@@ -61,8 +61,8 @@ export class FarService {
   }
 
   /**
-   * Carries a call out over there. Its request arrives although the process was killed after it had sent it.
-   * `onUnsent`: it did not, and the next one may.
+   * Runs a call on the service. A sent request arrives even if the caller is killed. `onUnsent` is called if the
+   * request was lost, although the next one may arrive.
    */
   async call<T>(act: () => Promise<T>, onUnsent = () => {}): Promise<T> {
     await this.#there(onUnsent);
@@ -100,7 +100,7 @@ export class FarService {
     throw this.#errorOf('unsent');
   }
 
-  /** Never resolves when the life of the caller is over. */
+  /** Never resolves if the calling instance has ended. */
   async #back(patienceMs: number): Promise<void> {
     const { world, network } = this.#deps;
     const dueMs = world.nowMs + patienceMs + network.delayMs();
@@ -108,7 +108,7 @@ export class FarService {
     await world.passed(this.#backMs - world.nowMs, { host: this.#host, life: this.#life, source: 'wire' });
   }
 
-  /** What the service tells by itself arrives when it can. */
+  /** Delays a notification from the service until it can be delivered. */
   async told(): Promise<void> {
     const { world, network } = this.#deps;
     const event = { host: this.#host, life: this.#life, source: 'wire' } as const;

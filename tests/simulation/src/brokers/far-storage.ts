@@ -1,5 +1,5 @@
-// One storage for all brokers, as each of them sees it from afar. Claims are decided where the records are: what a
-// broker sent before it was replaced is done before the next claim is answered, or never.
+// The shared storage, as each broker accesses it over the network. Claims are decided on the storage side, so an append
+// of a replaced broker completes either before the next claim returns, or never.
 
 import type { SimHost } from '@robustmq/meta-raft/testing';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -29,12 +29,12 @@ import { type Failure, FarService, type FarServiceDeps, type Losses } from './fa
 import type { Owners } from './owners.js';
 import { STORAGE } from './sim-network.js';
 
-/** How often an append is held up over there, for longer than anybody waits for an answer. */
+/** The probability that an append stalls in the storage for longer than any timeout. */
 const HELD_CHANCE = 0.3;
 const HELD_MS_MAX = 4_000;
-/** Shard after shard, each by the node that writes it. */
+/** A claim visits each shard on its writer node. */
 const CLAIM_MS_MAX = 400;
-/** A broker tries a will again so long after it was refused; with the time an attempt takes. */
+/** The retry delay for a rejected will, including the duration of an attempt. */
 const WILL_AGAIN_MS = 6_000;
 
 export class SharedStorage {
@@ -42,11 +42,11 @@ export class SharedStorage {
   readonly #clock: Clock;
   readonly shards = new MemoryShards();
   readonly losses: Losses = { chance: 0 };
-  /** When brokers took over from others: what a client did with the one before since then nobody knows. */
+  /** The times of failovers. After one, the effect of a client's actions on the old broker is unknown. */
   readonly claimsMs: number[] = [];
-  /** While wills waited for storage. */
+  /** The periods during which wills waited for storage. */
   readonly #withoutWills: { readonly fromMs: number; toMs: number }[] = [];
-  /** From now on appends fail with this code, and keep nothing. */
+  /** If set, appends fail with this code and store nothing. */
   refusesAppends: 'DISK_FULL' | 'OVERLOADED' | undefined;
 
   constructor(deps: FarServiceDeps, origin: SimHost) {
@@ -63,7 +63,7 @@ export class SharedStorage {
     return new MemoryShardStorage({ clock: this.#clock, shards: this.shards }).listShards('');
   }
 
-  /** A claim goes from shard to shard, which takes a while. */
+  /** Simulates the duration of a claim, which visits each shard. */
   async claimed(): Promise<void> {
     const { world, prng } = this.#deps;
     this.claimsMs.push(world.nowMs);
@@ -77,12 +77,12 @@ export class SharedStorage {
     else this.#withoutWills.push({ fromMs: nowMs - WILL_AGAIN_MS, toMs: nowMs + WILL_AGAIN_MS });
   }
 
-  /** Until when a will may have waited that was due then. */
+  /** Returns how long a will that was due at `atMs` may have been delayed, as an absolute time. */
   willsWaitUntilMs(atMs: number): number {
     return this.#withoutWills.findLast(({ fromMs, toMs }) => fromMs <= atMs && atMs < toMs)?.toMs ?? atMs;
   }
 
-  /** Some appends wait while answers are lost: what holds up the one holds up the other. */
+  /** Stalls some appends while responses are being lost, because both have the same cause. */
   async holdUp(): Promise<void> {
     const { world, prng } = this.#deps;
     if (this.losses.chance > 0 && prng.chance(this.losses.chance * HELD_CHANCE))
@@ -95,10 +95,10 @@ const errorOf = (failure: Failure): StorageError =>
     ? new StorageError('UNAVAILABLE', 'the storage cannot be reached')
     : new StorageError('UNKNOWN_OUTCOME', 'the storage has not answered');
 
-/** Calls that may be repeated: whoever has no answer asks again. */
+/** Reads are idempotent, so the caller can retry after a lost response. */
 const errorOfRead = () => errorOf('unsent');
 
-/** The appends to a shard since their caller last heard of a failure. Behind one that failed none is done. */
+/** The appends to a shard since the caller last saw a failure. After one fails, all later ones fail too. */
 interface AppendRun {
   state: 'whole' | 'broken';
 }
@@ -111,7 +111,7 @@ class FarStorage extends ShardStorage {
   readonly #records: MemoryShardStorage;
   readonly #appends: FarService;
   readonly #calls: FarService;
-  /** The append before is done, or never will be. */
+  /** Settles when the previous append has completed or definitely failed. */
   #appended: Promise<unknown> = Promise.resolve();
   readonly #runs = new Map<ShardId, AppendRun>();
 

@@ -1,24 +1,24 @@
-// What clients have done and seen, and what must hold of it whatever went wrong:
+// Records what clients sent and received, and checks these invariants under any fault:
 //
-//   acknowledged  → reaches every kept subscription that was acknowledged before the message was sent, and every live one whose
-//                   connection stood to the end. What a broker has acknowledged that did not hear the others it alone has, and it is
-//                   lost with that broker; a live subscription of such a time gets what is sent when all hear each other again
-//                   What was acknowledged before another one of its QoS was sent comes before that
-//   QoS 2         → once
-//   order         → as its publisher sent them, over all topics, for each QoS; but for a message that was refused, where the answer was lost
-//                   with the connection: its publisher sends it again, behind what it had sent after it
+//   - An acknowledged message reaches every persistent subscription that was acknowledged before the message was sent,
+//     and every live subscription whose connection lasted to the end. A message that a partitioned broker acknowledged
+//     exists only on that broker, and is lost with it. A live subscription created during a partition receives the
+//     messages sent after it heals.
+//   - A message that was acknowledged before another of the same QoS was sent arrives first.
+//   - A QoS 2 message arrives once.
+//   - The messages of a publisher arrive in order, across topics, for each QoS. The exception is a rejected message
+//     whose response was lost with the connection: the publisher resends it after later messages.
+//   - If each connection of a publisher may reach a different broker, order at QoS 0, and both order and exactly-once
+//     for live clients, hold only per connection. Messages without a persistent subscriber are not stored.
+//   - A message for a share group reaches at least one member.
+//   - The retained message is the last acknowledged one, or a later one.
+//   - A will is published once for a lost connection, and never after DISCONNECT. While storage accepts no wills, only
+//     the last eight of a client are guaranteed; the others may be lost with their broker.
+//   - A delayed message is never early.
+//   - An exclusive filter has one owner once the system is idle (broker-simulation.ts).
+//   - A session expires neither early nor late.
 //
-// Where each connection of a publisher may lead to another broker, order at QoS 0 and for live clients holds over one
-// connection, and so does once for live clients: what no kept subscription wants is not stored.
-//   shared        → at least one member
-//   retained      → the last acknowledged, or a later one
-//   a will        → once for a lost connection, never after DISCONNECT. Of a client that loses many while storage takes no wills, the last
-//                   eight are sure: the others are lost with their broker
-//   delayed       → not early
-//   exclusive     → one client has it when all is quiet (broker-simulation.ts)
-//   a session     → neither ends early nor lives too long
-//
-// How many brokers there are, and which of them did what, is nothing that clients see.
+// Clients cannot observe the number of brokers, or which broker did what.
 
 import type { QoS } from '@robustmq/mqtt-broker';
 import { at } from '@robustmq/stdx/at';
@@ -26,9 +26,9 @@ import { at } from '@robustmq/stdx/at';
 export interface Message {
   readonly payload: string;
   readonly publisher: string;
-  /** Of the publisher: its first one is 1. */
+  /** The number of the publisher's connection, starting at 1. */
   readonly connection: number;
-  /** Rises by one with each message of the publisher. */
+  /** Increments with each message of the publisher. */
   readonly number: number;
   readonly topic: string;
   readonly qos: QoS;
@@ -39,14 +39,14 @@ export interface Message {
   readonly sentMs: number;
   lastSentMs: number;
   times: number;
-  /** When the first subscriber got it. */
+  /** When the first subscriber received it. */
   arrivedMs?: number;
-  /** A broker has answered that it does not take it. Whoever hears that does not send it again. */
+  /** Whether a broker rejected it. A publisher that receives the rejection does not resend it. */
   wasRefused: boolean;
   ackedMs: number | undefined;
   /** When its publisher received PUBCOMP. */
   completedMs?: number;
-  /** The life of the broker that has acknowledged it. */
+  /** The broker instance that acknowledged it. */
   ackedBy: string;
 }
 
@@ -74,32 +74,32 @@ export interface WillOfConnection {
   readonly payload: string;
   readonly delaySeconds: number;
   readonly connectMs: number;
-  /** When its client had no connection any more. */
+  /** When its client lost the connection. */
   lostMs?: number;
-  /** `unanswered`: nobody knows how far CONNECT came. */
+  /** `unanswered`: the outcome of CONNECT is unknown. */
   fate: 'unanswered' | 'armed' | 'due' | 'discarded' | 'uncertain';
 }
 
 export const WILLS = 'wills';
-/** Between what a client and a broker take for the same moment. */
+/** The tolerated clock difference between a client and a broker. */
 const CLOCKS_MS = 150;
-/** A message may expire while it is on its way. */
+/** A message may expire in transit. */
 const ON_THE_WAY_MS = 2_000;
-/** Wills of one client that brokers keep while storage takes none. */
+/** The number of wills per client that brokers buffer while storage accepts none. */
 const WILLS_KEPT = 8;
 
 export interface HistoryDeps {
   readonly nowMs: () => number;
-  /** Since when nothing has gone wrong. */
+  /** The time since which no fault has had any effect. */
   readonly calmSinceMs: () => number;
-  /** Until when storage may not have taken a will that was due then. */
+  /** Returns the time until which storage may have rejected a will that was due at `atMs`. */
   readonly willsWaitUntilMs: (atMs: number) => number;
   readonly violate: (what: string) => void;
-  /** When all brokers heard each other again that did not do so then. */
+  /** Returns when the partition at `atMs` was fully healed. */
   readonly heardAgainMs: (atMs: number) => number;
-  /** Whether this life of a broker is over. */
+  /** Whether this broker instance has ended. */
   readonly hasEnded: (process: string) => boolean;
-  /** As far as the order of messages reaches that are not stored. */
+  /** The scope of the order guarantee for messages that are not stored. */
   readonly ordered: 'publisher' | 'connection';
 }
 
@@ -107,16 +107,19 @@ export class History {
   readonly messages = new Map<string, Message>();
   readonly subscriptions: Subscription[] = [];
   readonly wills = new Map<string, WillOfConnection>();
-  /** By client: what came, and how often. */
+  /** The delivery count of each message, by client. */
   readonly #arrived = new Map<string, Map<string, number>>();
-  /** The highest number that came, by client, publisher and QoS. */
+  /** The highest number received, by client, publisher and QoS. */
   readonly #last = new Map<string, number>();
   readonly #nowMs: () => number;
   readonly #deps: HistoryDeps;
   readonly #violate: (what: string) => void;
-  /** In the order in which their publishers heard of it. */
+  /** In the order in which the publishers received the acknowledgements. */
   readonly #acknowledged: Message[] = [];
-  /** By client and QoS: as many of these it had, or did not need, when a later message came. */
+  /**
+   * By client and QoS, the length of the prefix of #acknowledged that was received, or not needed, before a later
+   * message.
+   */
   readonly #hadBefore = new Map<string, number>();
   arrivals = 0;
 
@@ -130,7 +133,7 @@ export class History {
     return this.#acknowledged.length;
   }
 
-  /** `process`: the life of the broker that says so. */
+  /** `process` is the acknowledging broker instance. */
   acknowledge(message: Message, process: string): void {
     if (message.ackedMs !== undefined) return;
     message.ackedMs = this.#nowMs();
@@ -142,7 +145,7 @@ export class History {
     this.subscriptions.push({ ...subscription, acknowledgedMs: this.#nowMs(), isOver: false });
   }
 
-  /** Of a client: its session has ended, or its connection, where that is the same. */
+  /** Call when the client's session has ended, which for a clean session is when its connection ends. */
   forget(client: string): void {
     for (const subscription of this.subscriptions) if (subscription.client === client) subscription.isOver = true;
     for (const key of [...this.#last.keys()]) if (key.startsWith(`${client} `)) this.#last.delete(key);
@@ -156,7 +159,7 @@ export class History {
   arrived(arrival: Arrival): void {
     this.arrivals++;
     const { client, topic, payload, qos } = arrival;
-    if (arrival.retain) return; // a subscription brought it; it may come as a new message as well
+    if (arrival.retain) return; // sent for a new subscription; it may also arrive as a new message
     const seen = this.#arrived.get(client) ?? new Map<string, number>();
     this.#arrived.set(client, seen);
     const before = seen.get(payload) ?? 0;
@@ -178,8 +181,8 @@ export class History {
   }
 
   /**
-   * Checks the order of messages: one that was acknowledged before this one was sent must not come after it, whichever
-   * client has published it.
+   * Checks that no message that was acknowledged before this one was sent arrives after it, regardless of the
+   * publisher.
    */
   #checkEarlier({ payload, sentMs }: Message, { client, qos }: Arrival): void {
     const subscriptions = this.subscriptions.filter((one) => one.client === client && !one.isOver);
@@ -203,7 +206,7 @@ export class History {
   #checkTimes({ payload, sentMs, lastSentMs, delaySeconds, expirySeconds }: Message, { client, dup }: Arrival): void {
     const nowMs = this.#nowMs();
     if (nowMs < sentMs + delaySeconds * 1000 - CLOCKS_MS) this.#violate(`${client} got ${payload} before its time`);
-    const isOnTime = this.#deps.calmSinceMs() < sentMs; // else it may have left its broker long ago
+    const isOnTime = this.#deps.calmSinceMs() < sentMs; // otherwise its broker may have sent it long ago
     if (
       expirySeconds > 0 &&
       !dup &&
@@ -216,13 +219,13 @@ export class History {
   #checkOrder(message: Message, { client, qos }: Arrival): void {
     const { publisher, connection, number, payload, sentMs, lastSentMs, times, expirySeconds, wasRefused } = message;
     const since = this.subscriptions.findLast((one) => one.client === client && !one.isOver)?.acknowledgedMs;
-    if (since === undefined || sentMs <= since) return; // it may have been repeated for a publisher that had no answer
-    // The first time it may have expired, and those behind it not. What nobody had before it was sent again may have
-    // been refused after its connection had ended: then there was no answer.
+    if (since === undefined || sentMs <= since) return; // its publisher may have resent it after a lost response
+    // The first attempt may have expired while later messages did not. A message that no client received before the
+    // resend may have been rejected after its connection closed, so that the response was lost.
     const wasTaken = !wasRefused && (message.arrivedMs ?? lastSentMs) < lastSentMs;
     if (times > 1 && (expirySeconds > 0 || !wasTaken)) return;
     const isOfConnection = this.#isOfConnection(client, qos);
-    if (times > 1 && isOfConnection) return; // by any of its connections
+    if (times > 1 && isOfConnection) return; // on any of its connections
     const own = isOfConnection ? `/${connection}` : '';
     const key = `${client} ${publisher}${own} ${qos}`;
     const last = this.#last.get(key) ?? -1;
@@ -230,18 +233,18 @@ export class History {
     this.#last.set(key, Math.max(last, number));
   }
 
-  /** Whether what the client got holds only for one connection of the publisher. */
+  /** Whether the guarantees for this client hold only per connection of the publisher. */
   #isOfConnection(client: string, qos: QoS): boolean {
     return this.#deps.ordered === 'connection' && (qos === 0 || this.#kindOf(client) !== 'kept');
   }
 
-  /** The clients that got a message of this publisher. */
+  /** Returns the clients that received a message from this publisher. */
   receiversOf(publisher: string): string[] {
     const isHis = (payload: string) => this.messages.get(payload)?.publisher === publisher;
     return [...this.#arrived].filter(([, seen]) => [...seen.keys()].some(isHis)).map(([client]) => client);
   }
 
-  /** When all is quiet, and everybody has had the time to get what is theirs. */
+  /** Runs the final checks. Call it when the system is idle and all deliveries have had time to complete. */
   judge(): void {
     this.#judgeDeliveries();
     this.#judgeGroups();
@@ -269,7 +272,7 @@ export class History {
     const { heardAgainMs, hasEnded, calmSinceMs } = this.#deps;
     const sinceMs = kind === 'live' ? heardAgainMs(acknowledgedMs) : acknowledgedMs;
     const { ackedMs = 0, ackedBy, delaySeconds, sentMs } = message;
-    // A delayed message is published by another broker, at a time that is not known when something goes wrong.
+    // Another broker publishes a delayed message, at a time that is unknown during faults.
     const isLost =
       kind === 'live' &&
       (delaySeconds > 0 ? calmSinceMs() > sentMs : heardAgainMs(ackedMs) > ackedMs && hasEnded(ackedBy));
@@ -315,13 +318,13 @@ export class History {
     return behind.length >= WILLS_KEPT;
   }
 
-  /** `retained`: what a new subscription got, by topic. */
+  /** `retained` has the messages that a new subscription received, by topic. */
   judgeRetained(retained: ReadonlyMap<string, string>): void {
     const all = [...this.messages.values()].filter(({ retain }) => retain);
     for (const topic of new Set(all.map((message) => message.topic))) {
       const sent = all.filter((message) => message.topic === topic);
       const last = sent.findLast(({ ackedMs }) => ackedMs !== undefined);
-      // One of QoS 1 that is sent again is a message again, behind later ones.
+      // A resent QoS 1 message is a new message, and can replace later ones.
       if (!last || sent.some(({ qos, times }) => qos === 1 && times > 1)) continue;
       const found = this.messages.get(retained.get(topic) ?? '');
       if ((found?.number ?? -1) < last.number)

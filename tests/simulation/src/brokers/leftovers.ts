@@ -1,10 +1,11 @@
-// What brokers that serve together have under their epochs: it goes when one has ended and its sessions are taken over.
+// Active-active brokers store state under their epochs. It must be removed once a broker has stopped and its sessions
+// are adopted.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { BROKER_KEYS, decodeBroker } from '@robustmq/mqtt-broker/cluster';
 import type { ShardId } from '@robustmq/storage-adapter';
 
-/** The keys and shards of brokers that are not on the list, and the records of sessions that name one of those. */
+/** Returns the keys and shards of unregistered brokers, and the session records that refer to such a broker. */
 export async function leftoversOf(meta: MetaClient, shards: readonly ShardId[]): Promise<readonly string[]> {
   const { kvs } = await meta.range({ prefix: 'mqtt/' });
   const listed = kvs.flatMap(({ key, value }) =>
@@ -16,6 +17,6 @@ export async function leftoversOf(meta: MetaClient, shards: readonly ShardId[]):
   return [...names, ...sessions.map(({ key }) => key)];
 }
 
-/** Epochs begin with the wall clock; the numbers of nodes, clients and subscriptions are small. */
+/** Epochs are based on the wall clock, whereas node, client and subscription numbers are small. */
 const EPOCH_MIN = 1e12;
 const SESSION = /^mqtt\/[^/]+\/sessions\//;

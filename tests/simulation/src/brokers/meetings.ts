@@ -1,5 +1,5 @@
-// What clients do at the same moment at several brokers. The network is slow, and in some seeds one way through it is
-// cut, so that a broker that does not wait for what it has to wait for is seen.
+// Race scenarios: concurrent client actions on different brokers. The network is slow, and in some seeds one path is
+// cut, which exposes a broker that skips a required wait.
 
 import { isFailure } from '@robustmq/mqtt-broker/client';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -13,16 +13,16 @@ export interface MeetingsDeps extends ToldClientDeps {
 }
 
 const ROUNDS = 12;
-/** Milliseconds in which what was acknowledged has come. */
+/** The time within which an acknowledged message arrives. */
 const ARRIVED_MS = 500;
 const EXPIRY_SECONDS = 60;
 
-/** A broker that does not reach the metadata is off the list after it. */
+/** The time after which a broker that cannot reach the metadata is deregistered. */
 const UNREGISTERED_MS = 10_500;
-/** Two brokers that hear nothing of each other begin a new connection after it. */
+/** The time after which two brokers with a silent connection reconnect. */
 const MUTE_MS = 7_000;
 
-/** Resolves when everything was tried. */
+/** Resolves when all scenarios have run. */
 export async function holdMeetings(deps: MeetingsDeps): Promise<void> {
   const meetings = new Meetings(deps);
   await Promise.all([
@@ -57,7 +57,7 @@ class Meetings {
     this.#deps = deps;
   }
 
-  /** Two devices with one client id: the later CONNECT has it, whichever that is. */
+  /** Two devices connect with the same client id. Whichever CONNECT is later wins. */
   async connectTogether(): Promise<void> {
     const twins = Array.from({ length: ROUNDS }, async (_, i) => {
       const [one, other] = this.#twoNodes();
@@ -69,7 +69,7 @@ class Meetings {
     await Promise.all(twins);
   }
 
-  /** On topics that nobody had subscribed to. */
+  /** Publishes right after SUBACK, on topics that had no subscribers before. */
   async publishAfterSuback(kind: 'live' | 'kept' | 'shared'): Promise<void> {
     const [one, other] = this.#twoNodes();
     const expirySeconds = kind === 'live' ? 0 : EXPIRY_SECONDS;
@@ -85,7 +85,7 @@ class Meetings {
     this.#expect(sent, subscriber.got, `${subscriber.clientId} had SUBACK before it was published`);
   }
 
-  /** Two clients want a filter for themselves: one of them has it. */
+  /** Two clients request the same exclusive filter, and exactly one gets it. */
   async claimTogether(): Promise<void> {
     const nodes = this.#twoNodes();
     const [one, other] = await Promise.all(nodes.map((to, i) => this.#connect({ to, clientId: `claims${i}` })));
@@ -99,8 +99,8 @@ class Meetings {
   }
 
   /**
-   * A client comes back while its old connection still stands elsewhere: its will is published for that one, and not
-   * behind what the client says then.
+   * A client reconnects while its old connection is still open on another broker. The will of the old connection must
+   * not be published after the client's new messages.
    */
   async comeBackOnline(): Promise<void> {
     const [one, other] = this.#twoNodes();
@@ -123,7 +123,7 @@ class Meetings {
     this.#expect(sent.slice(-1), later.got, 'the client was back, and its will is retained');
   }
 
-  /** A session that begins anew at another broker gets nothing of the one before. */
+  /** A session that starts clean on another broker receives nothing from the previous session. */
   async beginAnew(): Promise<void> {
     const [one, other] = this.#twoNodes();
     const terms = { clientId: 'begins-anew', expirySeconds: EXPIRY_SECONDS };
@@ -190,8 +190,8 @@ class Meetings {
   }
 
   /**
-   * A session lowers the QoS of its subscription to 0 and raises it again, so that others store the messages for it, or
-   * do not. `beside`: who wants them as well.
+   * A session lowers its subscription to QoS 0 and raises it again, which changes whether peers store messages for it.
+   * `beside` selects the other subscribers.
    */
   async changeWhilePublished(beside: 'nobody else' | 'another session' | 'another client'): Promise<void> {
     const [one, other] = this.#twoNodes();
@@ -216,12 +216,12 @@ class Meetings {
     await this.#pass(2 * ARRIVED_MS);
     if (String(steady.got) !== String(sent))
       this.#deps.violate(`sent one after the other on ${topic}: ${sent}; and they came so: ${steady.got}`);
-    // at QoS 0 they may come before those that wait at QoS 1
+    // QoS 0 deliveries may overtake queued QoS 1 deliveries.
     if (String(device.got.toSorted()) !== String(sent.toSorted()))
       this.#deps.violate(`sent to a client that changes its subscription to ${topic}: ${sent}; it got ${device.got}`);
   }
 
-  /** A session raises subscriptions from QoS 0, to topics that are stored for another one. */
+  /** A session raises its subscriptions from QoS 0, on topics that are already stored for another session. */
   async raiseWhilePublished(): Promise<void> {
     const [one, other] = this.#twoNodes();
     const kept = await this.#connect({ to: other, clientId: 'keeps', expirySeconds: EXPIRY_SECONDS });
@@ -244,7 +244,7 @@ class Meetings {
       this.#deps.violate(`sent to a client that raises its subscriptions: ${sent}; and it got ${device.got}`);
   }
 
-  /** A session has several subscriptions that match, and ends or replaces one of them. */
+  /** A session has several matching subscriptions, and removes or replaces one of them. */
   async endWhilePublished(): Promise<void> {
     const [one, other] = this.#twoNodes();
     const device = await this.#connect({ to: one, clientId: 'ends', expirySeconds: EXPIRY_SECONDS });
@@ -273,7 +273,7 @@ class Meetings {
       this.#deps.violate(`sent to a client that ends one of its subscriptions: ${sent}; and it got ${device.got}`);
   }
 
-  /** A packet of QoS 2 that its client sends again to another broker, while the first one stores it. */
+  /** A client resends a QoS 2 packet to another broker while the first broker is storing it. */
   async moveWhileStoring(): Promise<void> {
     const [one, other] = this.#twoNodes();
     const subscriber = await this.#connect({ to: one, clientId: 'sees-once', expirySeconds: EXPIRY_SECONDS });
@@ -283,7 +283,7 @@ class Meetings {
     for (let i = 1; i <= ROUNDS; i++) {
       const message = { topic: 'once', payload: `once ${i}`, qos: 2, again: i } as const;
       void publisher.publish(message);
-      publisher.leave(); // it hears no answer
+      publisher.leave(); // it receives no response
       publisher = await this.#connect({ ...terms, to: i % 2 === 0 ? one : other, resumes: true });
       await publisher.publish(message);
     }
@@ -293,7 +293,7 @@ class Meetings {
       this.#deps.violate(`came twice at QoS 2, from a client that went to another broker: ${twice}`);
   }
 
-  /** A retained message takes the place of one that has expired, while somebody finds the expired one. */
+  /** A retained message replaces an expired one while a subscription finds the expired one. */
   async replaceExpired(): Promise<void> {
     const [one, other] = this.#twoNodes();
     const publisher = await this.#connect({ to: one, clientId: 'retains' });
@@ -318,8 +318,8 @@ class Meetings {
   }
 
   /**
-   * Messages are retained while clients of another broker subscribe: each comes as a new one, or as a retained one, and
-   * the latest comes last.
+   * Messages are retained while clients of another broker subscribe. Each arrives either as a new or as a retained
+   * message, and the latest arrives last.
    */
   async retainWhileSubscribing(): Promise<void> {
     const [one, other] = this.#twoNodes();
@@ -355,7 +355,7 @@ class Meetings {
     }
   }
 
-  /** The new broker of a session cannot tell the publisher's broker of its filter for a while. */
+  /** The new broker of a session temporarily cannot announce its filter to the publisher's broker. */
   async moveBehindCut(): Promise<void> {
     const [one, other] = this.#twoNodes();
     const third = this.#deps.nodes.find((node) => node !== one && node !== other);
@@ -376,7 +376,7 @@ class Meetings {
     this.#expect(sent, [...before.got, ...after.got], 'the session went to a broker that did not reach the publisher');
   }
 
-  /** A broker has what another one sends, and cannot say so: it gets it again over the next connection. */
+  /** A broker receives messages from a peer but cannot acknowledge them, so they are resent on the next connection. */
   async repeatUnanswered(): Promise<void> {
     const [one, other] = this.#twoNodes();
     const publisher = await this.#connect({ to: one, clientId: 'unanswered' });
@@ -392,7 +392,7 @@ class Meetings {
       this.#deps.violate(`sent at QoS 2 over two connections between brokers: ${sent}; and it came: ${subscriber.got}`);
   }
 
-  /** The others have gone on without a broker that still has clients, and that still reaches them. */
+  /** A deregistered broker still has clients, and can still reach its former peers. */
   async meetUnregistered(): Promise<void> {
     const [one, other] = this.#twoNodes();
     const publisher = await this.#connect({ to: one, clientId: 'unregistered' });
@@ -416,7 +416,7 @@ class Meetings {
     this.#deps.network.cut(isCut);
   }
 
-  /** `sent`: what was acknowledged. */
+  /** `sent` collects the acknowledged messages. */
   async #publish(publisher: ToldClient, message: ToldMessage, sent: string[]): Promise<void> {
     if (!isFailure(await publisher.publish(message))) sent.push(message.payload);
   }

@@ -3,7 +3,7 @@
 import { BrokerClaim, startClaimedBroker } from '@robustmq/roles/testing';
 import { aborted, type BrokerLife, MQTT_PORT } from './broker-program.js';
 
-/** Small, so that a minute sees what takes a server days. */
+/** Small values, so that a simulated minute covers what takes a real server days. */
 const OPTIONS = {
   sysIntervalMs: 0,
   engine: {
@@ -19,7 +19,7 @@ export function optionsOf({ checkpoints }: BrokerLife) {
   return { ...OPTIONS, engine: { ...OPTIONS.engine, indexCheckpointBytes: checkpoints ? 1 : 0 } };
 }
 
-/** As a server does it, without its settings. */
+/** Runs the broker as a server does, but without its configuration. */
 export async function oneAtATime(life: BrokerLife): Promise<void> {
   const { node, process, clock, prng, logger, storage, meta } = life;
   const never = new AbortController().signal;

@@ -1,17 +1,17 @@
-// The owner of each session, as the services see it that all brokers share: brokers follow each other, and one comes
-// back only with a turn of its own, or when it is given back what it gave. What a broker writes that has lost a session
-// would be found only when its next broker is gone as well.
+// Tracks the owner of each session from the writes to the shared services. A previous owner may write again only in a
+// new generation (`turn`), or after the session was returned to it. Without this check, a write by a stale owner would
+// be detected only if its successor failed too.
 
 import type { Transaction } from '@robustmq/meta-raft/client';
 
 interface Owner {
   readonly turn: number;
   readonly name: string;
-  /** Earlier owners in the same turn. */
+  /** Earlier owners in the same generation. */
   readonly before: readonly string[];
 }
 
-/** What the record of a session says of the broker that has it. */
+/** The owning broker, according to the session record. */
 interface Holder {
   readonly name: string;
   readonly since: number;
@@ -21,7 +21,7 @@ interface Holder {
 interface Held {
   readonly holder: Holder;
   readonly turn: number;
-  /** The owner until then. */
+  /** The previous owner. */
   readonly before: Holder | undefined;
 }
 
@@ -30,16 +30,16 @@ const SESSION = /^mqtt\/[^/]+\/sessions\//;
 export class Owners {
   readonly #violate: (what: string) => void;
   readonly #owners = new Map<string, Owner>();
-  /** By the key of the record. */
+  /** Keyed by the key of the session record. */
   readonly #held = new Map<string, Held>();
-  /** With which epoch the session of a record began, and whether the record is there. */
+  /** The epoch in which each record's session started, and whether the record exists. */
   readonly #records = new Map<string, { readonly born: number; readonly is: 'there' | 'removed' }>();
 
   constructor(violate: (what: string) => void) {
     this.#violate = violate;
   }
 
-  /** A transaction that has succeeded. */
+  /** Records a successful transaction. */
   committed({ then }: Transaction): void {
     for (const operation of then) {
       if ('delete' in operation && 'key' in operation.delete) this.#removed(operation.delete.key);
@@ -47,7 +47,7 @@ export class Owners {
       const { key, value } = operation.put;
       if (!SESSION.test(key)) continue;
       const { at, since, epoch, born } = JSON.parse(value.toString());
-      if (typeof since !== 'number') continue; // where each broker has its own
+      if (typeof since !== 'number') continue; // only active-active brokers write it
       this.#written(key, born);
       const name = `broker ${at}`;
       this.#changed(key, this.#turnOf(key, { name, since, epoch }), name);
@@ -59,7 +59,7 @@ export class Owners {
     if (record !== undefined) this.#records.set(key, { ...record, is: 'removed' });
   }
 
-  /** A client may begin a session while another broker ends the one before, under a turn that is higher. */
+  /** A client may start a session while another broker ends the previous one in a higher generation. */
   #written(key: string, born: number): void {
     const before = this.#records.get(key);
     if (before?.is === 'removed' && before.born < born) {
@@ -70,8 +70,9 @@ export class Owners {
   }
 
   /**
-   * A broker may have its session back from one that had written the record and let no client in. `since` is then what
-   * it was, because its log speaks of the session from there on; its epoch is above that of the other one.
+   * A broker may get its session back from a peer that wrote the record but admitted no client. `since` is then
+   * unchanged, because the broker's session log covers the session from that point. Its epoch is higher than that of
+   * the peer.
    */
   #turnOf(key: string, holder: Holder): number {
     const last = this.#held.get(key);
@@ -86,12 +87,12 @@ export class Owners {
     return turn;
   }
 
-  /** The place of a consumer in the log. */
+  /** Records a move of a consumer's cursor. */
   moved(consumer: string, generation: number, process: string): void {
     if (consumer.includes('/sessions/')) this.#changed(placeOf(consumer), generation, process);
   }
 
-  /** `turn`: rises with each owner that takes it from one that may still be there. */
+  /** `turn` increases whenever a new owner takes over from one that may still be running. */
   #changed(what: string, turn: number, name: string): void {
     const owner = this.#owners.get(what);
     if (owner !== undefined && (turn < owner.turn || (turn === owner.turn && owner.before.includes(name)))) {
@@ -104,7 +105,7 @@ export class Owners {
   }
 }
 
-/** The consumer of a session is called as its record is. */
+/** The consumer of a session has the same name as its record. */
 const placeOf = (consumer: string): string => `the place of ${consumer}`;
 
 const isSame = (one: Holder, other: Holder): boolean => one.name === other.name && one.since === other.since;

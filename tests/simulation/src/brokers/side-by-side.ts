@@ -1,4 +1,4 @@
-// Several brokers that serve clients together: mqtt.cluster.brokers = many.
+// Active-active brokers: mqtt.cluster.brokers = many.
 
 import { type ClientTransport, type ClusterPlace, startBroker } from '@robustmq/mqtt-broker';
 import { closeWhenLost } from '@robustmq/roles/testing';
@@ -10,7 +10,7 @@ const BROKERS_PORT = 1229;
 /** A client that has not left after this time is disconnected. */
 const EMPTIED_MS_MAX = 2_000;
 
-/** As a server does it. */
+/** Runs the broker as a server does. */
 export async function sideBySide(life: BrokerLife): Promise<void> {
   const { node, clock, prng, logger, storage, meta } = life;
   const lost = new AbortController();

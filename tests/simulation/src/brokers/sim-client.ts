@@ -1,5 +1,5 @@
-// A client that keeps to the protocol, over whatever connections it gets: it remembers what a session asks of it, sends
-// again what was not acknowledged, and goes to another machine when one refuses it or is silent.
+// A simulated client that follows the protocol across connections. It keeps its session state, resends unacknowledged
+// packets, and fails over to another machine when one refuses it or does not respond.
 
 import type { SimWorld } from '@robustmq/meta-raft/testing';
 import {
@@ -28,14 +28,14 @@ import type { SimSocket } from './sim-socket.js';
 
 export interface ClientPlan {
   readonly clientId: string;
-  /** Seconds the session outlives a connection; 0 begins a new one each time. */
+  /** How long the session outlives a connection. With 0, every connection starts a new session. */
   readonly expirySeconds: number;
   readonly filters: readonly { readonly filter: string; readonly qos: QoS; readonly group?: string }[];
   readonly topics: readonly string[];
-  /** Mean milliseconds between two messages, and from a message to its acknowledgement. */
+  /** The mean time between two messages, and from a message to its acknowledgement. */
   readonly publishMs: number;
   readonly answerMs: number;
-  /** Mean milliseconds for which it stays, and stays away. */
+  /** The mean time that it stays connected, and offline. */
   readonly stayMs: number;
   readonly awayMs: number;
   readonly receiveMaximum: number;
@@ -46,15 +46,15 @@ export interface SimClientDeps {
   readonly network: SimNetwork;
   readonly history: History;
   readonly nodes: readonly number[];
-  /** The present life of the broker on a machine. */
+  /** Returns the current broker instance on a machine. */
   readonly processOn: (node: number) => string;
-  /** Since when nothing has gone wrong. */
+  /** The time since which no fault has had any effect. */
   readonly calmSinceMs: () => number;
-  /** When brokers took over from others. */
+  /** The times of failovers. */
   readonly claimsMs: readonly number[];
   readonly violate: (what: string) => void;
   readonly say: (who: string, text: string) => void;
-  /** `hasty`: it does not wait long for CONNACK. */
+  /** `hasty`: the CONNACK timeout is short. */
   readonly temper: 'patient' | 'hasty';
 }
 
@@ -65,33 +65,33 @@ interface Unacknowledged {
 
 interface Disconnect {
   readonly socket: SimSocket;
-  /** `overtaken`: the next CONNECT may have come before it, over another connection. */
+  /** `overtaken`: the next CONNECT, on another connection, may have arrived first. */
   order: 'kept' | 'overtaken';
 }
 
 interface Connection {
   readonly socket: SimSocket;
-  /** The life of the broker at the other end. */
+  /** The broker instance at the other end. */
   readonly process: string;
   state: 'connecting' | 'open' | 'over';
   heardMs: number;
-  /** The time before that: what was heard last may have been under way for as long. */
+  /** The previous receive time. The last packet may have been in flight since then. */
   heardBeforeMs: number;
   readonly will: WillOfConnection | undefined;
-  /** It asked for a new session. */
+  /** Whether the client requested a new session. */
   readonly isClean: boolean;
 }
 
 const KEEP_ALIVE_SECONDS = 5;
 const LOOK_MS = 1_000;
 const CONNACK_MS_MAX = 20_000;
-/** Of hasty clients: some give up before a broker has taken over from another one, and some at that moment. */
+/** CONNACK timeouts of hasty clients. Some expire before a failover completes, and some just as it does. */
 const HASTY_CONNACK_MS_MAX = [3_000, 10_000, 11_000, 12_000];
 const UNACKNOWLEDGED_MAX = 8;
-/** A session may end so much before its time, by clocks that differ, and so much after it. */
+/** How early (because of clock drift) and how late a session may expire. */
 const EARLY_MS = 1_000;
 const LATE_MS = 15_000;
-/** A DISCONNECT counts as served only if the broker had this long for it undisturbed. */
+/** A DISCONNECT counts as processed only if no fault occurred for this long afterwards. */
 const DISCONNECTED_MS = 3_000;
 
 export class SimClient {
@@ -99,21 +99,21 @@ export class SimClient {
   readonly #deps: SimClientDeps;
   readonly #prng: Prng;
   #connection: Connection | undefined;
-  /** Connections that it left without a word: the broker has to end them. */
+  /** Connections that the client abandoned silently, which the broker must close. */
   readonly #left: SimSocket[] = [];
   /** Packet ids of QoS 2 messages between PUBLISH and PUBREL. */
   readonly #held = new Set<number>();
   readonly #unacknowledged = new Map<number, Unacknowledged>();
   #subscribed: 'no' | 'asked' | 'yes' = 'no';
-  /** Since when its session, if it has one, has had no connection. */
+  /** The session state, with the disconnect time if the session is offline. */
   #session: 'none' | 'present' | { readonly leftMs: number } = 'none';
-  /** A CONNECT without an answer may have begun a new session: it looks like the old one. */
+  /** An unanswered CONNECT may have started a new session, which is indistinguishable from the old one. */
   #isUnsure = false;
-  /** When the last connection was over, answered or not. */
+  /** When the last connection ended, with or without CONNACK. */
   #triedMs = 0;
   #lastWill: WillOfConnection | undefined;
   #lastDisconnect: Disconnect | undefined;
-  /** When it was let in the last time. */
+  /** When a connection was last accepted. */
   #openedMs = 0;
   #answersDueMs = 0;
   #number = 0;
@@ -122,7 +122,7 @@ export class SimClient {
   #isSuspended = false;
   connects = 0;
   readonly #connackMsMax: number;
-  /** Whether it sets DUP when it sends a packet again: MQTT.js does not. */
+  /** Whether it sets DUP on a resend. MQTT.js does not. */
   readonly #marksAgain: 'yes' | 'no';
 
   constructor(plan: ClientPlan, deps: SimClientDeps, prng: Prng) {
@@ -138,7 +138,7 @@ export class SimClient {
     return this.#connection?.state === 'open';
   }
 
-  /** Connections of its client id that the broker should have ended. */
+  /** The number of its connections that the broker should have closed. */
   get leftOpen(): number {
     return this.#left.filter(({ isWhole }) => isWhole).length;
   }
@@ -147,7 +147,7 @@ export class SimClient {
     return this.plan.filters.length === 0 || this.#subscribed === 'yes';
   }
 
-  /** Wants a filter that one client at a time may have. */
+  /** Whether it competes for an exclusive filter. */
   get isRival(): boolean {
     return this.plan.filters.some(({ filter }) => filter.startsWith('$exclusive/'));
   }
@@ -162,7 +162,7 @@ export class SimClient {
     this.#later(LOOK_MS, () => this.#look());
   }
 
-  /** From now on it publishes nothing new, and stays connected. */
+  /** Stops publishing new messages, and stays connected. */
   settle(): void {
     this.#mode = 'stays';
     this.#connectLater(0);
@@ -224,7 +224,7 @@ export class SimClient {
     socket.onWritten = (bytes) => written.push(bytes);
     socket.open({
       onBytes: (bytes) => {
-        if (this.#connection !== connection) return; // it was left
+        if (this.#connection !== connection) return; // it was abandoned
         if (world.nowMs > connection.heardMs) connection.heardBeforeMs = connection.heardMs;
         connection.heardMs = world.nowMs;
         decoder.push(bytes);
@@ -260,7 +260,7 @@ export class SimClient {
         bridge: false,
       }),
     );
-    this.#isUnsure ||= mayHaveEnded; // until there is an answer
+    this.#isUnsure ||= mayHaveEnded; // until a response arrives
   }
 
   #newWill(): WillOfConnection | undefined {
@@ -297,13 +297,13 @@ export class SimClient {
         this.#deps.say(this.plan.clientId, `is disconnected with 0x${reasonCode.toString(16)}`);
         const { will } = connection;
         if (reasonCode !== ReasonCode.serverShuttingDown || !will?.delaySeconds) return;
-        will.fate = 'uncertain'; // the delay may have begun long ago, while nothing got through
+        will.fate = 'uncertain'; // the delay may have started long ago, during a partition
       },
       onAuth: nothing,
     };
   }
 
-  /** Hears of what a broker refuses, whether the answer arrives or not. */
+  /** Observes the broker's rejections, whether or not the response arrives. */
   #refusals() {
     const nothing = () => {};
     const onAnswer = (packetId: number, reason: ReasonCode) => {
@@ -349,7 +349,7 @@ export class SimClient {
     });
   }
 
-  /** A will with a delay is not published when its client is back in time. */
+  /** A delayed will is not published if its client reconnects in time. */
   #noteWills(will: WillOfConnection | undefined): void {
     const last = this.#lastWill;
     const { world } = this.#deps;
@@ -361,7 +361,10 @@ export class SimClient {
     this.#lastWill = will;
   }
 
-  /** When its session lost its connection at the earliest: one to a broker that was replaced is none. */
+  /**
+   * Returns the earliest time at which the session may have gone offline. A connection to a replaced broker does not
+   * count.
+   */
   #lostMs(leftMs: number): number {
     const { claimsMs } = this.#deps;
     return Math.min(leftMs, claimsMs.find((claimedMs) => claimedMs > this.#openedMs) ?? leftMs);
@@ -375,7 +378,7 @@ export class SimClient {
     const nowMs = world.nowMs;
     const leftMs = session === 'present' ? nowMs : session.leftMs;
     const awayMs = nowMs - this.#lostMs(leftMs);
-    // one without subscriptions may begin anew after a kill
+    // A session without subscriptions may be lost in a kill.
     if (!sessionPresent && this.#subscribed === 'yes' && awayMs < expirySeconds * 1000 - EARLY_MS)
       violate(`the session of ${clientId} was gone after ${Math.round(awayMs)} ms, and was to stay ${expirySeconds} s`);
     if (sessionPresent && nowMs - Math.max(leftMs, this.#triedMs, calmSinceMs()) > expirySeconds * 1000 + LATE_MS)
@@ -488,7 +491,7 @@ export class SimClient {
     if (qos > 0) this.#answer(qos === 1 ? PacketType.puback : PacketType.pubrec, packetId);
   }
 
-  /** In the order in which it was asked for, after a while. */
+  /** Sends acknowledgements in order, after a delay. */
   #answer(type: AckType, packetId: number): void {
     const { world } = this.#deps;
     const connection = this.#connection;
@@ -507,7 +510,7 @@ export class SimClient {
     this.#connection?.socket.write(bytes);
   }
 
-  /** Pings, and gives up a broker that is silent. */
+  /** Sends pings, and abandons an unresponsive broker. */
   #look(): void {
     this.#later(LOOK_MS, () => this.#look());
     const connection = this.#connection;
@@ -537,7 +540,7 @@ export class SimClient {
       this.#over(connection, 'it disconnected');
     } else if (how === 'drop') this.#leave(connection);
     else {
-      this.#left.push(connection.socket); // its network is gone, and nobody tells the broker
+      this.#left.push(connection.socket); // its network is lost, unnoticed by the broker
       this.#over(connection, 'silence');
     }
   }
@@ -549,7 +552,7 @@ export class SimClient {
 
   #over(connection: Connection, why: string): void {
     if (this.#connection !== connection) return;
-    const lostMs = connection.heardBeforeMs; // the broker may have ended it as soon as nothing got through
+    const lostMs = connection.heardBeforeMs; // the broker may have closed it as soon as traffic stopped
     const { world, history, say } = this.#deps;
     const { clientId, expirySeconds, awayMs } = this.plan;
     if (connection.state === 'open') say(clientId, `has no connection: ${why}`);

@@ -1,10 +1,10 @@
-// The network between simulated machines, and between them and their clients: who listens, who is cut from whom.
+// The network between simulated machines and their clients, with its listeners and partitions.
 
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import type { Prng } from '@robustmq/stdx/prng';
 import { CLIENTS, type Path, SimSocket } from './sim-socket.js';
 
-/** Machines that nobody simulates as such: each is reached over the same network. */
+/** Services that are not simulated as machines, but are reached over the same network. */
 export const STORAGE = -1;
 export const META = -2;
 
@@ -14,28 +14,28 @@ interface Listener {
   readonly accept: (socket: SimSocket) => void;
 }
 
-/** Where a connection begins and ends; without `from` it is a client's. */
+/** The endpoints of a connection. Client connections have no `from`. */
 export interface Route {
   readonly from?: SimHost;
   readonly to: number;
   readonly port: number;
 }
 
-/** While nothing goes wrong. */
+/** The packet delay without faults. */
 export const SLOWNESS_MS = 0.3;
-/** How often a machine that is cut off is asked again for a connection. */
+/** The retry interval for connecting to a partitioned machine. */
 const REPEAT_MS = 500;
 
 export class SimNetwork implements Path {
   readonly #world: SimWorld;
   readonly #prng: Prng;
   readonly #listeners = new Map<string, Listener>();
-  /** By the life that has them. */
+  /** Keyed by the owning process instance. */
   readonly #sockets = new Map<string, SimSocket[]>();
   /** Machines without power. */
   readonly #down = new Set<number>();
   #cut: (from: number, to: number) => boolean = () => false;
-  /** Mean of the time that a packet takes beyond the least. */
+  /** The mean packet delay above the minimum. */
   slownessMs = SLOWNESS_MS;
 
   constructor(world: SimWorld, prng: Prng) {
@@ -51,7 +51,7 @@ export class SimNetwork implements Path {
     return this.#down.has(from) || this.#down.has(to) || this.#cut(from, to);
   }
 
-  /** Replaces the cuts there are. */
+  /** Replaces the current partitions. */
   cut(cut: (from: number, to: number) => boolean): void {
     this.#cut = cut;
   }
@@ -60,7 +60,9 @@ export class SimNetwork implements Path {
     this.#listeners.set(`${host.id}:${port}`, { host, life: host.life, accept });
   }
 
-  /** `refused`: nobody listens there. Rejects when the machine has not answered for `untilMs`. */
+  /**
+   * Resolves with `refused` if nothing listens on the port. Rejects if the machine does not respond within `untilMs`.
+   */
   async dial({ from, to, port }: Route, untilMs = 2_000): Promise<SimSocket | 'refused'> {
     const asking = from ? { host: from, life: from.life } : {};
     const place = from?.id ?? CLIENTS;
@@ -82,7 +84,7 @@ export class SimNetwork implements Path {
     return near;
   }
 
-  /** To be called before the life of the host has ended. */
+  /** Must be called before the host's instance ends. */
   ended(host: SimHost, how: 'process' | 'power'): void {
     for (const socket of this.#socketsOf(host)) {
       if (how === 'process') socket.abandon();

@@ -1,4 +1,4 @@
-// A machine with a broker on it, over all lives of its process.
+// A simulated machine that runs a broker, across all restarts of its process.
 
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import type { ClientTransport } from '@robustmq/mqtt-broker';
@@ -18,16 +18,16 @@ export interface SimNodeDeps {
   readonly meta: SharedMeta;
   readonly prng: Prng;
   readonly program: BrokerProgram;
-  /** Says which process holds the sockets of clients. */
+  /** The process that owns the client sockets. */
   readonly sockets: 'broker' | 'listener processes';
   readonly violated: (error: unknown) => void;
   readonly say: (who: string, text: string) => void;
   readonly find: (process: string) => SimNode | undefined;
 }
 
-/** How soon a process that has ended is started again. */
+/** The delay before a process that has exited is restarted. */
 export const RESTART_MS = 500;
-/** Frames of a listener process arrive in pieces up to this length: most are cut. */
+/** Frames of a listener process arrive in chunks up to this length, so most are fragmented. */
 const FRAME_PIECE_BYTES_MAX = 64;
 
 export class SimNode {
@@ -88,12 +88,12 @@ export class SimNode {
     }).then(() => over(this.#stop.signal.aborted ? 'it was stopped' : 'it was replaced'), over);
   }
 
-  /** The process is asked to end, and is started again then. */
+  /** Shuts the process down gracefully, and restarts it. */
   stop(): void {
     this.#stop.abort();
   }
 
-  /** The process is killed, or the machine loses its power; it starts again after `downMs`. */
+  /** Kills the process or cuts the power, and restarts after `downMs`. */
   end(how: 'process' | 'power', downMs: number): void {
     const { world, network } = this.#deps;
     if (this.isRunning) {
@@ -111,7 +111,9 @@ export class SimNode {
     world.schedule(downMs, { source: 'script', fire });
   }
 
-  /** As roles ask a broker that has lost its claim: a port that refuses says that the process is gone. */
+  /**
+   * Probes a broker that has lost its claim, as `roles` does. A refused connection means that the process has exited.
+   */
   async #ask(process: string): Promise<'answers' | 'silent' | 'gone'> {
     const { world, network, find } = this.#deps;
     const { host } = this;

@@ -1,15 +1,15 @@
-// A connection between two simulated machines, or between a client and one. Both ends are what a broker takes for a
-// client's transport, so that whatever speaks over a real socket speaks over this one.
+// A simulated connection between two machines, or between a client and a machine. Both ends implement the broker's
+// client transport, so any code that uses a real socket can use this one.
 //
-// Bytes keep their order. They wait while the way is cut, as TCP repeats them, and arrive although their sender was
-// killed after it had written them. The end of a process closes its sockets; the loss of a machine is heard by nobody.
+// Bytes stay in order. They wait during a partition, as with TCP retransmission, and arrive even if the sender is
+// killed after writing them. A process exit closes its sockets, but the loss of a machine is silent.
 
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import type { ClientTransport, PeerAddress, TransportReceiver } from '@robustmq/mqtt-broker';
 
-/** What a system takes of a socket before the program hears that it waits. */
+/** The size of the kernel send buffer. Beyond it, the application sees backpressure. */
 const KERNEL_BYTES = 65_536;
-/** How soon a packet that did not get through is sent again. */
+/** The retransmission delay. */
 const REPEAT_MS = 200;
 
 export interface Path {
@@ -18,7 +18,7 @@ export interface Path {
   isCut(from: number, to: number): boolean;
 }
 
-/** The process that has an end: undefined for clients, which are never killed and never stand still. */
+/** The process that owns an end. Undefined for clients, which are never killed or paused. */
 interface Owner {
   readonly host: SimHost;
   readonly life: number;
@@ -26,7 +26,7 @@ interface Owner {
 
 type Parcel = { readonly kind: 'bytes'; readonly bytes: Buffer } | { readonly kind: 'end' | 'close' };
 
-/** The machine on which clients are. */
+/** The machine on which clients run. */
 export const CLIENTS = 0;
 
 export class SimSocket implements ClientTransport {
@@ -35,18 +35,18 @@ export class SimSocket implements ClientTransport {
   readonly #world: SimWorld;
   readonly #path: Path;
   readonly #owner: Owner | undefined;
-  #other!: SimSocket; // set by pair(), before anybody has it
+  #other!: SimSocket; // set by pair() before first use
   #receiver: TransportReceiver | undefined;
-  /** Hears what the other end writes when it is written, whether it arrives or not. */
+  /** Called when the other end writes, whether or not the bytes arrive. */
   onWritten: ((bytes: Buffer) => void) | undefined;
-  /** On its way to the other end. */
+  /** In flight to the other end. */
   readonly #sent: Parcel[] = [];
   #sentBytes = 0;
   #sending = false;
-  /** Here, and not read yet. */
+  /** Received but not yet read. */
   readonly #arrived: Parcel[] = [];
   #reading: 'flowing' | 'paused' = 'flowing';
-  /** Whether this half was ended, and whether all is gone. */
+  /** `ended`: this half is closed. `closed`: the whole connection is closed. */
   #state: 'open' | 'ended' | 'closed' = 'open';
 
   private constructor(world: SimWorld, path: Path, { owner, peer }: { owner: Owner | undefined; peer: number }) {
@@ -56,7 +56,7 @@ export class SimSocket implements ClientTransport {
     this.peer = { address: `10.0.0.${peer}`, port: 0, scope: 'loopback' };
   }
 
-  /** `from` and `to` as they are now: what their next lives do is not theirs. */
+  /** Binds the sockets to the current instances of `from` and `to`, so that later instances do not affect them. */
   static pair(world: SimWorld, path: Path, { from, to }: { from: SimHost | undefined; to: SimHost }) {
     const ownerOf = (host: SimHost | undefined) => host && { host, life: host.life };
     const near = new SimSocket(world, path, { owner: ownerOf(from), peer: to.id });
@@ -78,12 +78,12 @@ export class SimSocket implements ClientTransport {
     return this.#state !== 'closed';
   }
 
-  /** Whether both ends are there: one whose machine has lost its power hears nothing of it. */
+  /** Whether both ends are open. An end is not notified when the other machine loses power. */
   get isWhole(): boolean {
     return this.isOpen && this.#other.isOpen;
   }
 
-  /** Whether something is on its way to the other end. */
+  /** Whether data is in flight to the other end. */
   get isSending(): boolean {
     return this.#sending;
   }
@@ -97,7 +97,7 @@ export class SimSocket implements ClientTransport {
     if (this.#state !== 'open') return;
     this.#sentBytes += bytes.length;
     this.#other.onWritten?.(Buffer.from(bytes));
-    this.#send({ kind: 'bytes', bytes: Buffer.from(bytes) }); // what the system has taken its owner may write over
+    this.#send({ kind: 'bytes', bytes: Buffer.from(bytes) }); // the caller may reuse its buffer
   }
 
   writeAll(chunks: readonly Buffer[]): void {
@@ -124,7 +124,7 @@ export class SimSocket implements ClientTransport {
     this.#close('destroyed');
   }
 
-  /** The process of this end has ended, and its system closes what it had open. */
+  /** Called when the owning process exits, so that the operating system closes the socket. */
   abandon(): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
@@ -132,7 +132,7 @@ export class SimSocket implements ClientTransport {
     this.#send({ kind: 'close' });
   }
 
-  /** The machine of this end is gone, and with it what it had not sent. */
+  /** Called when the machine is lost. Unsent data is discarded. */
   vanish(): void {
     this.#state = 'closed';
     this.#receiver = undefined;
@@ -158,7 +158,7 @@ export class SimSocket implements ClientTransport {
     if (!this.#sending) this.#carry(this.#path.delayMs());
   }
 
-  /** All that waits travels together: what is written in a turn arrives in one. */
+  /** Delivers all pending data together, so that writes of one tick arrive in one tick. */
   #carry(delayMs: number): void {
     this.#sending = true;
     const fire = () => {
@@ -180,9 +180,9 @@ export class SimSocket implements ClientTransport {
 
   #arrive(parcels: readonly Parcel[]): void {
     if (this.#state === 'closed') {
-      // a close is not answered, or two dead ends would talk for ever
+      // A close gets no response, or two dead ends would exchange closes forever.
       const isAsking = parcels.some(({ kind }) => kind !== 'close');
-      // nobody knows this connection
+      // The connection is unknown at this end.
       if (isAsking && this.#owner && this.#owner.life !== this.#owner.host.life) this.#send({ kind: 'close' });
       return;
     }
@@ -210,7 +210,7 @@ export class SimSocket implements ClientTransport {
     }
   }
 
-  /** In the process that has this end, while it lives. */
+  /** Runs the callback in the owning process, if it is still alive. */
   #later(fire: () => void): void {
     this.#world.schedule(0, { ...this.#owner, source: 'wire', fire });
   }

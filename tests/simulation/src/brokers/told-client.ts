@@ -1,5 +1,5 @@
-// A client of one connection that does what it is told when it is told, for what has to happen at the same moment at
-// several brokers. SimClient is the one that lives by itself.
+// A scripted client with a single connection, for concurrent actions on several brokers. SimClient is the autonomous
+// client.
 
 import type { SimWorld } from '@robustmq/meta-raft/testing';
 import {
@@ -28,12 +28,12 @@ export interface ToldClientDeps {
 }
 
 export interface ToldConnect {
-  /** The machine. */
+  /** The machine to connect to. */
   readonly to: number;
   readonly clientId: string;
   /** 0: its session ends with its connection. */
   readonly expirySeconds?: number;
-  /** Goes on with the session there is. */
+  /** Resumes the existing session. */
   readonly resumes?: boolean;
   /** Retained at QoS 1 when its connection is lost. */
   readonly will?: Pick<ToldMessage, 'topic' | 'payload'>;
@@ -45,7 +45,7 @@ export interface ToldMessage {
   readonly qos: 1 | 2;
   readonly retain?: boolean;
   readonly expirySeconds?: number;
-  /** Sent again, with this packet id. */
+  /** Resends the message with this packet id. */
   readonly again?: number;
 }
 
@@ -55,11 +55,11 @@ export class ToldClient {
   readonly #deps: ToldClientDeps;
   readonly #socket: SimSocket;
   readonly clientId: string;
-  /** Of its packets that are not answered, by packet id: who waits for the answer. */
+  /** The callbacks for unacknowledged packets, by packet id. */
   readonly #waiting = new Map<number, (reason: ReasonCode) => void>();
   #packetId = 0;
   #onConnack: (reason: ReasonCode | 'closed') => void = () => {};
-  /** What came, in its order. */
+  /** The received messages, in order. */
   readonly got: string[] = [];
 
   private constructor(deps: ToldClientDeps, socket: SimSocket, clientId: string) {
@@ -68,7 +68,7 @@ export class ToldClient {
     this.clientId = clientId;
   }
 
-  /** Returns why where it is not let in; `closed`: without a word. */
+  /** Returns the reason if the connection is refused, or `closed` if there was no CONNACK. */
   static async connect(deps: ToldClientDeps, connect: ToldConnect): Promise<ToldClient | ReasonCode | 'closed'> {
     const { to, clientId, expirySeconds = 0, resumes = false, will } = connect;
     const socket = await deps.network.dial({ to, port: MQTT_PORT });
@@ -122,7 +122,7 @@ export class ToldClient {
     return this.#ask(packetId, encodePublish(packet, 5));
   }
 
-  /** Without a word to the broker. */
+  /** Disconnects without DISCONNECT. */
   leave(): void {
     this.#socket.destroy();
   }
