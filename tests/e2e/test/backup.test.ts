@@ -5,9 +5,10 @@ import { cp, mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from '
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import type { MqttClient } from 'mqtt';
 import { skipAloud, until } from '../../../packages/storage-adapter/test/servers.js';
 import { BackupLoad, expectRestored } from '../src/backup-load.js';
-import { cleanUp, cleanups, connect } from '../src/clients.js';
+import { cleanUp, cleanups, connect, DASHBOARD, received, resume } from '../src/clients.js';
 import { commandsIn, Reader, type Typed } from '../src/manual.js';
 import { freePort, repositoryRoot } from '../src/server-process.js';
 import { canMount, fill, mountSmall, unmount } from '../src/small-disk.js';
@@ -178,6 +179,44 @@ it(
     const typed = [old, restored].flatMap(({ reader }) => [...reader.typed]);
     const commands = commandsIn(repositoryRoot, PAGE).filter((command) => /^robust-server (?!.*s3:)/.test(command));
     expect(commands.filter((command) => !typed.includes(`${PAGE}: ${command}`))).toEqual([]);
+  },
+  TIMEOUT_MS,
+);
+
+it(
+  'restores a stream, and the cursor of a session that replays it',
+  async () => {
+    const streams = 'mqtt.topics.streams = ["sensors sensors/#"]';
+    const publish = async (url: string, ...payloads: string[]) => {
+      const sensor = await connect(url, { reconnectPeriod: 0 });
+      for (const payload of payloads) await sensor.publishAsync('sensors/1', payload, { qos: 1 });
+    };
+    const replay = async (client: MqttClient, last: string) => {
+      const inbox = received(client);
+      await client.subscribeAsync('$replay/earliest/sensors/#', { qos: 1 });
+      await inbox.until((payloads) => payloads.includes(last));
+      await client.unsubscribeAsync('other'); // its response follows the acknowledgements
+      await client.endAsync();
+      return inbox.payloads;
+    };
+    const old = await Machine.configure(1, [], streams);
+    await old.start();
+    await publish(old.url, 'a', 'b');
+    await replay(await connect(old.url, DASHBOARD), 'b');
+    await publish(old.url, 'c');
+    await old.stop(); // commits the cursor
+    await old.start();
+    await old.type(CREATE);
+    await old.destroy();
+
+    const restored = await Machine.configure(2, [], streams);
+    await restored.type(RESTORE);
+    await restored.start();
+    await publish(restored.url, 'd');
+    const resumed = await resume(restored.url, DASHBOARD);
+    await resumed.until((payloads) => payloads.includes('d'));
+    expect(resumed.payloads).toEqual(['c', 'd']);
+    expect(await replay(await connect(restored.url, { reconnectPeriod: 0 }), 'd')).toEqual(['a', 'b', 'c', 'd']);
   },
   TIMEOUT_MS,
 );
