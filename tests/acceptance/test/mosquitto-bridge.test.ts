@@ -14,7 +14,7 @@ import { MqttJsClient } from '../src/mqttjs-client.js';
 const installed = spawnSync('mosquitto', ['-h']).error === undefined;
 if (!installed) process.stderr.write('skipped: mosquitto is not installed (apt-get install mosquitto)\n');
 
-(installed ? describe : describe.skip)('a bridge of Mosquitto with default settings', () => {
+(installed ? describe : describe.skip)('a Mosquitto bridge with default settings', () => {
   const client = new MqttJsClient('3.1.1');
   let cloud: Deployment;
   let home: BrokerAddress;

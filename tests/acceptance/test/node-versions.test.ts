@@ -24,7 +24,7 @@ for (const major of [22, 24, 26]) {
   const isThere = existsSync(node);
   if (!isThere) process.stderr.write(`skipped: ${node} is not there; .ci/run installs it\n`);
 
-  (isThere ? it : it.skip)(`the built server does its job on Node ${major}`, async () => {
+  (isThere ? it : it.skip)(`the built server works on Node ${major}`, async () => {
     const client = new MqttJsClient('5.0');
     const settings = { 'mqtt.processes': PROCESSES[major] ?? '1' };
     const deployment = await deploy('one node', { program: { env: { ROBUSTMQ_NODE: node } }, settings });

@@ -12,7 +12,7 @@ if (!installed) {
 }
 
 (installed ? it : it.skip)(
-  'etcdctl prints for our nodes what it prints for those of etcd',
+  'etcdctl prints the same output for RobustMQ and for etcd',
   async () => {
     const script = fileURLToPath(new URL('../etcdctl.sh', import.meta.url));
     const child = spawn(script, { stdio: ['ignore', 'pipe', 'pipe'] });

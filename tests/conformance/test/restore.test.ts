@@ -24,7 +24,7 @@ async function save(endpoint: string, file: string): Promise<string> {
 }
 
 (isInstalled ? it : it.skip)(
-  'etcdctl saves a snapshot, meta restore makes it a cluster',
+  'meta restore creates a cluster from a snapshot that etcdctl saved',
   async () => {
     const directory = await mkdtemp(join(tmpdir(), 'robustmq-restore-'));
     const file = join(directory, 'snapshot.db');

@@ -1,6 +1,6 @@
 """Checks a broker with paho-mqtt: python3 paho_checks.py PORT... One line per check; exit 1 when one fails.
 
-With several ports each connection goes to the next one: they are to be one service.
+With several ports, connections go round-robin to the nodes of one cluster.
 """
 
 import itertools

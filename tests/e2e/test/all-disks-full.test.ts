@@ -19,7 +19,7 @@ const NODES = [1, 2, 3];
 const LOOK_MS = 100;
 
 (isPossible ? it : it.skip)(
-  'a node with a full disk sends clients to the others, and takes them when these are full, too',
+  'a node with a full disk directs clients to its peers, and accepts them again when the peers are full too',
   async () => {
     const scratch = await mkdtemp(join(tmpdir(), 'robustmq-full-'));
     cleanups.push(() => rm(scratch, { recursive: true, force: true }));

@@ -56,7 +56,7 @@ async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await holds())) await new Promise((resolve) => systemClock.setTimer(50, () => resolve(undefined)));
 }
 
-(isPossible ? describe : describe.skip)('a server whose journal has a disk without a free byte', () => {
+(isPossible ? describe : describe.skip)('a server whose journal disk is completely full', () => {
   it.each([
     ['SIGTERM', 'the journal'],
     ['SIGKILL', 'the journal'],

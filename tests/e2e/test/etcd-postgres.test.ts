@@ -21,7 +21,7 @@ if (!isInstalled) skipAloud('three brokers on etcd and PostgreSQL', 'one of the 
 afterEach(cleanUp);
 
 (isInstalled ? it : it.skip)(
-  'three brokers serve, and go on after a restore of PostgreSQL alone and of both',
+  'three brokers serve, and continue after a restore of PostgreSQL alone and of both stores',
   async () => {
     const directory = await mkdtemp(join(tmpdir(), 'robustmq-recipe-'));
     cleanups.push(() => rm(directory, { recursive: true, force: true }));

@@ -50,7 +50,7 @@ function isAlive(pid: number): boolean {
 }
 
 onNode24(
-  'clients lose nothing that was acknowledged, whichever processes of their server are killed',
+  'no acknowledged message is lost, whichever processes of the server are killed',
   async () => {
     let server = start('data');
     await server.ready();

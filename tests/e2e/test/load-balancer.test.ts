@@ -74,7 +74,7 @@ async function connectFrom(localAddress: string, front: string): Promise<MqttCli
 }
 
 (isPossible ? it : it.skip)(
-  'HAProxy spreads clients over three nodes, takes them from one that stops or stands still, and no message is lost',
+  'HAProxy spreads clients over three nodes, moves them off a stopped or paused node, and no message is lost',
   async () => {
     const [front, mqttPort, httpPort] = [`127.0.0.1:${await freePort()}`, await freePort(), await freePort()];
     const settings = (node: number) => ({
@@ -112,7 +112,7 @@ async function connectFrom(localAddress: string, front: string): Promise<MqttCli
 );
 
 (isPossible ? it : it.skip)(
-  'HAProxy gives no clients to a node that has never been ready, until it is',
+  'HAProxy sends no clients to a new node until it is ready',
   async () => {
     const [front, mqttPort, httpPort] = [`127.0.0.1:${await freePort()}`, await freePort(), await freePort()];
     const status = [0, 503, 200, 503];

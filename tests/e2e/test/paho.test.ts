@@ -20,7 +20,7 @@ const VERSIONS = ['3.1', '3.1.1', '5.0'];
   { nodes: [1], where: 'at one node' },
   { nodes: [1, 2, 3], where: 'with each connection at another node than the last one' },
 ])(
-  'Paho publishes and receives at every QoS, leaves wills, finds retained messages and its session, in every version, $where',
+  'Paho publishes and receives at every QoS, with wills, retained messages and sessions, in every MQTT version, $where',
   async ({ nodes }) => {
     await using cluster = await ServingTogether.start(nodes);
     const ports = cluster.addresses.map((address) => address.replace(/^.*:/, ''));

@@ -35,7 +35,7 @@ describe.each(ENGINES)('storage.type = "$type"', ({ type, client, isInstalled, s
   if (!isInstalled) skipAloud(`three nodes on one ${type}`, 'it is not installed');
 
   (isInstalled ? it : it.skip)(
-    'three nodes are one service, and nothing acknowledged is lost when one of them dies',
+    'three nodes form one service, and no acknowledged message is lost when one dies',
     async () => {
       const server = await start();
       cleanups.push(() => server.stop());

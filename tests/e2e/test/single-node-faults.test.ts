@@ -35,7 +35,7 @@ async function saidByOne(cluster: ServingTogether, nodes: readonly number[], wha
 }
 
 (canFill ? it : it.skip)(
-  'a full disk: the others write in its place',
+  'a full disk: the peers take over its writes',
   async () => {
     const cluster = await prepare();
     await mkdir(cluster.pathOf(3));
@@ -63,7 +63,7 @@ async function saidByOne(cluster: ServingTogether, nodes: readonly number[], wha
 );
 
 (canFill ? it : it.skip)(
-  'a disk that hangs: the others write in its place',
+  'a disk that hangs: the peers take over its writes',
   async () => {
     const cluster = await prepare();
     const disk = `${cluster.pathOf(3)}-disk`;

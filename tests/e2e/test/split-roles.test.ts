@@ -114,7 +114,7 @@ async function sitAt(node: number): Promise<Reader> {
 }
 
 (process.platform === 'linux' ? it : it.skip)(
-  'three equal nodes become a cluster with split roles and come back, while clients publish',
+  'three identical nodes migrate to split roles and back, while clients publish',
   async () => {
     const readers = new Map(await Promise.all(NODES.map(async (node) => [node, await sitAt(node)] as const)));
     const at = (node: number) => readers.get(node) as Reader; // each node has one

@@ -90,7 +90,7 @@ function start(options: ServerOptions): ServerProcess {
   return server;
 }
 
-(hasRedis ? describe : describe.skip)('topics whose messages lie in Redis, beside the journal', () => {
+(hasRedis ? describe : describe.skip)('messages stored in Redis alongside the journal', () => {
   let redis: Redis;
   beforeAll(async () => {
     redis = new Redis(await freePort());

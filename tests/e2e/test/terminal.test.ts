@@ -164,7 +164,7 @@ describe('commands on Node 24', () => {
   const onNode24 = existsSync(NODE_24) ? it : it.skip;
 
   onNode24(
-    'keep the compiled program in the home of their user, and 16 files at most',
+    'keep their compile cache in the home directory, with at most 16 files',
     async () => {
       const home = await directory();
       const compiled = join(home, '.cache/robustmq/compiled');

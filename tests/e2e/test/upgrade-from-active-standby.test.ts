@@ -47,7 +47,7 @@ async function firstToRefuse(start: () => readonly EarlierNode[]): Promise<Serve
 }
 
 (launcher === '' ? it.skip : it)(
-  'an update node by node, and back while it may be: no message is lost, and then all nodes serve',
+  'a rolling upgrade with a rollback loses no message, and all nodes serve afterwards',
   async () => {
     const cluster = await ServingTogether.prepare(NODES);
     cleanups.push(() => cluster[Symbol.asyncDispose]());

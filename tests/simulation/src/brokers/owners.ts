@@ -47,7 +47,7 @@ export class Owners {
       const { key, value } = operation.put;
       if (!SESSION.test(key)) continue;
       const { at, since, epoch, born } = JSON.parse(value.toString());
-      if (typeof since !== 'number') continue; // only active-active brokers write it
+      if (typeof since !== 'number') continue; // the record has no owner
       this.#written(key, born);
       const name = `broker ${at}`;
       this.#changed(key, this.#turnOf(key, { name, since, epoch }), name);
