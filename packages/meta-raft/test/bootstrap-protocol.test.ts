@@ -99,7 +99,7 @@ describe('founders', () => {
     expect(states(all)).toEqual(['founded', 'founded', 'founded']);
   });
 
-  it('accept no other incarnation once they are agreed, with or without a cluster', async () => {
+  it('accept no other incarnation once they have agreed, with or without a cluster', async () => {
     const [one, two, three_] = (await three('agreed')) as [Founder, Founder, Founder];
     await two.asks(one);
     await two.asks(three_);
@@ -125,7 +125,7 @@ describe('founders', () => {
       code: 'WRONG_INCARNATION',
       message: expect.stringContaining('meta.join'),
     });
-    // And it does not help that nobody else can be asked.
+    // The rejection holds even if no other founder is reachable.
     await three_.crash();
     await three_.founding.start();
     expect(three_.founding.state.state).toBe('meeting');

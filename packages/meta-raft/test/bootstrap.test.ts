@@ -20,7 +20,7 @@ async function three(): Promise<[SocketNode, SocketNode, SocketNode]> {
   return [await nodes.node(1), await nodes.node(2), await nodes.node(3)];
 }
 
-/** Three nodes that serve. */
+/** Starts three nodes and waits until they serve. */
 async function founded(): Promise<[SocketNode, SocketNode, SocketNode]> {
   const all = await three();
   await Promise.all(all.map((node) => nodes.start(node, all)));
@@ -90,7 +90,7 @@ describe('a node that is told to bootstrap', () => {
       code: 'ALREADY_FOUNDED',
       message: expect.stringContaining('meta.join'),
     });
-    // It keeps its directory, and with it what it has found out.
+    // The node keeps its directory, including what it has learned.
     const second = await nodes.again(two);
     await nodes.start(second, all, { join: true });
     await voters(second, [1, 2]);
@@ -106,7 +106,7 @@ describe('a node that is told to bootstrap', () => {
     await expect(nodes.start(one, [one, two], { bootstrap: true, join: true })).rejects.toMatchObject({
       code: 'INVALID',
     });
-    // Node 1 meets the other two; they are stopped before all are agreed, as far as node 1 knows.
+    // Node 1 reaches the other two, which stop before node 1 learns that all have agreed.
     const all = [one, two, three_];
     await Promise.all(all.map((node) => nodes.start(node, all)));
     const again = await nodes.again(one);
@@ -194,7 +194,7 @@ describe('a node that lost its directory', () => {
     await nodes.stop(five);
     await rm(five.directory, { recursive: true });
     const wiped = await nodes.node(5, five.port);
-    // The members refuse to take it in, or to exchange messages with it: it hears what is said first.
+    // The members reject both its join request and its messages. It reports whichever rejection arrives first.
     await expect(nodes.start(wiped, [one, wiped], { join: true })).rejects.toMatchObject({
       code: expect.stringMatching(/^(MEMBER_EXISTS|WRONG_INCARNATION)$/),
     });
@@ -262,12 +262,12 @@ describe('a directory without an incarnation', () => {
     const identities = await Promise.all(all.map(read));
     expect(identities[0]).toMatchObject({ format: 2, cluster_id: '4711', begun: true });
     expect(identities[0].peers).toEqual({ 2: identities[1].incarnation, 3: identities[2].incarnation });
-    // And from then on another directory is refused.
+    // From then on, another directory is rejected.
     await nodes.stop(three_);
     await rm(three_.directory, { recursive: true });
     const wiped = await nodes.node(3, three_.port);
     await expect(nodes.start(wiped, [one, two, wiped])).rejects.toMatchObject({ code: 'ALREADY_FOUNDED' });
-    // Even one that says that it belongs to the cluster, and has forgotten everything else.
+    // This includes a directory that claims to belong to the cluster but has no other data.
     const forger = await nodes.again(wiped);
     const forged = { ...identities[2], incarnation: '0123456789abcdef', begun: undefined };
     await writeFile(join(three_.directory, 'meta.json'), `${JSON.stringify(forged)}\n`);

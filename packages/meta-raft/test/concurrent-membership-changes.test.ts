@@ -40,7 +40,7 @@ function serviceOf(node: ClusterNode, cluster: DriverTestCluster, special: Parti
     clock: cluster.clock,
     prng: createPrng('service'),
   };
-  return createMemberApi(context as unknown as ServiceContext); // the Cluster service needs no more of it
+  return createMemberApi(context as unknown as ServiceContext); // the Cluster service uses nothing else
 }
 
 type Handler = (call: unknown, answer: (failure: unknown, response: unknown) => void) => void;
@@ -138,7 +138,7 @@ it('a change whose outcome was lost with its leader is made once, and acknowledg
   expect(node.group.status().membership.voters).toEqual([1, 2]);
   await cluster.settled(ask(service, 'memberRemove', { ID: '2' }));
   expect(node.group.status().membership).toMatchObject({ voters: [1], learners: [], retired: [2] });
-  // Three changes, none of them twice, and nobody is told of a success that another call had.
+  // Three changes, each applied once, and no call reports the success of another call.
   expect(losses).toBe(3);
   await expect(cluster.settled(ask(service, 'memberRemove', { ID: '2' }))).rejects.toMatchObject({
     code: 'MEMBER_NOT_FOUND',
@@ -160,6 +160,6 @@ it('a retried change gets only the remaining time', async () => {
   await expect(cluster.settled(add(service, 1))).rejects.toMatchObject({ code: 'UNAVAILABLE' });
   expect(given).toEqual([4_000, expect.any(Number)]);
   expect(given[1]).toBeLessThanOrEqual(1_000);
-  // Before etcdctl gives up.
+  // Within the timeout of etcdctl.
   expect(cluster.clock.now() - sinceMs).toBeLessThan(5_000);
 });

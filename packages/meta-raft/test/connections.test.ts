@@ -34,7 +34,7 @@ async function startCluster(clusterId: string, size: number): Promise<ProposalSe
   return nodes;
 }
 
-/** A client, and what it is told of the members. */
+/** Returns a client and the member lists that it receives. */
 function follow(options: Pick<ConnectMetaOptions, 'endpoints' | 'members'>) {
   const told: KnownMembers[] = [];
   let wake = () => {};

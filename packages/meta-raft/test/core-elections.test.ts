@@ -87,7 +87,7 @@ describe('an election', () => {
     network.campaign(1).settle();
     network.peer(2).raft.peerDisconnected(1);
     network.tick(3, 2).settle();
-    // Node 3 still hears the leader, and refuses.
+    // Node 3 still receives heartbeats from the leader, and rejects the request.
     expect(network.leaders).toEqual([1]);
     network.isolate(1);
     for (const id of [2, 3]) network.peer(id).raft.peerDisconnected(1);
@@ -119,7 +119,7 @@ describe('an election', () => {
     expect(network.peer(3).raft.term).toBe(network.peer(2).raft.term);
   });
 
-  it('gives one vote in a term, also across a crash', () => {
+  it('grants one vote per term, even across a crash', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle();
     const voter = network.peer(2);
@@ -172,7 +172,7 @@ describe('a leader', () => {
       [2, 1],
       [2, 1],
     ]);
-    // With room for votes it is as ever.
+    // Once there is space for votes, elections work as usual.
     for (const { raft } of network.peers) raft.setVoting('open');
     network.isolate(1).pass(60);
     expect(network.leaders).not.toContain(1);

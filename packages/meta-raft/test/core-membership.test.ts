@@ -26,7 +26,7 @@ describe('a majority', () => {
     expect(majorityReached(voters, reachedBy(numbers))).toBe(reached);
   });
 
-  it('is what more than half have reached, whatever the numbers', () => {
+  it('is the highest index that more than half have reached, for any numbers', () => {
     fc.assert(
       fc.property(fc.array(fc.nat(20), { minLength: 1, maxLength: 9 }), (numbers) => {
         const voters = numbers.map((_, i) => i + 1);
@@ -57,13 +57,13 @@ describe('a majority', () => {
 describe('a joint quorum', () => {
   const joint = { voters: [1, 2, 3], votersOutgoing: [3, 4, 5] };
 
-  it('has reached what both halves have', () => {
+  it('has reached the index that both halves have reached', () => {
     expect(quorumReached(joint, reachedBy({ 1: 9, 2: 9, 3: 1, 4: 4, 5: 4 }))).toBe(4);
     expect(quorumReached(joint, reachedBy({ 3: 9, 4: 9, 5: 9 }))).toBe(0);
     expect(quorumReached({ voters: [1], votersOutgoing: [] }, reachedBy({ 1: 7 }))).toBe(7);
   });
 
-  it('is won in both halves and lost in either', () => {
+  it('needs both halves to win, and either half to lose', () => {
     expect(quorumVote(joint, votes({ 1: true, 2: true, 3: true, 4: true }))).toBe('won');
     expect(quorumVote(joint, votes({ 1: true, 2: true }))).toBe('pending');
     expect(quorumVote(joint, votes({ 1: true, 2: true, 4: false, 5: false }))).toBe('lost');
@@ -132,9 +132,9 @@ describe('a membership', () => {
   });
 });
 
-describe('the bytes of a change', () => {
+describe('the encoding of a change', () => {
   const node = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
-  /** What a step has besides its node. The compiler asks for every step there is, and for every kind below. */
+  /** The fields of each step besides its node. The compiler requires every step here, and every kind below. */
   const ofSteps = {
     'add-voter': {},
     'add-learner': {},
@@ -159,14 +159,14 @@ describe('the bytes of a change', () => {
     ...Object.entries(ofKinds).map(([kind, rest]) => rest.map((fields) => ({ kind, ...fields }))),
   ) as fc.Arbitrary<MembershipChange>;
 
-  it('round-trip the change', () => {
+  it('round-trips the change', () => {
     fc.assert(
       fc.property(change, (value) => expect(decodeMembershipChange(encodeMembershipChange(value))).toEqual(value)),
     );
     expect(encodeMembershipChange({ kind: 'initial', voters: [1] }).toString('hex')).toBe('01010001010000000000000001');
   });
 
-  it('decode to nothing if they are malformed', () => {
+  it('decodes to nothing if it is malformed', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         const decoded = decodeMembershipChange(Buffer.from(bytes));
@@ -176,7 +176,7 @@ describe('the bytes of a change', () => {
   });
 });
 
-describe('a change of the membership', () => {
+describe('a membership change', () => {
   const elected = (voters: NodeId[], config: Partial<RaftConfig> = {}) => {
     const network = new RaftNetwork({ voters, config });
     network.campaign(1).settle();
@@ -203,7 +203,7 @@ describe('a change of the membership', () => {
     expect(network.peer(1).raft.log.commitIndex).toBe(3);
   });
 
-  it('is not made yet while another, or the first entry of the term, is unapplied', () => {
+  it('is deferred while another change, or the first entry of the term, is unapplied', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network
       .lose((message) => message.type === 'append-request')
@@ -227,10 +227,10 @@ describe('a change of the membership', () => {
     const changes = Array.from({ length: state.index }, (_, i) => raft.log.entryAt(i + 1)).filter(
       (entry) => entry?.kind === 'membership',
     );
-    expect(changes).toHaveLength(3); // the founding, entering, leaving
+    expect(changes).toHaveLength(3); // bootstrap, entering, leaving
   });
 
-  it('through a joint configuration that is to be left explicitly waits for it', () => {
+  it('through a joint configuration with an explicit leave waits for that leave', () => {
     const network = elected([1, 2, 3]);
     network.join(4);
     propose(network, swap(3, 4, 'explicit'));
@@ -322,7 +322,7 @@ describe('a change of the membership', () => {
   it('is applied everywhere or nowhere, even if it is malformed', () => {
     const network = elected([1, 2, 3]);
     const before = network.peer(1).raft.status.membership;
-    // A change of a later version: the leader of that version knew it, these nodes do not.
+    // A change from a later version, which its leader understood but these nodes do not.
     const role = network.peer(1).raft.role;
     expect(role.kind).toBe('leader');
     const entry = { index: 3, term: 2, kind: 'membership', payload: Buffer.from([9, 9]) } as const;

@@ -35,7 +35,7 @@ describe('a proposal', () => {
       { type: 'append-response', outcome: { result: 'accepted', matchIndex: 4 } },
     ]);
     for (const parcel of follower.outbox.splice(0)) leader.receive(parcel);
-    // One follower's disk is no majority of three; with the own it is.
+    // One follower's disk is not a majority of three; together with the leader's it is.
     expect(leader.raft.log.commitIndex).toBe(2);
     leader.completeWrite();
     expect(leader.raft.log.commitIndex).toBe(4);
@@ -55,7 +55,7 @@ describe('a proposal', () => {
       for (const parcel of follower.outbox.splice(0)) leader.receive(parcel);
     }
     expect(leader.raft.log.commitIndex).toBe(3);
-    // Not applied here before it is durable here.
+    // An entry is not applied locally before it is locally durable.
     leader.takeReady();
     expect(leader.hasEntriesToApply).toBe(false);
     leader.completeWrite();
@@ -87,7 +87,7 @@ describe('a follower', () => {
     rest: { previous: { index: number; term: number }; commitIndex: number; term?: number },
   ) => ({ type: 'append-request', from: 1, to: 2, term: 2, entries, ...rest }) satisfies Message;
 
-  it('is not shortened by a late or repeated request', () => {
+  it('is not truncated by a late or repeated request', () => {
     const network = elected();
     const follower = network.peer(2);
     network.isolate(2);
@@ -142,8 +142,7 @@ describe('a follower', () => {
   });
 
   it('does not mistake an old write for an identical new one', () => {
-    // One position is written, replaced and written again: the completion of the first write says nothing about the
-    // third.
+    // One position is written, replaced and rewritten. The completion of the first write must not count for the third.
     const network = elected();
     const follower = network.peer(2);
     network.isolate(2);
@@ -224,8 +223,7 @@ describe('a new leader', () => {
     for (const id of [3, 4, 5]) network.peer(id).raft.forgetLeader();
     network.campaign(5).settle();
     expect(network.leaders).toEqual([5]);
-    // (c) Node 1 leads term 4 and brings the old entry to a majority, its own to nobody: what would be accepted is
-    // lost.
+    // (c) Node 1 leads term 4 and replicates the old entry to a majority. Messages with its own entry are lost.
     network.heal().isolate(5);
     network.lose((message) => {
       if (message.type !== 'append-request' || !message.entries.some((entry) => entry.term > 2)) return false;
@@ -324,7 +322,7 @@ describe('a snapshot', () => {
     expect(network.said().filter((line) => line.includes('install-snapshot'))).toEqual([]);
   });
 
-  it('is acknowledged by an append at or beyond the log’s beginning, whatever was pending', () => {
+  it('is acknowledged by an append at or beyond the log start, whatever was pending', () => {
     const network = behind();
     network.heal().pass(2, 1);
     const role = network.peer(1).raft.role;
@@ -401,7 +399,7 @@ describe('a snapshot', () => {
 });
 
 describe('a linearizable read', () => {
-  it('is confirmed by a round of heartbeats that began after it, with a token of the leader’s own', () => {
+  it('is confirmed by a heartbeat round that started after it, with the leader’s own token', () => {
     const network = elected();
     network.peer(1).raft.readIndex(77);
     network.settle();

@@ -5,13 +5,13 @@ const SEEDS = 300;
 const STEPS = 2500;
 
 describe('the core under chaos', () => {
-  it('keeps every safety property and works again when everything heals', () => {
+  it('preserves every safety property, and recovers when all faults heal', () => {
     const total = { committed: 0, leaders: 0, crashes: 0, snapshots: 0, membershipChanges: 0, reads: 0 };
     for (let seed = 1; seed <= SEEDS; seed++) {
       const report = simulateNaming(seed);
       for (const key of Object.keys(total) as (keyof typeof total)[]) total[key] += report[key]; // the keys of a literal
     }
-    // Each of these events must have happened often enough: a fault that was not provoked was not tested.
+    // Each event must have occurred often enough, because a fault that never occurred was not tested.
     expect(total.committed).toBeGreaterThan(10 * SEEDS);
     expect(total.leaders).toBeGreaterThan(2 * SEEDS);
     expect(total.crashes).toBeGreaterThan(SEEDS);
@@ -20,13 +20,13 @@ describe('the core under chaos', () => {
     expect(total.reads).toBeGreaterThan(SEEDS);
   }, 180_000);
 
-  it('does the same twice with the same seed', () => {
+  it('is deterministic for a seed', () => {
     for (const seed of [3, 17, 116]) expect(simulate({ seed, steps: 800 })).toEqual(simulate({ seed, steps: 800 }));
     expect(simulate({ seed: 3, steps: 800 }).trace).not.toBe(simulate({ seed: 4, steps: 800 }).trace);
   });
 });
 
-/** A failing seed replays by `simulate({ seed, steps: STEPS })`. */
+/** Replay a failing seed with `simulate({ seed, steps: STEPS })`. */
 function simulateNaming(seed: number): SimulationReport {
   try {
     return simulate({ seed, steps: STEPS });

@@ -19,7 +19,7 @@ afterEach(async () => {
   await nodes.close();
 });
 
-/** In the entry that holds the text; what comes after it is whole. */
+/** Flips a bit in the entry that contains the text. Later entries stay intact. */
 async function flipBitIn({ directory }: SocketNode, text: string): Promise<void> {
   const log = join(directory, 'raft-log');
   for (const name of await readdir(log)) {
@@ -34,8 +34,8 @@ async function flipBitIn({ directory }: SocketNode, text: string): Promise<void>
   expect(`${text} in the log`).toBe('found');
 }
 
-describe('a node whose Raft log is damaged in its middle', () => {
-  it('refuses to start and to be repaired, while the others go on; it is replaced under a new id', async () => {
+describe('a node whose Raft log is damaged in the middle', () => {
+  it('refuses to start or be repaired while its peers continue, and is replaced under a new id', async () => {
     const [one, two, three] = [await nodes.node(1), await nodes.node(2), await nodes.node(3)];
     const all = [one, two, three];
     await Promise.all(all.map((node) => nodes.start(node, all)));
@@ -46,7 +46,7 @@ describe('a node whose Raft log is damaged in its middle', () => {
 
     let damaged = await nodes.node(3, three.port);
     for (let attempt = 0; attempt < 2; attempt++) {
-      // Every time: nothing was cut off behind the damage.
+      // It fails every time, because nothing after the damage was truncated.
       await expect(nodes.start(damaged, all)).rejects.toMatchObject({
         code: 'DAMAGED',
         message: expect.stringContaining('raft-log'),

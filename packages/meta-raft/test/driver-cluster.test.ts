@@ -27,12 +27,12 @@ describe('one node', () => {
     await cluster.settled(group.readBarrier());
   });
 
-  it('writes one turn with one fsync', async () => {
+  it('writes one event-loop iteration with one fsync', async () => {
     const cluster = await DriverTestCluster.start([1]);
     const { group, logDisk } = await cluster.leader();
     await cluster.pass(10);
     const before = logDisk.syncs;
-    // Of more than two dozen, half would be taken (pending-proposals.ts).
+    // Beyond two dozen, only half would be proposed at once (pending-proposals.ts).
     await cluster.settled(Promise.all(Array.from({ length: 24 }, (_, i) => group.propose(bytes(`${i}`)))));
     expect(logDisk.syncs - before).toBe(1);
   });
@@ -122,7 +122,7 @@ describe('one node', () => {
     const outcomes = await cluster.settled(Promise.allSettled([add(2), add(3)]));
     const refused = { status: 'rejected', reason: { code: 'UNAVAILABLE', next: 'later' } };
     expect(outcomes).toMatchObject([{ status: 'fulfilled', value: { learners: [2] } }, refused]);
-    // Decided on members that are no longer these.
+    // The change was based on an outdated membership.
     expect(await cluster.settled(Promise.allSettled([add(2)]))).toMatchObject([refused]);
     const last = group.changeMembership({ kind: 'simple', steps: [{ change: 'remove', node: 1 }] });
     await expect(cluster.settled(last)).rejects.toMatchObject({ code: 'INVALID', next: 'never' });
@@ -157,7 +157,7 @@ describe('three nodes', () => {
     const { leader, followers } = await leaderAndFollowers(cluster);
     const [full] = followers;
     if (!full) throw new Error('there are two followers');
-    const log = full.log as LogStore; // the seam has what this store lacks
+    const log = full.log as LogStore; // the interface has members that this store lacks
     Object.assign(log, { isFull: true, waitingBytes: 9 * 1024 * 1024 });
     await cluster.settled(leader.group.propose(bytes('a')));
     await cluster.pass(500);
@@ -262,7 +262,7 @@ describe('three nodes', () => {
       code: 'NOT_LEADER',
     });
     await cluster.settled(cluster.node(1).group.transferLeadership(2));
-    // At once: whoever asked for it may ask next who leads.
+    // Immediately, because the caller may query the leader next.
     expect(cluster.node(1).group.status()).toMatchObject({ role: 'follower', leader: 2 });
     expect(told.at(-1)).toMatchObject({ role: 'follower', leader: 2 });
   });
@@ -271,7 +271,7 @@ describe('three nodes', () => {
     const cluster = await DriverTestCluster.start([1, 2, 3]);
     const { leader: hung, followers } = await leaderAndFollowers(cluster);
     hung.log.health = 'hangs';
-    // The followers keep it: an entry needs a quorum of disks, not the leader's.
+    // The followers store it, because an entry needs a quorum of disks that need not include the leader's.
     await cluster.settled(hung.group.propose(bytes('kept by two')).catch(() => {}));
     const next = await cluster.leader(followers);
     await cluster.settled(next.group.propose(bytes('after')));
@@ -293,7 +293,7 @@ describe('three nodes', () => {
     expect(leader.group.status().firstIndex).toBeGreaterThan(100);
     await cluster.restart(away.id);
     await cluster.until('it caught up', () => away.state.commands.length === 300);
-    // The log follows the state: another restart goes on from there.
+    // The log is aligned with the state, so another restart continues from there.
     await cluster.pass(100);
     await away.kill();
     await cluster.restart(away.id);
@@ -324,7 +324,7 @@ describe('three nodes', () => {
     await cluster.settled(Promise.all(written));
     await cluster.pass(100);
     expect([restored, state.commands.length]).toEqual([1, 1_150]);
-    // It is cut again from then on.
+    // Log compaction resumes afterwards.
     expect(leader.group.status().firstIndex).toBeGreaterThan(1_000);
   });
 

@@ -12,7 +12,7 @@ it('a vote in a term that the voter already knows is durable before it is sent',
     });
     network.settle();
   };
-  ask(3, 3, { index: 1, term: 1 }); // its log is behind: the voter learns the term, and votes for nobody
+  ask(3, 3, { index: 1, term: 1 }); // its log lags, so the voter learns the term but does not vote
   expect(voter.diskHardState).toMatchObject({ term: 3, votedFor: undefined });
   ask(1, 3, { index: 9, term: 2 });
   expect(network.said()).toContain('2>1 vote-response t3 granted');

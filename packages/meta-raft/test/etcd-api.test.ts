@@ -31,7 +31,7 @@ import { MemoryStateAccess } from '../src/memory/memory-state-access.js';
 import { mountEtcdServices } from '../src/service/mount-etcd-services.js';
 
 const b = (text: string) => Buffer.from(text);
-/** A message with the fields given and every other at its default, as a client of another language sends it. */
+/** Creates a message with defaults for all other fields, as a client in another language sends it. */
 const range = (given: Partial<RangeRequest>) => ({ ...RangeRequest.decode(new Uint8Array()), ...given });
 const put = (given: Partial<PutRequest>) => ({ ...PutRequest.decode(new Uint8Array()), ...given });
 const txn = (given: Partial<TxnRequest>) => ({ ...TxnRequest.decode(new Uint8Array()), ...given });
@@ -40,7 +40,7 @@ const create = (given: Partial<WatchCreateRequest>): WatchRequest => ({
   requestUnion: { $case: 'createRequest', value: { ...WatchCreateRequest.decode(new Uint8Array()), ...given } },
 });
 
-/** Of a generated stub the form with all arguments is declared last, which is the one TypeScript infers from. */
+/** TypeScript infers from the last overload of a generated stub, which has all arguments. */
 type Stub<Request, Response> = (
   request: Request,
   metadata: Metadata,
@@ -113,7 +113,7 @@ afterEach(() => {
 });
 
 describe('KV', () => {
-  it('sorts, bounds, counts and leaves values out as etcd does', async () => {
+  it('sorts, limits, counts and omits values as etcd does', async () => {
     for (const [key, value] of ['b2', 'a3', 'c1'].map((pair) => [pair[0] ?? '', pair[1] ?? '']))
       await ask(kv.put.bind(kv), put({ key: b(key ?? ''), value: b(value ?? '') }));
     const all = { key: b('\0'), rangeEnd: b('\0') };
@@ -191,7 +191,7 @@ describe('KV', () => {
     const answers = first.responses.map(({ response }) => response);
     expect(answers.map((answer) => answer?.$case)).toEqual(['responsePut', 'responseTxn']);
     const within = answers[1]?.$case === 'responseTxn' ? answers[1].value : undefined;
-    // The condition holds: "a" was put in the same transaction, and not yet there before.
+    // The condition holds, because "a" did not exist before this transaction put it.
     expect(within?.succeeded).toBe(true);
     expect(within?.responses.map(({ response }) => response?.$case)).toEqual([
       'responsePut',
@@ -208,7 +208,7 @@ describe('KV', () => {
     ]);
   });
 
-  it("answers what is wrong with etcd's codes and texts", async () => {
+  it("reports errors with etcd's codes and messages", async () => {
     await ask(kv.put.bind(kv), put({ key: b('k'), value: b('1') }));
     await ask(kv.put.bind(kv), put({ key: b('k'), value: b('2') }));
     await ask(kv.compact.bind(kv), { revision: 3, physical: true });
@@ -325,7 +325,7 @@ describe('Lease', () => {
     expect(await ask(lease.leaseTimeToLive.bind(lease), { ID: '5', keys: false })).toMatchObject({ TTL: -1 });
     expect((await ask(lease.leaseLeases.bind(lease), {})).leases).toEqual([{ ID: granted.ID }]);
     const stream = lease.leaseKeepAlive();
-    stream.on('error', () => {}); // the server goes away with the test
+    stream.on('error', () => {}); // the server stops with the test
     const answers: string[] = [];
     const two = new Promise<void>((resolve) =>
       stream.on('data', (answer) => {
@@ -342,7 +342,7 @@ describe('Lease', () => {
 });
 
 describe('Watch', () => {
-  /** The responses of one stream, as they come. */
+  /** Opens a stream and collects its responses. */
   function open() {
     const stream = watches.watch();
     const responses: WatchResponse[] = [];
@@ -451,7 +451,7 @@ describe('a call that requires a leader', () => {
       ),
     );
 
-  it('is refused without one, and served with one', async () => {
+  it('is rejected without one, and served with one', async () => {
     expect(await get(hasLeader)).toBe(0);
     leader = undefined;
     await expect(get(hasLeader)).rejects.toMatchObject(noLeader);

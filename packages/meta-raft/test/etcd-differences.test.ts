@@ -43,7 +43,7 @@ class LossyWire {
   readonly #lease: LeaseClient;
   /** What happens to the next write. */
   next: Loss = 'none';
-  /** Writes that came by. */
+  /** The number of writes seen. */
   writes = 0;
   address = '';
 
@@ -63,7 +63,8 @@ class LossyWire {
         const loss = this.next;
         this.next = 'none';
         if (loss === 'before it is passed on') answer(lost);
-        else pass(request, (error, response) => (loss === 'none' ? answer(error as null, response) : answer(lost))); // error or null, passed on as it came
+        // error or null, passed on unchanged
+        else pass(request, (error, response) => (loss === 'none' ? answer(error as null, response) : answer(lost)));
       };
     const kv: Partial<KVServer> = {
       range: ({ request }, answer) => this.#kv.range(request, answer),
@@ -73,7 +74,7 @@ class LossyWire {
       leaseGrant: passing((request, callback) => this.#lease.leaseGrant(request as never, callback as never)), // as above
       leaseRevoke: passing((request, callback) => this.#lease.leaseRevoke(request as never, callback as never)), // as above
     };
-    this.#server.addService(KVService, kv as never); // what the tests call is there
+    this.#server.addService(KVService, kv as never); // it has everything that the tests call
     this.#server.addService(LeaseService, lease as never); // as above
     const port = await new Promise<number>((resolve, reject) =>
       this.#server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) =>
@@ -91,7 +92,7 @@ class LossyWire {
   }
 }
 
-describeEtcd('a lost answer, from an etcd that remembers no requests', () => {
+describeEtcd('a lost response from etcd, which does not deduplicate requests', () => {
   let etcd: EtcdServer;
   let wire: LossyWire;
   let client: MetaClient;
@@ -109,7 +110,7 @@ describeEtcd('a lost answer, from an etcd that remembers no requests', () => {
   });
 
   for (const loss of ['before it is passed on', 'after it was applied'] as const) {
-    it(`of a plain put, ${loss}: the outcome is unknown, and it is not sent again`, async () => {
+    it(`to a plain put, ${loss}: the outcome is unknown, and it is not retried`, async () => {
       wire.writes = 0;
       wire.next = loss;
       const key = `plain, ${loss}`;
@@ -119,7 +120,7 @@ describeEtcd('a lost answer, from an etcd that remembers no requests', () => {
     });
   }
 
-  it('of a create-if-absent: not retried, because the key may have been deleted meanwhile', async () => {
+  it('to a create-if-absent: not retried, because the key may have been deleted meanwhile', async () => {
     wire.writes = 0;
     wire.next = 'before it is passed on';
     const created = client.transact({
@@ -140,21 +141,21 @@ describeEtcd('a lost answer, from an etcd that remembers no requests', () => {
     });
   };
 
-  it('of a swap guarded by the revision it changes: sent again, and applied once', async () => {
+  it('to a swap guarded by the revision it changes: retried, and applied once', async () => {
     const before = (await client.get('guarded'))?.version ?? 0;
     expect(await swap('before it is passed on')).toMatchObject({ succeeded: true });
     expect(wire.writes).toBe(2);
     expect((await client.get('guarded'))?.version).toBe(before + 2);
   });
 
-  it('of such a swap that was applied: applied once, and reported as unknown, because another client might have won', async () => {
+  it('to such a swap that was applied: applied once, and reported as unknown, because another client might have won', async () => {
     const before = (await client.get('guarded'))?.version ?? 0;
     await expect(swap('after it was applied')).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', next: 'unknown' });
     expect(wire.writes).toBe(2);
     expect((await client.get('guarded'))?.version).toBe(before + 2);
   });
 
-  it('of a lease: a grant is retried, because the first lease expires, and a revoke is idempotent', async () => {
+  it('to a lease call: a grant is retried, because the first lease expires, and a revoke is idempotent', async () => {
     wire.next = 'after it was applied';
     const lease = await client.grantLease(60_000);
     wire.next = 'after it was applied';
@@ -163,7 +164,7 @@ describeEtcd('a lost answer, from an etcd that remembers no requests', () => {
   });
 });
 
-describeEtcd('an etcd without a login', () => {
+describeEtcd('an etcd without authentication', () => {
   let etcd: EtcdServer;
 
   beforeAll(async () => {
@@ -184,7 +185,7 @@ describeEtcd('an etcd without a login', () => {
     await client.put('large', Buffer.alloc(1.5 * 1024 * 1024 - 512));
   });
 
-  it('needs none, and takes one that is given', async () => {
+  it('needs no credentials, and accepts them if given', async () => {
     const client = connect({ endpoints: [etcd.address], user: { name: 'somebody', password: 'secret' } });
     await client.put('a', bytes('2'));
     const watch = collect(client.watch({ key: 'a' }, { fromRevision: (await client.get('a'))?.modRevision ?? 0 }));
@@ -201,13 +202,13 @@ describeEtcd('an etcd without a login', () => {
     );
     const watch = client.watch({ key: 'quiet' })[Symbol.asyncIterator]();
     const next = watch.next();
-    await realTime(6_000); // etcd's patience with pings, in its own time
+    await realTime(6_000); // etcd's ping limit runs on real time
     await client.put('quiet', bytes('1'));
     expect((await next).value?.events).toHaveLength(1);
     expect(reconnected).toEqual([]);
   });
 
-  it('resumes a watch without a gap or a repeat when it was killed and is back', async () => {
+  it('resumes a watch without gaps or duplicates after it is killed and restarted', async () => {
     const client = connect({ endpoints: [etcd.address] });
     const { revision } = await client.put('w', bytes('0'));
     const watch = collect(client.watch({ key: 'w' }, { fromRevision: revision }));
@@ -254,7 +255,7 @@ describeEtcd('an etcd with TLS', () => {
     ],
     ['a path', { endpoints: ['http://a:1/x'] }],
     ['no endpoint', { endpoints: [] }],
-  ])('refuses %s', (_what, options) => {
+  ])('rejects %s', (_what, options) => {
     expect(() => connect(options)).toThrow(expect.objectContaining({ code: 'INVALID' }));
   });
 });
@@ -305,7 +306,7 @@ if (!hasEtcdctl)
     const { revision } = await client.put('a', bytes('1'));
     const watch = collect(client.watch({ prefix: '' }, { fromRevision: revision }));
     await watch.until(revision);
-    await realTime(3_000); // the life of a token, which etcd counts, and its look at them every second
+    await realTime(3_000); // the token TTL, plus etcd's one-second check interval
     await Promise.all([client.get('a'), client.put('b', bytes('1')), client.range({ prefix: '' })]);
     const lease = await client.grantLease(60_000);
     await realTime(3_000);
@@ -327,7 +328,7 @@ if (!hasEtcdctl)
   });
 });
 
-describeEtcd('an etcd that goes back in time', () => {
+describeEtcd('an etcd that is rolled back', () => {
   it('ends a watch that is ahead, so that its reader lists again', async () => {
     const etcd = await EtcdServer.start();
     closing.push(() => etcd.close());

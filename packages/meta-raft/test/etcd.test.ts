@@ -26,7 +26,7 @@ async function subject(more: Partial<ConnectEtcdOptions>): Promise<ContractSubje
   return {
     client,
     other,
-    advance: (byMs) => realTime(byMs), // etcd counts for itself
+    advance: (byMs) => realTime(byMs), // etcd uses its own clock
     compact: (revision) => compact(etcd.address, revision),
     close: async () => {
       await client.close();

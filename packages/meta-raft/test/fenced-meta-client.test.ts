@@ -19,7 +19,7 @@ describeMetaClient('behind a fence', async () => {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
   return {
-    // The contract counts all keys there are: that of the fence lies beside them.
+    // The contract counts all keys, so the fence key must be outside its namespace.
     client: new NamespacedMetaClient(await behindFence(meta, 1), 'all/'),
     longestKey: 4_096 - 'all/'.length,
     other: new NamespacedMetaClient(meta.connect(), 'all/'),

@@ -13,10 +13,10 @@ async function leaderOfAll(cluster: DriverTestCluster, among = cluster.nodes): P
   return among.find(leadsAll) as ClusterNode; // there is one
 }
 
-/** Of each group, as the node knows it. */
+/** Returns the voters of each group, as the node sees them. */
 const votersOf = (node: ClusterNode) => GROUPS.map((name) => `${node.groupOf(name).status().membership.voters}`);
 
-/** Every one of the nodes has these voters in every group. */
+/** Whether all the nodes have these voters in every group. */
 const haveVoters = (among: readonly ClusterNode[], voters: string) => () =>
   among.every((node) => votersOf(node).every((known) => known === voters));
 
@@ -36,7 +36,7 @@ it('the only voter of a group is not removed before another node has the group',
   cluster.wires.loses = () => false;
   await leaderOfAll(cluster, [two]);
   await cluster.settled(leaveOne(two));
-  await one.kill(); // nobody needs it any more
+  await one.kill(); // it is no longer needed
   for (const name of GROUPS) await cluster.settled(two.groupOf(name).propose(Buffer.from('alone')));
   expect(votersOf(two)).toEqual(['2', '2']);
 });
@@ -45,7 +45,7 @@ it('an interrupted removal is rolled back by the next leader', async () => {
   const cluster = await DriverTestCluster.start([1, 2, 3], GROUPS);
   const leader = await leaderOfAll(cluster);
   const [goes, stays] = cluster.nodes.filter((node) => node !== leader) as [ClusterNode, ClusterNode]; // of three
-  // The second group lets it go, and the first never hears of it.
+  // The second group removes the node, but the first group never receives the change.
   cluster.wires.loses = ({ group }) => group === GROUP_IDS.metadata;
   const removal = leader.alignment.change([{ change: 'retire', node: goes.id }], 1_000);
   removal.catch(() => {}); // its node dies
@@ -61,7 +61,7 @@ it('a removed node that leads a group transfers its leadership', async () => {
   const cluster = await DriverTestCluster.start([1, 2, 3], GROUPS);
   const leader = await leaderOfAll(cluster);
   const [stranger, stays] = cluster.nodes.filter((node) => node !== leader) as [ClusterNode, ClusterNode]; // of three
-  // It does not get rid of the second group before it has forgotten who leads the first.
+  // It cannot transfer the second group before it has forgotten the leader of the first.
   cluster.wires.loses = ({ message }) => message.type === 'timeout-now' && message.to !== stranger.id;
   await cluster.settled(leader.groupOf('mqtt').transferLeadership(stranger.id));
   // Bypass the alignment, as if the node had just been added back.

@@ -20,7 +20,7 @@ async function settled(clock: ManualClock, work: Promise<unknown>): Promise<void
   await work;
 }
 
-it('the heartbeats of all groups travel in one frame to each peer, and there are turns for them alone', async () => {
+it('the heartbeats of all groups share one frame per peer, and the ticks between them cause no wakeups', async () => {
   const clock = new ManualClock();
   const wires = new SimpleNetwork(clock, 2);
   const frames: { readonly from: number; readonly atMs: number; readonly messages: readonly GroupMessage[] }[] = [];
@@ -62,7 +62,7 @@ it('the heartbeats of all groups travel in one frame to each peer, and there are
     started.push(service);
   });
   await settled(clock, Promise.all(starting));
-  await clock.advanceAndSettle(3_000); // the leaders gather
+  await clock.advanceAndSettle(3_000); // the leaders converge on one node
 
   frames.length = 0;
   turns.clear();
@@ -70,7 +70,8 @@ it('the heartbeats of all groups travel in one frame to each peer, and there are
   const beats = frames.filter(({ messages }) => messages.some(({ message }) => message.type === 'heartbeat'));
   expect(beats).toHaveLength(10); // one in 100 ms
   const leader = beats[0]?.from ?? 0;
-  expect([turns.get(leader), turns.get(3 - leader)]).toEqual([20, 10]); // to send, to hear: none for ticks between them
+  // to send and to receive; none for the ticks in between
+  expect([turns.get(leader), turns.get(3 - leader)]).toEqual([20, 10]);
   for (const { messages } of beats) expect(messages.map(({ group }) => group).sort()).toEqual([1, 2, 3]);
   await settled(clock, Promise.all(started.map((service) => service.close())));
 });

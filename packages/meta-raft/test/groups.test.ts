@@ -84,7 +84,7 @@ function cluster(node: Node): ClusterClient {
   return client;
 }
 
-/** What a running node knows of every group. */
+/** Returns the status of every group on a running node. */
 const statuses = ({ service }: Node) => GROUPS.map((name) => service?.group(name).status());
 
 function until(holds: () => boolean): Promise<void> {
@@ -94,7 +94,7 @@ function until(holds: () => boolean): Promise<void> {
   });
 }
 
-/** All groups are led by one of the nodes, the same one. */
+/** Resolves when one of the nodes leads all groups. */
 function gathered(among: readonly Node[]): Promise<void> {
   return until(() => {
     const leaders = among.flatMap((node) => statuses(node).map((status) => status?.leader));
@@ -139,7 +139,7 @@ describe('three groups on three nodes', () => {
     await watch.stop();
   }, 30_000);
 
-  it('are named in the metadata of a call to the etcd API, and refused where they are not', async () => {
+  it('are selected in the metadata of an etcd API call, and an unknown group is rejected', async () => {
     const [one] = (await founded(1)) as [Node];
     await one.service?.group('mqtt').client.put('a', bytes('1'));
     const kv = new KVClient(`127.0.0.1:${one.port}`, credentials.createInsecure());

@@ -12,7 +12,7 @@ import { startMeta } from '../src/index.js';
 
 const CYCLES = 5;
 
-/** It puts until it is killed: also when a test ends before it does that. */
+/** The load runs until it is killed, so it must be killed even if a test ends early. */
 let load: ChildProcess | undefined;
 let directory: string;
 let program: string;
@@ -40,7 +40,7 @@ afterAll(async () => {
   await rm(program, { force: true });
 });
 
-/** Runs the load until so many puts were acknowledged, then kills it. */
+/** Runs the load until the given number of puts is acknowledged, then kills it. */
 async function loadAndKill(life: number, acknowledged: Map<string, number>, puts: number): Promise<void> {
   const child = spawn(process.execPath, [program, join(directory, 'data'), String(life)], {
     stdio: ['ignore', 'pipe', 'inherit'],

@@ -50,7 +50,7 @@ it('no lease expires because all disks stalled for longer than its TTL', async (
   for (const id of IDS) cluster.disk(id).before = undefined;
   answer();
   await cluster.settled(Promise.all([written, ...renewals]));
-  // The holder of the other lease could not renew it either, and has the time to do so now.
+  // The holder of the other lease could not renew it either, and now has time to do so.
   expect(await cluster.settled(client.keepLeaseAlive(left.id))).toEqual({ ttlMs: TTL_MS });
   await cluster.clock.advanceAndSettle(TTL_MS + 500);
   await expect(cluster.settled(client.keepLeaseAlive(left.id))).rejects.toMatchObject({ code: 'LEASE_NOT_FOUND' });
@@ -63,7 +63,7 @@ it.each([TTL_MS - 500, TTL_MS + 200, 10 * TTL_MS])(
     const { id } = await cluster.settled(client.grantLease(TTL_MS));
     await cluster.clock.advanceAndSettle(RENEW_MS - 200);
     cluster.clock.pause(pausedMs);
-    await cluster.clock.advanceAndSettle(300); // until the holder has come back to the leader
+    await cluster.clock.advanceAndSettle(300); // until the holder has reconnected to the leader
     expect(await cluster.settled(client.keepLeaseAlive(id))).toEqual({ ttlMs: TTL_MS });
   },
   30_000,

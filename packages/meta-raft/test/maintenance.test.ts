@@ -111,7 +111,7 @@ it('streams a snapshot that etcdctl accepts and that restores the state', async 
   expect((await again.client.put('after', Buffer.from('1'))).revision).toBe(revision + 1);
   await again.close();
 
-  // Each restore founds another cluster, so nodes of the two reject each other.
+  // Each restore creates a different cluster, so the nodes of the two reject each other.
   await restoreSnapshot(to('twin'), { prng });
   const clusterIdIn = async (name: string) =>
     JSON.parse(await readFile(join(directory, name, 'meta.json'), 'utf8')).cluster_id;
@@ -165,7 +165,7 @@ it('reports NOSPACE while low on disk, accepts only writes that free space, and 
   await put('b', '2');
   expect(await alarms()).toEqual([]);
   disk.capacityBytes = disk.usedBytes + 32 * 1024 * 1024; // less than the reserve
-  expect(await alarms(AlarmRequest_AlarmAction.DEACTIVATE)).toEqual([]); // looks, and finds it short
+  expect(await alarms(AlarmRequest_AlarmAction.DEACTIVATE)).toEqual([]); // the check finds it low on space
   expect(await alarms()).toEqual([{ memberID: '1', alarm: AlarmType.NOSPACE }]);
   const { errors } = await ask(maintenance.status.bind(maintenance), {});
   expect(errors).toEqual(['memberID:1 alarm:NOSPACE ']);

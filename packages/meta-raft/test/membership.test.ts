@@ -109,7 +109,7 @@ function voters(node: Node, wanted: readonly number[]): Promise<void> {
   });
 }
 
-/** A leader sends 256 KiB of the log in one message, and the next one once that was answered. */
+/** A leader sends 256 KiB of the log per message, and waits for the response before it sends more. */
 async function putMoreThanOneMessage(node: Node): Promise<void> {
   for (let i = 0; i < 4; i++) await node.service?.client.put(`filler ${i}`, Buffer.alloc(100_000));
 }
@@ -157,7 +157,7 @@ describe('a cluster whose members change', () => {
     const again = await newNode(2);
     await expect(start(again, [one, again], { join: true })).rejects.toMatchObject({ code: 'REMOVED' });
 
-    // Node 3 is removed while it runs, and says so.
+    // Node 3 is removed while it runs, and reports that.
     await call((done) => cluster(one).memberRemove({ ID: '3' }, done));
     expect(await three.failure).toMatchObject({ code: 'REMOVED' });
     expect(three.service?.isReady()).toBe(false);
@@ -246,7 +246,7 @@ describe('a cluster whose members change', () => {
       cluster(one).memberAdd(request, done),
     );
     expect(member).toMatchObject({ ID: '2' });
-    // A voter that is not there would be half of the majority.
+    // An offline voter would be half of the quorum.
     await one.service?.client.put('meanwhile', Buffer.from('x'));
     await start(two, [one, two], { join: true });
     await voters(one, [1, 2]);
@@ -285,7 +285,7 @@ describe('a cluster whose members change', () => {
     await expect(call((done) => client.memberRemove({ ID: '2' }, done))).rejects.toMatchObject({
       details: 'etcdserver: member not found',
     });
-    // An id is used once.
+    // An id is never reused.
     const next = await call<{ member: { ID: string } | undefined }>((done) =>
       client.memberAdd({ peerURLs: [url], isLearner: true }, done),
     );
@@ -296,7 +296,7 @@ describe('a cluster whose members change', () => {
     ['leads', 2],
     ['follows', 1],
   ])(
-    'goes on alone when the other one of two stops in order that %s, which then votes again',
+    'of two nodes, one continues alone if the node that %s shuts down gracefully, and that node later votes again',
     async (_, leader) => {
       const one = await newNode(1);
       await start(one, [one], { groups: ['metadata', 'mqtt'] });
@@ -324,7 +324,7 @@ describe('a cluster whose members change', () => {
     await stop(two);
     await stop(one);
     const [oneAgain, twoAgain] = [await newNode(1, one.port), await newNode(2, two.port)];
-    // Node 1's configuration still says that it is alone; the state knows better.
+    // Node 1 is still configured as standalone, but the stored membership takes precedence.
     await Promise.all([start(oneAgain, [one]), start(twoAgain, [one, two])]);
     await twoAgain.service?.client.put('k', Buffer.from('v'));
     expect(await oneAgain.service?.client.range({ prefix: '' })).toMatchObject({ count: 1 });

@@ -5,11 +5,11 @@ import type { MetaClient, WatchBatch } from '../src/client/meta-client-interface
 
 export interface ContractSubject {
   readonly client: MetaClient;
-  /** 4,096, where nothing is put in front of each. */
+  /** 4,096, unless the client adds a prefix to each key. */
   readonly longestKey?: number;
   /** A second client of the same service. */
   readonly other: MetaClient;
-  /** Lets the service's time pass. */
+  /** Advances the service's clock. */
   advance(byMs: number): Promise<void>;
   compact(revision: number): Promise<void>;
   close(): Promise<void>;
@@ -27,7 +27,7 @@ export function describeMetaClient(name: string, open: () => Promise<ContractSub
     });
     afterEach(() => subject.close());
 
-    it('puts, gets and deletes, with revisions that rise by one per change', async () => {
+    it('puts, gets and deletes, with one revision per change', async () => {
       expect(await client.get('a')).toBeUndefined();
       const { revision } = await client.put('a', bytes('1'));
       expect(await client.put('a', bytes('2'))).toEqual({ revision: revision + 1 });
@@ -45,7 +45,7 @@ export function describeMetaClient(name: string, open: () => Promise<ContractSub
       expect(await client.get('a')).toBeUndefined();
     });
 
-    it('carries any bytes and any text', async () => {
+    it('stores arbitrary bytes and text', async () => {
       const value = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
       for (const key of ['ünïcødé/✓', '\u{1f980}', '\0', 'a\0b', ' ']) {
         await client.put(key, value);
@@ -72,7 +72,7 @@ export function describeMetaClient(name: string, open: () => Promise<ContractSub
       expect((await client.range({ prefix: '' }, { consistency: 'serializable' })).count).toBe(8);
     });
 
-    it('transacts: all conditions or the other branch, one revision, reads see the writes before them', async () => {
+    it('runs one branch of a transaction in one revision, and its reads see its earlier writes', async () => {
       const create = (value: string) =>
         client.transact({
           when: [{ key: 'lock', target: 'createRevision', is: 'equal', than: 0 }],
@@ -144,7 +144,7 @@ export function describeMetaClient(name: string, open: () => Promise<ContractSub
       await expect(client.revokeLease(other.id)).rejects.toMatchObject({ code: 'LEASE_NOT_FOUND' });
     });
 
-    it('watches: every change once, whole revisions, from any kept revision on', async () => {
+    it('watches every change once, in whole revisions, from any retained revision', async () => {
       const { revision } = await client.put('w/a', bytes('1'));
       const live = collect(client.watch({ prefix: 'w/' }, { fromRevision: revision + 1 }));
       await client.put('elsewhere', bytes('not watched'));
@@ -241,7 +241,7 @@ export function describeMetaClient(name: string, open: () => Promise<ContractSub
       expect(await client.get('k')).toBeUndefined();
     });
 
-    it('serves many writers at once, and loses none', async () => {
+    it('serves many concurrent writers without losing a write', async () => {
       const writers = [client, subject.other];
       const increment = async (writer: MetaClient): Promise<void> => {
         const now = await writer.get('counter');
@@ -255,7 +255,7 @@ export function describeMetaClient(name: string, open: () => Promise<ContractSub
       expect((await client.get('counter'))?.value.toString()).toBe('40');
     });
 
-    it('says CLOSED after close()', async () => {
+    it('reports CLOSED after close()', async () => {
       const watch = subject.other.watch({ key: 'a' })[Symbol.asyncIterator]();
       const waiting = watch.next();
       await subject.other.close();
@@ -267,7 +267,7 @@ export function describeMetaClient(name: string, open: () => Promise<ContractSub
   });
 }
 
-/** Reads a watch in the background; every event as one line of text. */
+/** Reads a watch in the background, and formats each event as one line. */
 export function collect(watch: AsyncIterable<WatchBatch>) {
   const iterator = watch[Symbol.asyncIterator]();
   const seen: string[] = [];

@@ -36,7 +36,7 @@ class ReadRegistry implements MetricsRegistry {
   }
 }
 
-it('every metric of a node is in docs/reference/metrics.md, and every one there is a metric of a node', async () => {
+it('the metrics of a node match docs/reference/metrics.md exactly', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'meta-metrics-'));
   const metrics = new ReadRegistry();
   const node = await startMeta({ nodeId: 1, clusterName: 'test', dataDirectory: directory }, { metrics });

@@ -182,6 +182,6 @@ function inside(revision: number, bounds: { min: number; max: number } | undefin
 function compareBy(by: string, [keyA, a]: [string, ModelKey], [keyB, b]: [string, ModelKey]): number {
   if (by === 'key') return keyA < keyB ? -1 : 1;
   if (by === 'value') return Buffer.compare(a.value, b.value);
-  const field = by as 'version' | 'createRevision' | 'modRevision'; // what is left of SortTarget
+  const field = by as 'version' | 'createRevision' | 'modRevision'; // the remaining SortTarget
   return a[field] - b[field];
 }

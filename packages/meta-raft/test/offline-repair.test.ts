@@ -1,4 +1,4 @@
-// What the repair of a stopped node keeps, discards and refuses. Logs and states are written directly.
+// Tests what the repair of a stopped node keeps, discards and rejects. Logs and states are written directly.
 
 import fs from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -35,7 +35,7 @@ const entry = (index: number, term: number): Entry => ({
   payload: Buffer.from(`entry ${index} of term ${term}`),
 });
 
-/** A node that has applied and committed the first entry only, with one write to its log for each of `writes`. */
+/** Creates a node that has committed and applied only the first entry, with one log write for each of `writes`. */
 async function stoppedNode(voters: readonly number[], writes: readonly Partial<LogWrite>[]): Promise<void> {
   const identity = await IdentityFile.open(deps.disk, { directory, cluster: 'test', node: 1, prng: deps.prng });
   await identity.change(() => ({ clusterId: '1', begun: true }));
@@ -56,7 +56,7 @@ async function stoppedNode(voters: readonly number[], writes: readonly Partial<L
   await log.close();
 }
 
-/** Flips a bit of the log where it has this text. */
+/** Flips a bit in the log at this text. */
 async function damage(text: string): Promise<void> {
   const path = join(directory, 'raft-log', '0000000001.wal');
   const bytes = await fs.readFile(path);
@@ -89,21 +89,21 @@ describe('The repair of damaged metadata', () => {
     expect(await positions()).toEqual(['2/1']);
   });
 
-  it('does not bring back entries that a later leader overwrote', async () => {
+  it('does not resurrect entries that a later leader overwrote', async () => {
     await stoppedNode([1], [...THREE_WRITES, { entries: [entry(2, 2)] }, { entries: [entry(3, 2)] }]);
     await fs.writeFile(join(directory, 'raft-log', 'checkpoint'), 'damaged');
     expect(await repairMetadata(options(), deps)).toMatchObject({ refusal: undefined, lostChanges: 0 });
     expect(await positions()).toEqual(['2/2', '3/2']);
   });
 
-  it('refuses a member of a cluster, which may have acknowledged what it lost', async () => {
+  it('rejects a cluster member, which may have acknowledged the lost entries', async () => {
     await stoppedNode([1, 2, 3], THREE_WRITES);
     await damage('entry 3');
     expect((await repairMetadata(options(), deps)).refusal).toContain('member of a cluster with node 2, 3');
     await expect(openLog()).rejects.toMatchObject({ code: 'DAMAGED' });
   });
 
-  it('refuses a damaged log whose state is missing', async () => {
+  it('rejects a damaged log whose state is missing', async () => {
     await stoppedNode([1, 2, 3], THREE_WRITES);
     await damage('entry 3');
     await fs.rm(join(directory, 'state'), { recursive: true });
@@ -111,7 +111,7 @@ describe('The repair of damaged metadata', () => {
     await expect(openLog()).rejects.toMatchObject({ code: 'DAMAGED' });
   });
 
-  it('refuses a state that the compacted log cannot rebuild', async () => {
+  it('rejects a state that the compacted log cannot rebuild', async () => {
     await stoppedNode([1], [{ reset: { index: 9, term: 2 }, entries: [entry(10, 2)] }]);
     expect((await repairMetadata(options(), deps)).refusal).toContain('the log does not go back far enough');
   });

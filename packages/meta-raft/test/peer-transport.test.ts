@@ -71,7 +71,7 @@ describe('peer messages', () => {
         const sent: GroupMessage[] = messages.map((one) => ({ group, message: one }));
         const bytes = Buffer.from(DeliverRequest.encode({ messages: sent.map(messageToWire) }).finish());
         const received = DeliverRequest.decode(bytes).messages.map(messageFromWire);
-        bytes.fill(0xff); // nothing received lives in the buffer it came in
+        bytes.fill(0xff); // no received message references the receive buffer
         expect(received).toEqual(sent);
       }),
       { numRuns: 300 },
@@ -93,7 +93,7 @@ describe('peer messages', () => {
   });
 });
 
-/** What a node knows of others, in memory. */
+/** An in-memory record of the peers' incarnations. */
 function knowing(own: string, known = new Map<number, string>()): GrpcPeerTransportOptions['incarnations'] {
   const isKnown = (peer: number, incarnation: string) => {
     const expected = known.get(peer);
@@ -270,7 +270,7 @@ describe('GrpcPeerTransport over real sockets', () => {
   });
 
   it('reconnects without delay to a peer that has just connected', async () => {
-    const one = node(1, {}, new ManualClock()); // on which no time passes: it would never try again
+    const one = node(1, {}, new ManualClock()); // its clock never advances, so it would never retry
     const two = node(2);
     const [first, second] = [await one.listen(), await two.listen()];
     const { port } = two;
@@ -286,7 +286,7 @@ describe('GrpcPeerTransport over real sockets', () => {
 
   it('dials a peer that has just connected at its last working address, without waiting elsewhere', async () => {
     const sockets: Socket[] = [];
-    const elsewhere = createServer((socket) => sockets.push(socket)).listen(0, '127.0.0.1'); // says nothing
+    const elsewhere = createServer((socket) => sockets.push(socket)).listen(0, '127.0.0.1'); // never responds
     await once(elsewhere, 'listening');
     const clock = new ManualClock();
     const configured = new Map([[2, `127.0.0.1:${(elsewhere.address() as AddressInfo).port}`]]);
@@ -444,7 +444,7 @@ describe('GrpcPeerTransport over real sockets', () => {
   it('rejects a known id with another incarnation, on every kind of call and on both sides', async () => {
     const two = node(2);
     const second = await two.listen();
-    // Node 1 was emptied: node 2 knew it before.
+    // Node 1 was wiped, and node 2 knows its previous incarnation.
     const wiped = node(1, { incarnations: knowing('emptied', new Map([[2, 'of 2']])) });
     wiped.transport.setPeers(new Map([[2, second]]));
     wiped.transport.send(2, [heartbeat(1, 2, 1)]);
@@ -461,7 +461,7 @@ describe('GrpcPeerTransport over real sockets', () => {
       message: expect.stringMatching(/If data_path of node 1 was changed .* meta.join/),
     });
     expect(two.received).toEqual([]);
-    // Node 3 looks for the node 2 that it knew, and finds another one.
+    // Node 3 expects the previous incarnation of node 2, and finds another one.
     const three = node(3, { incarnations: knowing('of 3', new Map([[2, 'lost']])) });
     three.transport.setPeers(new Map([[2, second]]));
     three.transport.send(2, [heartbeat(3, 2, 1)]);

@@ -16,7 +16,7 @@ export interface ProposalServer {
   readonly address: string;
   /** The host:port that it reports as the leader. */
   leader: string | undefined;
-  /** How many messages with proposals it was sent on all streams, and the sizes of them. */
+  /** The size of each proposal message received, across all streams. */
   readonly batches: number[];
   readonly measure: ProposalCounters;
   /** The response to a member list request; by default none. */

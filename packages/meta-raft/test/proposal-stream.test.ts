@@ -207,7 +207,7 @@ describe('a stream of proposals', () => {
     await expect(queued).rejects.toMatchObject({ code: 'DEADLINE', next: 'later' });
     clock.advance(100);
     await expect(sent).rejects.toMatchObject({ code: 'DEADLINE', next: 'unknown' });
-    expect(stream.inFlight).toBe(1); // its place in the window is free when it is answered
+    expect(stream.inFlight).toBe(1); // the response frees its slot in the window
     held.asked[0]?.answer(DONE);
     await held.hold(2);
     expect(held.asked[1]?.command.includes('c')).toBe(true);
@@ -233,7 +233,7 @@ describe('a stream of proposals', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  it('applies a write once whose stream broke after it was applied, on whichever stream it is repeated', async () => {
+  it('applies a write once if its stream broke after it was applied, on whichever stream it is retried', async () => {
     const access = solo();
     const applied: string[] = [];
     const deaf = await serve(
@@ -271,7 +271,7 @@ describe('a stream of proposals', () => {
     expect([first.batches.length, second.batches.length]).toEqual([3, 1]);
     second.leader = first.address;
     await client.put('d', VALUE);
-    await client.put('e', VALUE); // refused by the first, taken by the second
+    await client.put('e', VALUE); // rejected by the first, accepted by the second
     expect([first.batches.length, second.batches.length]).toEqual([4, 3]);
     expect(access.state.versions.liveKeys).toBe(5);
   });
@@ -317,7 +317,7 @@ describe('a stream of proposals', () => {
     );
     expect(await stream.submit(reading('b'), { timeoutMs: 1000, read: 'serializable' })).toMatchObject({ revision: 2 });
     expect(barriers.length).toBe(1);
-    await stream.submit(put('b'), write); // before the answer: seen
+    await stream.submit(put('b'), write); // before the response, so it is visible
     barriers[0]?.();
     const found = (await Promise.all(reads)).flatMap((result) => (result.kind === 'transacted' ? result.answers : []));
     expect(found.map((answer) => (answer.op === 'range' ? answer.kvs[0]?.value.length : undefined))).toEqual([
@@ -331,7 +331,7 @@ describe('a stream of proposals', () => {
     });
   });
 
-  it('ends with the client that closes', async () => {
+  it('ends when the client closes', async () => {
     const held = new HeldTarget();
     const server = await serve(held.target);
     const client = connect([server]);

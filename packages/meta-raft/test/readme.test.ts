@@ -1,4 +1,4 @@
-// The programs of README.md run as they are written there.
+// Runs the examples in README.md unchanged.
 
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -22,9 +22,9 @@ const DOORS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
 
 const AsyncFunction = Object.getPrototypeOf(async () => {}).constructor as new (
   ...args: string[]
-) => (...values: unknown[]) => Promise<void>; // how JavaScript names it
+) => (...values: unknown[]) => Promise<void>; // its name in JavaScript
 
-/** Runs a program with its imports and globals given; returns what it printed. */
+/** Runs an example with the given imports and globals, and returns its output. */
 async function run(
   program: string,
   globals: Readonly<Record<string, unknown>>,
@@ -56,7 +56,7 @@ describe('README.md', () => {
     const program = embedding.replace('./meta-data', directory);
     for (const succeeded of [true, false]) {
       const printed: unknown[][] = [];
-      // The program watches for a second. Here it is as long as it takes to see something.
+      // The example watches for a second. Here the wait ends as soon as it has printed an event.
       const onceSeen = (end: () => void) => void (printed.length > 2 ? end() : setImmediate(onceSeen, end));
       await run(program, { Buffer, setTimeout: onceSeen, AbortController }, printed);
       expect(printed.slice(0, 2)).toEqual([['hello'], [succeeded]]);

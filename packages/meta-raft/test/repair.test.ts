@@ -76,7 +76,7 @@ describe('the repair of a lost quorum', () => {
     await nodes.start(survivor, [one, two, three]);
 
     const back = await nodes.node(1, one.port);
-    // It never finds a leader; it learns why.
+    // It never finds a leader, but learns why.
     const ended = nodes.start(back, [one, two, three], { startTimeoutMs: 20_000 });
     await expect(ended).rejects.toMatchObject({
       code: 'REMOVED',
@@ -91,7 +91,7 @@ describe('the repair of a lost quorum', () => {
     await expect(nodes.start(again, [two, again], { join: true })).rejects.toMatchObject({ code: 'REMOVED' });
   }, 60_000);
 
-  it('is refused where the directory is in use, of another node, or there is nothing to repair', async () => {
+  it('is rejected if the directory is in use, belongs to another node, or needs no repair', async () => {
     const one = await nodes.node(1);
     await nodes.start(one, [one]);
     await expect(planRepair(repairOf(one), deps)).rejects.toMatchObject({
@@ -126,7 +126,7 @@ describe('the repair of a lost quorum', () => {
       }),
     };
     await expect(repairQuorum(repairOf(one), cutOff)).rejects.toThrow('cut off');
-    // The membership is forced already, the id is the old one.
+    // The membership is already forced, but the id is still the old one.
     const survivor = await nodes.node(1, one.port);
     await nodes.start(survivor, [one, two, three]);
     expect(survivor.service?.status().membership).toMatchObject({ voters: [1], retired: [2, 3] });

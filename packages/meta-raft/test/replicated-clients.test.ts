@@ -57,7 +57,7 @@ async function startAlone(): Promise<Alone> {
   };
 }
 
-describeMetaClient('in the process of a Raft node', async (): Promise<ContractSubject> => {
+describeMetaClient('in-process with a Raft node', async (): Promise<ContractSubject> => {
   const alone = await startAlone();
   const other = connectMeta({ endpoints: [alone.address] });
   return {
@@ -202,7 +202,7 @@ describe('three nodes', () => {
     expect(new Set(hashes).size).toBe(1);
   }, 30_000);
 
-  it('lose no acknowledged write, apply none twice, and leave no gap in a watch, while nodes come and go', async () => {
+  it('lose no acknowledged write, apply none twice, and leave no gap in a watch, while nodes restart', async () => {
     cluster = await Cluster.start();
     const client = connectMeta({ endpoints: cluster.endpoints });
     const watcher = connectMeta({ endpoints: [...cluster.endpoints].reverse() });

@@ -33,7 +33,7 @@ describe('three nodes on simulated disks', () => {
     expect(await cluster.settled(cluster.service(3).client.get('k'))).toMatchObject({ modRevision: revision });
   }, 30_000);
 
-  it('read nothing stale from a leader that was cut off', async () => {
+  it('serve no stale read from a partitioned leader', async () => {
     const cluster = new SimCluster();
     await cluster.start(1, 2, 3);
     const old = await cluster.leader();
@@ -62,7 +62,7 @@ describe('three nodes on simulated disks', () => {
     const everything = await cluster.settled(cluster.service(leader).client.range({ prefix: '' }));
     expect(await cluster.settled(cluster.service(away).client.range({ prefix: '' }))).toEqual(everything);
     expect(cluster.service(away).status().firstIndex).toBeGreaterThan(50);
-    // It can lead with what it got, leases included, and starts again from it.
+    // It can lead with the snapshot, including its leases, and restart from it.
     await cluster.kill(away);
     await cluster.start(away);
     await cluster.kill(leader);
@@ -165,14 +165,14 @@ describe('three nodes on simulated disks', () => {
     [0, 600_000],
     [600_000, 600_000],
   ])(
-    'have a leader and read on while their disks become full, the others with %i and %i bytes left',
+    'have a leader and serve reads while their disks fill up, the others with %i and %i bytes left',
     async (...left) => {
       const cluster = new SimCluster();
       await cluster.start(1, 2, 3);
       await cluster.put('first', 'x');
       const led = await cluster.leader();
       const others = IDS.filter((id) => id !== led);
-      // So that they do not look at their disks at the same moment.
+      // Stagger their disk checks.
       for (const id of others) {
         await cluster.kill(id);
         await cluster.clock.advanceAndSettle(170);
@@ -185,7 +185,7 @@ describe('three nodes on simulated disks', () => {
       for (const [i, id] of others.entries()) leaves(id, left[i] ?? 0);
       for (let round = 0; round < 20; round++) {
         const { client } = cluster.service(await cluster.leader());
-        // Settled late or never: what it does to the disks is what matters.
+        // The put may never settle. Only its effect on the disks matters.
         client.put(`k${round}`, Buffer.alloc(100_000)).catch(() => {});
         let read: string | undefined;
         client.get('first').then(
@@ -193,7 +193,7 @@ describe('three nodes on simulated disks', () => {
             read = found?.key;
           },
           (error: MetaError) => {
-            read = error.next; // of one that led a moment ago
+            read = error.next; // from a former leader
           },
         );
         await cluster.clock.advanceAndSettle(200);

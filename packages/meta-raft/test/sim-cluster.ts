@@ -57,10 +57,10 @@ export class SimCluster {
   }
 
   service(id: number): MetaService {
-    return this.#services.get(id) as MetaService; // asked for while it runs
+    return this.#services.get(id) as MetaService; // called only while it runs
   }
 
-  /** The newest, once there is one among those not left out. */
+  /** Waits for a leader other than `leftOut`, and returns the newest. */
   async leader(leftOut = 0): Promise<number> {
     for (let passedMs = 0; passedMs < 10_000; passedMs++) {
       const running = [...this.#services].filter(([id]) => id !== leftOut).map(([, service]) => service.status());
@@ -100,7 +100,7 @@ export class SimCluster {
     await this.settled(Promise.all(starting));
   }
 
-  /** Power loss. The state's database is of memory: the log must have everything. */
+  /** Simulates a power loss. The state database is in memory, so the log must have everything. */
   async kill(id: number): Promise<void> {
     this.wires.detach(id);
     this.disk(id).crash();

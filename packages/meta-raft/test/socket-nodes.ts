@@ -14,7 +14,7 @@ export interface SocketNode {
   readonly directory: string;
   readonly server: Server;
   service: MetaService | undefined;
-  /** Resolves when the node says that it can serve no more. */
+  /** Resolves when the node reports a fatal error. */
   failure: Promise<Error>;
 }
 
@@ -35,7 +35,7 @@ export class SocketNodes {
     this.directory = directory;
   }
 
-  /** Listens; start() starts it. `port` of one that was stopped is taken again. */
+  /** Creates a node that listens, until start() starts it. Pass `port` to reuse the port of a stopped node. */
   async node(id: number, port = 0): Promise<SocketNode> {
     const server = new Server();
     const bound = await new Promise<number>((resolve, reject) => {

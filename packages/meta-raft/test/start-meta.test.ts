@@ -57,7 +57,7 @@ describe('a node whose disk is full', () => {
     await node.client.put('kept', Buffer.from('1'));
     disk.capacityBytes = disk.usedBytes;
     const value = Buffer.alloc(1_000_000, 'x');
-    // The log is laid out ahead: one of these finds the end, and waits.
+    // The log is preallocated, so one of these puts reaches its end and waits.
     const waiting = Array.from({ length: 100 }, (_, i) => node.client.put(`w${i}`, value));
     const outcomes = Promise.allSettled(waiting);
     const refused = await refusal(node);
@@ -67,9 +67,9 @@ describe('a node whose disk is full', () => {
     expect(await node.client.get('kept')).toMatchObject({ value: Buffer.from('1') });
     disk.capacityBytes = Number.POSITIVE_INFINITY;
     const settled = await outcomes;
-    // Looked at twice a second.
+    // The disk is checked twice a second.
     while (node.warnings().length > 0) await new Promise(setImmediate);
-    await putAtLast(node, 'after'); // behind all that waited, which a slow machine takes longer for than a call may
+    await putAtLast(node, 'after'); // queued after the backlog, which can exceed the call timeout on a slow machine
     const acknowledged = settled.filter(({ status }) => status === 'fulfilled').length;
     expect((await node.client.range({ prefix: 'w' })).count).toBeGreaterThanOrEqual(acknowledged);
     expect(await node.client.get('kept')).toMatchObject({ value: Buffer.from('1') });
@@ -99,18 +99,18 @@ async function refusal(node: MetaService): Promise<unknown> {
   }
 }
 
-describe('a node of three that is the only one running', () => {
+describe('the only running node of three', () => {
   it('neither serves nor bootstraps, and reports the missing nodes', async () => {
     const peers = { 1: '127.0.0.1:1', 2: '127.0.0.1:2', 3: '127.0.0.1:3' };
     await expect(start({ peers, startTimeoutMs: 200 })).rejects.toMatchObject({
       code: 'UNAVAILABLE',
       message: expect.stringContaining('2 at 127.0.0.1:2'),
     });
-    // Everything was let go: the directory is free, and holds no cluster of one.
+    // Everything was released: the directory is unlocked, and has no single-node cluster.
     await expect(start({ peers, startTimeoutMs: 200 })).rejects.toMatchObject({ code: 'UNAVAILABLE' });
   });
 
-  it('waits no longer than its signal', async () => {
+  it('stops waiting when its signal aborts', async () => {
     const peers = { 1: '127.0.0.1:1', 2: '127.0.0.1:2' };
     const options = { nodeId: 1, clusterName: 'test', dataDirectory: join(directory, 'node'), peers };
     await expect(startMeta(options, { signal: AbortSignal.timeout(100) })).rejects.toMatchObject({
@@ -120,7 +120,7 @@ describe('a node of three that is the only one running', () => {
 });
 
 describe('a directory', () => {
-  it('in use is refused', async () => {
+  it('in use is rejected', async () => {
     await start();
     await expect(start()).rejects.toMatchObject({
       code: 'DIRECTORY_MISMATCH',
@@ -128,7 +128,7 @@ describe('a directory', () => {
     });
   });
 
-  it('of another node, cluster or format is refused and left as it is', async () => {
+  it('of another node, cluster or format is rejected and left unchanged', async () => {
     await (await start()).close();
     const path = join(directory, 'node', 'meta.json');
     const before = await readFile(path, 'utf8');
@@ -161,7 +161,7 @@ describe('options', () => {
     [{ timing: { electionTicks: 3, heartbeatTicks: 2 } }, 'electionTicks'],
     [{ startTimeoutMs: 0 }, 'startTimeoutMs'],
     [{ historyBytesMax: 1024 }, 'historyBytesMax'],
-  ] as [Partial<MetaOptions>, string][])('%j are refused', async (options, what) => {
+  ] as [Partial<MetaOptions>, string][])('%j are rejected', async (options, what) => {
     await expect(start(options)).rejects.toMatchObject({ code: 'INVALID', message: expect.stringContaining(what) });
   });
 });

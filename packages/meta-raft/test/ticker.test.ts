@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { Ticker } from '../src/driver/ticker.js';
 
-/** A clock whose timers fire late, as those of a process that did not run. */
+/** Returns a clock whose timers fire late, as in a paused process. */
 function stallable() {
   const clock = new ManualClock();
   let ticks = 0;
@@ -19,7 +19,7 @@ function stallable() {
 }
 
 describe('the ticker', () => {
-  it('ticks on a grid that a late tick does not move', async () => {
+  it('ticks on a fixed schedule that a late tick does not shift', async () => {
     const { clock, ticks } = stallable();
     clock.advance(49);
     expect(ticks()).toBe(0);
@@ -29,7 +29,7 @@ describe('the ticker', () => {
     expect(ticks()).toBe(10);
   });
 
-  it('counts a gap as one tick, after what was waiting in the sockets', async () => {
+  it('counts a gap as one tick, after pending socket input is processed', async () => {
     const clock = new LateClock();
     const order: string[] = [];
     const ticker = new Ticker({
@@ -49,7 +49,7 @@ describe('the ticker', () => {
     ticker.stop();
   });
 
-  it('has no timer while it rests, and goes on with the grid', () => {
+  it('has no timer while idle, and resumes on its schedule', () => {
     const { clock, ticker, ticks, gaps } = stallable();
     clock.advance(60);
     ticker.rest();

@@ -44,7 +44,7 @@ const SECRET = 'correct horse battery staple';
 const ETCD = ['meta.backend=etcd', 'meta.etcd.endpoints=127.0.0.1:2379'];
 
 describe('defaults', () => {
-  it('configure a single node with a journal on the standard ports', () => {
+  it('configure a single node with a journal on the default ports', () => {
     const { config } = load();
     expect(config).toMatchObject({
       cluster_name: 'robustmq',

@@ -117,7 +117,7 @@ describe('/health/ready', () => {
 });
 
 describe('the HTTP server', () => {
-  it('says that a failed process is not live', async () => {
+  it('reports a failed process as not live', async () => {
     const { health, get } = await start();
     health.failed('the log could not be synced');
     const live = await get('/health/live');

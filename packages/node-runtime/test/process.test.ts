@@ -119,7 +119,7 @@ describe('runMain', () => {
     expect(host.errors).toEqual([`${lines.join('\n')}\n`]);
   });
 
-  it('a failure to close on top of another failure does not hide it', async () => {
+  it('a failure to close does not hide an earlier failure', async () => {
     const suppressed = Object.assign(new TypeError('suppressed'), {
       suppressed: portInUse(),
       error: new RuntimeError('CLOSE_FAILED', 'not everything closed cleanly'),

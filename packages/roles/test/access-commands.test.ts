@@ -1,4 +1,4 @@
-// users, acl and bans as an operator types them, against metadata behind gRPC, and a broker that follows.
+// Tests the users, acl and bans commands against metadata behind gRPC, and a broker that applies the changes.
 
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -36,10 +36,10 @@ afterAll(async () => {
   await rpc.close();
 });
 
-/** What the commands said beside their answers. */
+/** The remarks that the commands printed in addition to their results. */
 const remarks: string[] = [];
 
-/** Types a command; resolves with the lines it prints. */
+/** Runs a command, and resolves with its output lines. */
 async function type(line: readonly string[], input: string | Buffer = ''): Promise<readonly string[]> {
   const lines: string[] = [];
   const terminal = {
@@ -55,7 +55,7 @@ async function type(line: readonly string[], input: string | Buffer = ''): Promi
   return lines;
 }
 
-/** What a client hears, once the broker has seen what was written. */
+/** Connects until the broker has applied the change and returns this reason code. */
 async function connectUntil(reasonCode: number, fields: object): Promise<number> {
   for (let i = 0; ; i++) {
     const connack = await broker.open().connect({ clientId: 'c', ...fields });
@@ -65,7 +65,7 @@ async function connectUntil(reasonCode: number, fields: object): Promise<number>
 }
 
 describe('users', () => {
-  it('are added with a password from the input, listed and removed', async () => {
+  it('are added with a password from stdin, listed and removed', async () => {
     expect(await type(['users', 'list'])).toEqual([]);
     expect(remarks.at(-1)).toMatch(/^no users/);
     expect(await type(['users', 'add', 'ann'], 'secret\n')).toEqual(['user ann saved on all nodes']);
@@ -80,9 +80,9 @@ describe('users', () => {
     expect(await type(['users', 'list'])).toEqual([]);
   });
 
-  it('have what SCRAM needs, unless they are added without', async () => {
+  it('have SCRAM credentials, unless they are added without them', async () => {
     const stored = async () => String((await meta.client.get('mqtt/default/users/bob'))?.value);
-    await type(['users', 'add', 'bob'], Buffer.from('\ufeffsecret\r\n')); // a file that Notepad has written
+    await type(['users', 'add', 'bob'], Buffer.from('\ufeffsecret\r\n')); // as written by Notepad
     expect(await stored()).toMatch(/^{"hash":"scrypt\$.*","scram":"SCRAM-SHA-256\$15000:/);
     await type(['users', 'add', 'bob', '--without-scram'], 'secret\n');
     expect(await stored()).toMatch(/^{"hash":"scrypt\$.*","scram":"none"}$/);
@@ -102,7 +102,7 @@ describe('users', () => {
 });
 
 describe('acl', () => {
-  it('rules are set, listed in their order and removed', async () => {
+  it('rules are set, listed in order and removed', async () => {
     expect(await type(['acl', 'set', '20-rest', 'deny all #'])).toEqual(['20-rest: 1 rule applied on all nodes']);
     expect(await type(['acl', 'set', '10-open', 'allow all open/#', 'allow subscribe x/#'])).toEqual([
       '10-open: 2 rules applied on all nodes',
@@ -120,7 +120,7 @@ describe('acl', () => {
 });
 
 describe('bans', () => {
-  it('are added, listed and removed, and the broker follows', async () => {
+  it('are added, listed and removed, and the broker applies the changes', async () => {
     expect(await type(['bans', 'add', 'client', 'bad', '--reason', 'spam'])).toEqual([
       'client bad is banned permanently, on all nodes; matching clients are disconnected',
     ]);
@@ -137,7 +137,7 @@ describe('bans', () => {
     expect(await connectUntil(0, { clientId: 'bad' })).toBe(0);
   });
 
-  it('that name nobody, or a time that is none, are refused', async () => {
+  it('without a target, or with an invalid time, are rejected', async () => {
     await expect(type(['bans', 'add', 'device', 'x'])).rejects.toThrow(/kind/);
     await expect(type(['bans', 'add', 'client'])).rejects.toThrow(/^<value> is missing/);
     await expect(type(['bans', 'add', 'address', 'example.org'])).rejects.toMatchObject({ code: 'INVALID_OPTION' });

@@ -5,7 +5,7 @@ import { closeWhenLost } from '../src/start/fenced-broker-start.js';
 
 const aborted = AbortSignal.abort(new Error('it happened before'));
 
-it('closes a broker whose claim was lost while it started, and is not surprised when that fails', async () => {
+it('closes a broker whose claim was lost during startup, and tolerates a failure to close', async () => {
   const logger = { level: 'info' };
   let closed = 0;
   const close = async () => {
@@ -16,7 +16,7 @@ it('closes a broker whose claim was lost while it started, and is not surprised 
   expect({ closed, logger }).toEqual({ closed: 1, logger: { level: 'silent' } });
 });
 
-it('closes once what a node opened after it was recalled', async () => {
+it('closes a resource once if it is opened after a recovery was requested', async () => {
   let closed = 0;
   const close = closeOnRecovery({ recoveryRequested: aborted }, async () => void closed++);
   expect(closed).toBe(1);
@@ -24,7 +24,7 @@ it('closes once what a node opened after it was recalled', async () => {
   expect(closed).toBe(1);
 });
 
-it('holds nothing of what was closed before the node is recalled', async () => {
+it('removes its abort listener if a resource is closed before a recovery is requested', async () => {
   const recoveryRequested = new AbortController().signal;
   const close = closeOnRecovery({ recoveryRequested }, async () => {});
   expect(getEventListeners(recoveryRequested, 'abort')).toHaveLength(1);

@@ -1,4 +1,4 @@
-// An order to go on without others that is found late: what became of them decides.
+// Tests a recovery request that is applied late. The current state of the lost nodes decides the outcome.
 
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
@@ -13,7 +13,7 @@ import { StoppedCluster } from './stopped-cluster.js';
 
 const disk = nodeDisk();
 
-it('is refused while a node that it gives up answers, and carried out when none does', async () => {
+it('a recovery request is rejected while a node that it declares lost responds, and applied otherwise', async () => {
   await using cluster = await StoppedCluster.of(2);
   const { config } = cluster.loaded(1);
   const { data_path: path } = config;
@@ -42,14 +42,14 @@ it('releases the claims of the lost node, so that the survivor does not wait for
   expect(await cluster.whileRunning(1, ({ client }) => client.get('mqtt/broker-disk'))).toBeUndefined();
 }, 60_000);
 
-it('of an earlier version has no addresses, and is valid', async () => {
+it('a recovery request of an earlier version has no addresses, and is valid', async () => {
   await using cluster = await StoppedCluster.of(1);
   const { data_path: path } = cluster.loaded(1).config;
   await writeFile(requestPath(path), '{ "format": 1, "lost": [2, 3] }\n');
   expect(await readRequest(disk, path)).toEqual({ lost: [2, 3], addresses: new Map() });
 }, 60_000);
 
-it('is not given on the second of two nodes that are left, once the first went on', async () => {
+it('a recovery is not requested on the second of two survivors once the first has recovered', async () => {
   await using cluster = await StoppedCluster.of(5);
   const said: string[] = [];
   const terminal = { print: (line: string) => said.push(line), input: new PassThrough() };

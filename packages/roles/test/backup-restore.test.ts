@@ -147,7 +147,7 @@ describe('a restore', () => {
   it.each([
     ['storage.type=memory', 'storage.type is memory'],
     ['meta.groups=metadata,offset', 'Set meta.groups'],
-  ])('is refused with %s', async (setting, message) => {
+  ])('is rejected with %s', async (setting, message) => {
     await expect(restore(FORMAT_1, setting)).rejects.toThrow(message);
   });
 });

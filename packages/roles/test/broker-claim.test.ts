@@ -1,4 +1,4 @@
-// Brokers that follow each other on one journal, in one process: their nodes differ by their clocks.
+// Tests successive brokers on one journal, in one process. Each node can have its own clock.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -33,9 +33,9 @@ const WALL_TIME_MS = 1_000_000;
 interface TestNode {
   readonly registration: NodeRegistration;
   readonly claiming: Promise<BrokerClaim>;
-  /** What it answers when a node that stands by asks whether it lives. */
+  /** The response to a liveness probe from a standby node. */
   state: PeerState;
-  /** Of its log, all but what is for debugging. */
+  /** The log messages above debug level. */
   readonly said: string[];
 }
 
@@ -69,7 +69,7 @@ class Cluster {
     );
     opened.push(async () => {
       stop.abort(new DOMException('the test is over'));
-      await claiming.then((claim) => claim[Symbol.asyncDispose]()).catch(() => {}); // it may still have waited
+      await claiming.then((claim) => claim[Symbol.asyncDispose]()).catch(() => {}); // it may still be waiting
       await registration.close();
     });
     const added: TestNode = { registration, claiming, said, state: 'answers' };
@@ -78,8 +78,8 @@ class Cluster {
   }
 }
 
-describe('a broker that stood still while another one took over', () => {
-  it('acknowledges nothing the other one does not have, ends its clients, and knows why', async () => {
+describe('a broker that was paused while another one took over', () => {
+  it('acknowledges nothing that the other one lacks, disconnects its clients, and knows the cause', async () => {
     const cluster = new Cluster();
     const directory = await mkdtemp(join(tmpdir(), 'claim-'));
     opened.push(() => rm(directory, { recursive: true, force: true }));
@@ -104,13 +104,13 @@ describe('a broker that stood still while another one took over', () => {
     expect(first.claim.lost.reason).toMatchObject({ code: 'BROKER_TAKEN' });
 
     const again = await second.connect('sensor');
-    expect((await again.receive('publish')).payload.toString()).toBe('before'); // it had not said that it has it
+    expect((await again.receive('publish')).payload.toString()).toBe('before'); // it had not announced its claim
     const other = await second.connect('press');
     other.publish({ topicName: 'line/1', payload: 'after', qos: 1 });
     await other.receive('puback');
     expect((await again.receive('publish')).payload.toString()).toBe('after');
 
-    /** As startBrokerRole() puts them together. */
+    /** Assembles a broker as startBrokerRole() does. */
     async function serve(node: number, ownClock: ManualClock) {
       const claim = await (await cluster.node(node, { clock: ownClock })).claiming;
       const storage = journal.claims.storageOf(undefined);
@@ -126,7 +126,7 @@ describe('a broker that stood still while another one took over', () => {
       closeWhenLost(claim, broker, { level: 'info' });
       opened.push(async () => {
         const closed = broker.close();
-        await ownClock.advanceAndSettle(LONG_MS); // clients of a test read nothing more
+        await ownClock.advanceAndSettle(LONG_MS); // test clients read nothing more
         await closed;
       });
       const connect = async (clientId: string): Promise<TestClient> => {
@@ -143,7 +143,7 @@ describe('a broker that stood still while another one took over', () => {
 });
 
 describe('the claim', () => {
-  it('is waited for, and has a higher epoch every time', async () => {
+  it('is awaited, and has a higher epoch each time', async () => {
     const cluster = new Cluster();
     const first = await cluster.node(1);
     const { epoch = 0 } = await first.claiming;
@@ -151,12 +151,12 @@ describe('the claim', () => {
     const second = await cluster.node(2);
     await cluster.clock.advanceAndSettle(LONG_MS);
     expect(second.said).toEqual(['node 1 is the active broker of this single-broker cluster; this node is on standby']);
-    await (await first.claiming)[Symbol.asyncDispose](); // it still answers, and has said that it has ended
+    await (await first.claiming)[Symbol.asyncDispose](); // it still responds, and has reported that it stopped
     await cluster.clock.advanceAndSettle(500);
     expect((await second.claiming).epoch).toBeGreaterThan(epoch);
   });
 
-  it('is taken back without any wait after a crash, by the next process on the same data directory', async () => {
+  it('is reacquired immediately after a crash, by the next process on the same data directory', async () => {
     const cluster = new Cluster();
     const crashed = await (await cluster.node(1, { clock: new ManualClock({ wallTimeMs: WALL_TIME_MS }) })).claiming;
     const restarted = await cluster.node(1);
@@ -166,7 +166,7 @@ describe('the claim', () => {
     await expect(crashed.fenced(cluster.meta).put('a', Buffer.from('b'))).rejects.toMatchObject({ code: 'FENCED' });
   });
 
-  it('passes on within a second when its holder is dead, and within four when it is silent', async () => {
+  it('moves within a second if its holder is dead, and within four if it is unresponsive', async () => {
     for (const [state, withinMs] of [
       ['gone', 1_000],
       ['silent', 4_000],
@@ -186,7 +186,7 @@ describe('the claim', () => {
     }
   });
 
-  it('that was taken from a dead broker serves nobody before the lease of that one would have run out', async () => {
+  it("that was taken from a dead broker is not used before that broker's lease would have expired", async () => {
     const cluster = new Cluster();
     const first = await cluster.node(1, { clock: new ManualClock({ wallTimeMs: WALL_TIME_MS }) });
     await first.claiming;
@@ -207,7 +207,7 @@ describe('the claim', () => {
     expect(alone).toBe(true);
   });
 
-  it('stays with a broker that was too busy to renew its lease, and lives', async () => {
+  it('stays with a live broker that was too busy to renew its lease', async () => {
     const cluster = new Cluster();
     const busy = new ManualClock({ wallTimeMs: WALL_TIME_MS });
     const first = await cluster.node(1, { clock: busy });
@@ -215,7 +215,7 @@ describe('the claim', () => {
     const second = await cluster.node(2);
     await cluster.clock.advanceAndSettle(5_000);
     expect(await cluster.meta.get('mqtt/broker')).toBeUndefined();
-    expect(claim.exclusiveUntil.nowMs - WALL_TIME_MS).toBeLessThan(5_000); // it knows that it cannot be certain
+    expect(claim.exclusiveUntil.nowMs - WALL_TIME_MS).toBeLessThan(5_000); // it knows that its claim is uncertain
     await busy.advanceAndSettle(5_000);
     expect((await cluster.meta.get('mqtt/broker'))?.value.toString()).toContain('"node":1');
     await cluster.clock.advanceAndSettle(1_000);
@@ -223,7 +223,7 @@ describe('the claim', () => {
     expect(second.said).toHaveLength(1);
   });
 
-  it('is certain again soon after its machine was suspended, or its clock set ahead', async () => {
+  it('is confirmed again soon after the machine was suspended or its clock jumped forward', async () => {
     const cluster = new Cluster();
     const claim = await (await cluster.node(1)).claiming;
     const isSole = () => cluster.clock.wallTime() < claim.exclusiveUntil.wallMs;
@@ -234,7 +234,7 @@ describe('the claim', () => {
     expect([isSole(), claim.lost.aborted]).toEqual([true, false]);
   });
 
-  it('does not stay with one that lives and cannot reach the metadata', async () => {
+  it('does not stay with a live broker that cannot reach the metadata', async () => {
     const cluster = new Cluster();
     await (await cluster.node(1, { clock: new ManualClock({ wallTimeMs: WALL_TIME_MS }) })).claiming;
     const second = await cluster.node(2);
@@ -242,21 +242,21 @@ describe('the claim', () => {
     await second.claiming;
   });
 
-  it('outlives an outage of the metadata, held or waited for', async () => {
+  it('survives a metadata outage, whether it is held or awaited', async () => {
     const cluster = new Cluster();
     const held = await (await cluster.node(1)).claiming;
     const { claiming } = await cluster.node(2);
     cluster.meta.setReachability('unreachable');
-    await cluster.clock.advanceAndSettle(LONG_MS); // the registrations run out meanwhile
+    await cluster.clock.advanceAndSettle(LONG_MS); // the registrations expire meanwhile
     expect(held.exclusiveUntil.nowMs).toBeLessThan(cluster.clock.now());
     cluster.meta.setReachability('reachable');
     await cluster.clock.advanceAndSettle(LONG_MS);
-    const winner = held.lost.aborted ? await claiming : held; // whoever was faster
+    const winner = held.lost.aborted ? await claiming : held; // whichever was faster
     expect(winner.exclusiveUntil.nowMs).toBeGreaterThan(cluster.clock.now());
     await winner.fenced(cluster.meta).put('a', Buffer.from('b'));
   });
 
-  it('is left to brokers that serve together, until the last of them has ended', async () => {
+  it('is left to brokers that serve together, until the last of them has stopped', async () => {
     const cluster = new Cluster();
     await cluster.meta.put('mqtt/broker', Buffer.from('{"many":true}'));
     const node = await cluster.node(1);
@@ -279,13 +279,13 @@ describe('the claim', () => {
     expect(second.said).toEqual([
       expect.stringMatching(/^the messages of this cluster are on the disk of node 1, .* mqtt\/broker-disk/),
     ]);
-    await (await cluster.node(1, { disk: 'shared' })).claiming; // they lie elsewhere from now on
+    await (await cluster.node(1, { disk: 'shared' })).claiming; // they are stored elsewhere from now on
     expect(await cluster.meta.get('mqtt/broker-disk')).toBeUndefined();
   });
 });
 
 describe('a takeover', () => {
-  it('fences the sessions, also where they have a metadata group of their own', async () => {
+  it('fences the sessions, even if they have their own metadata group', async () => {
     const cluster = new Cluster();
     cluster.sessions = createMemoryMeta({ clock: cluster.clock });
     const stalled = new ManualClock({ wallTimeMs: WALL_TIME_MS });
@@ -298,7 +298,7 @@ describe('a takeover', () => {
     await expect(sessionsOf(first).put('session', Buffer.from('stale'))).rejects.toMatchObject({ code: 'FENCED' });
   });
 
-  it('gets a higher epoch, also on a node whose clock is behind', async () => {
+  it('gets a higher epoch, even on a node whose clock is behind', async () => {
     const cluster = new Cluster();
     const ahead = new ManualClock({ wallTimeMs: 2 * WALL_TIME_MS });
     const first = await (await cluster.node(1, { clock: ahead })).claiming;
@@ -363,7 +363,7 @@ describe('a takeover', () => {
     expect(grant).toMatchObject({ kind: 'exclusive' });
   });
 
-  it('fences all storages and outwaits the old lease before the broker starts, which is then fenced itself', async () => {
+  it('fences all storages and waits out the old lease before the broker starts, which is then fenced itself', async () => {
     const cluster = new Cluster();
     const { clock, meta } = cluster;
     const sessions = createMemoryMeta({ clock });

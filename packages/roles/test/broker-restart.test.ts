@@ -1,4 +1,4 @@
-// A broker whose place another one took, and that serves again in the same process.
+// Tests a broker that is replaced by another one, and then restarts in the same process.
 
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
@@ -30,7 +30,7 @@ afterEach(async () => {
 
 const SETTINGS = ['storage.type=memory', 'mqtt.listeners.tcp.bind=127.0.0.1:0', 'mqtt.listeners.ws.bind=off'];
 
-/** A node with metadata of its own, and messages in memory. */
+/** A node with local metadata and in-memory messages. */
 class ServingNode {
   readonly meta = createMemoryMeta({ clock });
   readonly node: Node;
@@ -41,7 +41,7 @@ class ServingNode {
   hangUp = () => {};
   /** Aborted when the metadata is restored. */
   restore = new AbortController();
-  /** What the file of the node says now. */
+  /** The current settings in the node's configuration file. */
   set: readonly string[];
 
   constructor(dataPath: string, set: readonly string[]) {
@@ -69,7 +69,7 @@ class ServingNode {
       ...{ steps: new StartSteps({ deadlineMs: 10_000, signal }), disk: nodeDisk(), directory: { id: 'disk-1' } },
       ...{ recoveryRequested: new AbortController().signal, processId: 'one', addresses: new Map(), facts: {} },
       ...{ reloadable: [], reread: {}, exampleCommands: [], roles: new Set(loaded.config.roles) },
-    } as unknown as Node; // all that it needs of one
+    } as unknown as Node; // no other member is used
     reloadOnSighup(this.node, load);
     opened.push(async () => {
       this.#stop.abort();
@@ -89,7 +89,7 @@ class ServingNode {
     });
   }
 
-  /** Another broker takes its place, and ends at once or stays. */
+  /** Lets another broker take over. That broker either stops immediately or keeps running. */
   async replace(by: 'one that ends' | 'one that stays' = 'one that ends'): Promise<void> {
     const last = await this.meta.get(BROKER_KEYS.newest);
     await this.meta.put(BROKER_KEYS.newest, Buffer.from(String(Number(last?.value.toString()) + 1)));
@@ -110,7 +110,9 @@ async function nodeThatServes(set = SETTINGS): Promise<ServingNode> {
   return serving;
 }
 
-/** Client `a` in MQTT 3.1.1, whose session stays. It subscribes to `a` at QoS 1; an answer of 0x80 refuses that. */
+/**
+ * Connects MQTT 3.1.1 client `a` with a persistent session, and subscribes to `a` at QoS 1. Code 0x80 is a rejection.
+ */
 async function subscribe(node: Node): Promise<{ readonly socket: Socket; readonly answer: number | undefined }> {
   const [host, port] = (node.addresses.get('mqtt') ?? '').split(':');
   const socket = connect(Number(port), host);
@@ -122,7 +124,7 @@ async function subscribe(node: Node): Promise<{ readonly socket: Socket; readonl
   return { socket, answer: suback?.at(-1) };
 }
 
-it('has the access rules that were read last', async () => {
+it('uses the most recently loaded access rules', async () => {
   const serving = await nodeThatServes();
   expect((await subscribe(serving.node)).answer).toBe(1);
   serving.set = [...SETTINGS, 'mqtt.acl.rules=["deny all #"]'];
@@ -138,7 +140,7 @@ it('has the access rules that were read last', async () => {
   expect(serving.failures).toEqual([]);
 });
 
-it('takes access rules also when a file is gone that it has read at its start', async () => {
+it('reloads access rules even if a file that was read at startup is missing', async () => {
   const keyFile = join(await newDirectory(), 'key.pem');
   const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   await writeFile(keyFile, publicKey.export({ type: 'spki', format: 'pem' }));
@@ -152,7 +154,7 @@ it('takes access rules also when a file is gone that it has read at its start', 
   expect(serving.node.reread.config?.mqtt.acl.rules).toEqual(['deny all #']);
 });
 
-it('has the access rules that were read while it began', async () => {
+it('uses access rules that were loaded while it started', async () => {
   const serving = await nodeThatServes();
   serving.set = [...SETTINGS, 'mqtt.acl.rules=["deny all #"]'];
   const reread = serving.heard('applied: mqtt.acl.rules');
@@ -174,13 +176,13 @@ it('has the access rules that were read while it began', async () => {
 it.each([
   ['storage does not answer in time', new StorageError('UNAVAILABLE', 'journal node 3 did not answer within 5000 ms')],
   ['the metadata does not know any more what it did', new MetaError('FORGOTTEN', 'no longer known')],
-])('begins again when %s', async (_what, failure) => {
+])('restarts when %s', async (_what, failure) => {
   jest.spyOn(MemoryShardStorage.prototype, 'createShard').mockRejectedValueOnce(failure);
   const serving = await nodeThatServes();
   expect((await subscribe(serving.node)).answer).toBe(1);
 });
 
-it('serves also when the metadata is away once it listens', async () => {
+it('serves even if the metadata becomes unavailable once it listens', async () => {
   const claim = jest.spyOn(MemoryShardStorage.prototype, 'claim');
   const serving = new ServingNode(await newDirectory(), SETTINGS);
   const range = serving.meta.range.bind(serving.meta);
@@ -189,10 +191,10 @@ it('serves also when the metadata is away once it listens', async () => {
     return await range(selector, options);
   });
   await serving.serve();
-  expect(claim).toHaveBeenCalledTimes(1); // another life would find the port taken
+  expect(claim).toHaveBeenCalledTimes(1); // another instance would find the port in use
 });
 
-it('begins again after it stood by for long, also when it had failed before', async () => {
+it('restarts after a long standby, even if it failed before', async () => {
   const busy = new StorageError('UNAVAILABLE', 'its shards are moving');
   const createShard = jest.spyOn(MemoryShardStorage.prototype, 'createShard').mockRejectedValueOnce(busy);
   const serving = new ServingNode(await newDirectory(), SETTINGS);
@@ -211,7 +213,7 @@ it('begins again after it stood by for long, also when it had failed before', as
   expect((await subscribe(serving.node)).answer).toBe(1);
 });
 
-it('ends when what is wrong does not pass', async () => {
+it('exits if the error persists', async () => {
   const failure = new StorageError('REFUSED', 'the shared secret is wrong');
   jest.spyOn(MemoryShardStorage.prototype, 'createShard').mockRejectedValueOnce(failure);
   await expect(nodeThatServes()).rejects.toThrow('the shared secret is wrong');
@@ -225,7 +227,7 @@ async function nodeThatStandsBy(): Promise<ServingNode> {
   return serving;
 }
 
-it('refuses settings with which it could not begin while it stands by', async () => {
+it('in standby, rejects settings with which it could not start', async () => {
   const serving = await nodeThatStandsBy();
   serving.set = [...SETTINGS, 'mqtt.acl.rules=["deny everybody #"]'];
   const refused = serving.heard('the configuration was not reloaded');
@@ -234,7 +236,7 @@ it('refuses settings with which it could not begin while it stands by', async ()
   expect(serving.node.reread.config).toBeUndefined();
 });
 
-it('takes settings while it stands by', async () => {
+it('in standby, accepts settings', async () => {
   const serving = await nodeThatStandsBy();
   serving.set = [...SETTINGS, 'mqtt.acl.rules=["deny all #"]'];
   const reread = serving.heard('applied: mqtt.acl.rules');
@@ -242,7 +244,7 @@ it('takes settings while it stands by', async () => {
   await reread;
 });
 
-/** Appends have no answer until their storage is closed. Resolves when there is one. */
+/** Blocks appends until their storage is closed. Resolves at the first append. */
 function appendWithoutAnswer(): Promise<void> {
   const { close } = MemoryShardStorage.prototype;
   return new Promise((resolve) => {
@@ -259,7 +261,7 @@ function appendWithoutAnswer(): Promise<void> {
   });
 }
 
-it('does not wait for storage that is out of reach', async () => {
+it('does not wait for unreachable storage', async () => {
   const serving = await nodeThatServes();
   const { socket } = await subscribe(serving.node);
   const appended = appendWithoutAnswer();
@@ -271,13 +273,13 @@ it('does not wait for storage that is out of reach', async () => {
   expect(serving.failures).toEqual([]);
 });
 
-it('waits for metadata that is out of reach, also where it asks there which nodes are brokers', async () => {
+it('waits for unreachable metadata, even when it looks up the broker nodes', async () => {
   const serving = await nodeThatServes();
   const range = serving.meta.range.bind(serving.meta);
   jest.spyOn(serving.meta, 'range').mockImplementation(async (selector, options) => {
     if (!('prefix' in selector) || selector.prefix !== 'nodes/') return await range(selector, options);
     jest.restoreAllMocks();
-    throw new MetaError('UNAVAILABLE', 'no leader', { next: 'unknown' }); // it was lost in mid-flight
+    throw new MetaError('UNAVAILABLE', 'no leader', { next: 'unknown' }); // it was lost in flight
   });
   const waiting = serving.heard('waiting for the metadata: no leader');
   const again = serving.heard('this node serves clients again');
@@ -286,7 +288,7 @@ it('waits for metadata that is out of reach, also where it asks there which node
   await again;
 });
 
-it('has the cluster know its addresses, also when the metadata does not answer at first', async () => {
+it('publishes its addresses to the cluster, even if the metadata does not respond at first', async () => {
   const serving = await nodeThatServes();
   const lost = new MetaError('UNAVAILABLE', 'no leader', { next: 'unknown' });
   const update = jest.spyOn(serving.registration, 'update').mockRejectedValueOnce(lost);
@@ -298,7 +300,7 @@ it('has the cluster know its addresses, also when the metadata does not answer a
   expect(serving.failures).toEqual([]);
 });
 
-it('closes its bridges before its broker, which has to take their last acknowledgements', async () => {
+it('closes its bridges before its broker, which must accept their last acknowledgements', async () => {
   const target = createServer().listen(0, '127.0.0.1');
   opened.push(() => target.close());
   await once(target, 'listening');
@@ -336,7 +338,7 @@ it('restarts when the metadata was restored', async () => {
   expect(serving.failures).toEqual([]);
 });
 
-it('ends when storage refuses it and the metadata names no other broker: another cluster is there', async () => {
+it('exits if storage fences it but the metadata names no other broker, which indicates another cluster', async () => {
   const claim = jest.spyOn(MemoryShardStorage.prototype, 'claim');
   const serving = await nodeThatServes();
   const failed = serving.heard('the process ends');

@@ -1,6 +1,6 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: placeholders of rewrite rules are plain text
 
-// `config check` finds what a start would refuse, all at once, and leaves nothing behind.
+// `config check` must report all errors that would prevent startup at once, and create no files.
 
 import { existsSync } from 'node:fs';
 import { mkdtemp, writeFile } from 'node:fs/promises';
@@ -23,7 +23,7 @@ function load(set: readonly string[]): LoadedConfig {
   return loadConfig({ set: [`data_path=${join(directory, 'data')}`, ...set], environment });
 }
 
-/** Returns what the check says of a configuration; `valid` when nothing is wrong. */
+/** Returns the output of the check, or `valid` if there is no error. */
 async function check(...set: string[]): Promise<string> {
   try {
     await checkConfig({ app, loaded: load(set) }, () => {});
@@ -33,7 +33,7 @@ async function check(...set: string[]): Promise<string> {
   }
 }
 
-it('takes what a server starts with, and makes no directory', async () => {
+it('accepts a configuration with which a server starts, and creates no directory', async () => {
   expect(await check()).toBe('valid');
   expect(await check('mqtt.topics.streams=["s keep=1d a/#"]', 'mqtt.acl.rules=["allow all #"]')).toBe('valid');
   expect(existsSync(join(directory, 'data'))).toBe(false);
@@ -52,17 +52,17 @@ it.each([
   ['mqtt.listeners.ws.bind=127.0.0.1:1883', /mqtt.listeners.tcp.bind and mqtt.listeners.ws.bind both bind/],
   ['journal.data_dirs=/nowhere/disk', /journal.data_dirs: \/nowhere\/disk does not exist/],
   ['data_path=/etc/hostname/data', /cannot use the data directory \/etc\/hostname\/data/],
-])('refuses %s', async (setting, message) => {
+])('rejects %s', async (setting, message) => {
   expect(await check(setting)).toMatch(message);
 });
 
-it('refuses the address of a Redis master together with Sentinels', async () => {
+it('rejects the address of a Redis master together with Sentinels', async () => {
   const sentinels = 'storage.redis.sentinels=["s:26379"]';
   expect(await check(sentinels, 'storage.redis.url=redis://host:6379')).toMatch(/redis.url: .* name of the master/);
   expect(await check(sentinels, 'storage.redis.url=redis://:secret@mymaster/0')).toBe('valid');
 });
 
-it('reads the TLS files of HTTP, of PostgreSQL and of bridges', async () => {
+it('reads the TLS files for HTTP, PostgreSQL and bridges', async () => {
   const empty = join(directory, 'empty.pem');
   await writeFile(empty, '');
   expect(await check(`http.tls.cert=${empty}`, `http.tls.key=${empty}`)).toMatch(
@@ -78,7 +78,7 @@ it('reads the TLS files of HTTP, of PostgreSQL and of bridges', async () => {
   ]);
 });
 
-it('warns of a node that the machines of its cluster do not reach, and so does the hint of a start', async () => {
+it('warns of a node that its peers cannot reach, as the startup hint does', async () => {
   const peers = (other: string) => [`meta.peers.1=127.0.0.1:1228`, `meta.peers.2=${other}:1228`];
   const warnings = async (...set: readonly string[]) => {
     const lines: unknown[] = [];
@@ -96,7 +96,7 @@ it('warns of a node that the machines of its cluster do not reach, and so does t
   expect(await warnings(...peers('10.0.0.2'), 'grpc.bind=0.0.0.0:1228', 'grpc.secret=0123456789abcdef')).toEqual(fine);
 });
 
-it('says all that is wrong, each once', async () => {
+it('reports every error once', async () => {
   const users = join(directory, 'users');
   await writeFile(users, 'ann:secret\n');
   const tls = ['cert', 'key'].map((name) => `mqtt.listeners.tls.${name}=/nowhere/${name}.pem`);
@@ -115,7 +115,7 @@ it('says all that is wrong, each once', async () => {
   ]);
 });
 
-it('knows whose data directory it is', async () => {
+it('checks which node owns the data directory', async () => {
   const identity = { format: 1, id: crypto.randomUUID(), cluster_name: 'other', node_id: 1, created: '2026-01-01' };
   await writeFile(join(directory, 'identity.json'), JSON.stringify(identity));
   expect(await check(`data_path=${directory}`)).toMatch(/cluster_name "other", not "robustmq"/);

@@ -3,7 +3,7 @@ import { DashboardFixture } from './dashboard-fixture.js';
 
 const ok = { status: 200 };
 
-it('a user logs in with name and password, may do what the role says, and loses both at once', async () => {
+it('a user logs in with name and password, has the permissions of the role, and loses both immediately', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   const admin = api.cookie;
@@ -26,7 +26,7 @@ it('a user logs in with name and password, may do what the role says, and loses 
   expect(await api.ask('/overview', { cookie })).toMatchObject({ status: 401 });
 });
 
-it('programs send name and password with each request, and wrong ones are counted', async () => {
+it('applications send name and password with each request, and failures are counted', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   await api.ask('/users', { body: { name: 'prometheus', password: 'a:b', role: 'view' } });
@@ -37,7 +37,7 @@ it('programs send name and password with each request, and wrong ones are counte
   expect((await api.ask('/login', { body: { code: await api.newCode() } })).status).toBe(200);
 });
 
-it('rules and bans are changed as with the commands, and the answer names a field that is wrong', async () => {
+it('rules and bans are changed as with the commands, and the response names an invalid field', async () => {
   await using api = await DashboardFixture.start({ set: ['mqtt.acl.rules=["deny all secret/#"]'] });
   await api.logIn();
   expect((await api.ask('/rules')).body).toEqual({
@@ -59,7 +59,7 @@ it('rules and bans are changed as with the commands, and the answer names a fiel
   expect((await api.ask('/bans')).body.items).toEqual([]);
 });
 
-it('says whom rules would stop before they are set, on all nodes', async () => {
+it('previews which clients new rules would block, on all nodes', async () => {
   await using api = await DashboardFixture.start({ nodes: 2, broker: { auth: { acl: { rules: ['allow all a/#'] } } } });
   await api.logIn();
   const [here, there] = api.brokers;
@@ -85,7 +85,7 @@ it('says whom rules would stop before they are set, on all nodes', async () => {
   expect(wrong).toMatchObject({ status: 400, body: { fields: [{ field: 'rules' }] } });
 });
 
-it('says who has changed what, the newest first, and not what was refused', async () => {
+it('lists who changed what, newest first, without rejected changes', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   await api.ask('/users', { body: { name: 'ann', password: 'x', role: 'view' } });

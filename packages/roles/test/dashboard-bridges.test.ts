@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { DashboardFixture } from './dashboard-fixture.js';
 
-it('bridges of all nodes are one list, each with what is wrong', async () => {
+it('the bridges of all nodes form one list, each with its problem', async () => {
   const cloud = { name: 'cloud', state: 'connected', behindMs: 0, acknowledgedMs: 12, refused: 0 } as const;
   const erp = { name: 'erp', state: 'held', nextMs: 5000, why: 'status 404', behindMs: 70_000, refused: 3 } as const;
   await using api = await DashboardFixture.start({ nodes: 2, bridges: [[erp], [cloud]] });
@@ -15,7 +15,7 @@ it('bridges of all nodes are one list, each with what is wrong', async () => {
   });
 });
 
-it('a retry or resend for a bridge that no node runs is refused', async () => {
+it('a retry or resend for a bridge that no node runs is rejected', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   for (const path of ['/bridge/retry', '/bridge/resend'])

@@ -5,7 +5,7 @@ import { DashboardFixture } from './dashboard-fixture.js';
 
 const KEPT = { properties: { sessionExpiryInterval: 3600 }, cleanStart: false } as const;
 
-it('clients of all nodes are one list, each with its state, and one is disconnected from any node', async () => {
+it('the clients of all nodes form one list with their states, and any node can disconnect a client', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   const [here, there] = api.brokers;
@@ -46,7 +46,7 @@ it('clients of all nodes are one list, each with its state, and one is disconnec
   expect((await remove('session=true')).status).toBe(400);
 });
 
-it('events of all nodes say what happened, the newest first', async () => {
+it('the events of all nodes are listed, newest first', async () => {
   await using api = await DashboardFixture.start({
     nodes: 2,
     broker: { auth: { acl: { rules: ['deny publish x/#', 'allow all #'] } } },
@@ -70,7 +70,7 @@ it('events of all nodes say what happened, the newest first', async () => {
   }
 });
 
-it('why names the reason, and what to do', async () => {
+it('the "why" route names the reason and a remedy', async () => {
   await using api = await DashboardFixture.start({
     nodes: 2,
     broker: { auth: { acl: { rules: ['deny publish x/#', 'deny subscribe secret/#', 'allow all #'] } } },
@@ -127,7 +127,7 @@ it('why names the reason, and what to do', async () => {
   ]);
 });
 
-it('why does not say that nobody publishes a topic before the nodes have counted for a while', async () => {
+it('the "why" route reports a topic without publishers only after the nodes have counted for a while', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   const hub = await api.broker.connect({ clientId: 'hub' });
@@ -144,7 +144,7 @@ it('why does not say that nobody publishes a topic before the nodes have counted
   );
 });
 
-it('who loses messages is a problem on the overview, and why names the reason', async () => {
+it('a client that loses messages is a problem on the overview, and the "why" route names the reason', async () => {
   await using api = await DashboardFixture.start({ nodes: 2, set: [`data_path=${tmpdir()}`] });
   await api.logIn();
   const there = api.brokers[1];

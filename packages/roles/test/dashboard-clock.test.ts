@@ -7,7 +7,7 @@ const HOUR = 3_600_000;
 it.each([
   ['back', -HOUR],
   ['ahead', HOUR],
-])('charts, rates and events go on when the clock of a node is set an hour %s', async (_, jumpMs) => {
+])('charts, rates and events continue when the clock of a node is set an hour %s', async (_, jumpMs) => {
   await using api = await DashboardFixture.start({ nodes: 2, set: [`data_path=${tmpdir()}`] });
   await api.logIn();
   const { clock } = api.broker;
@@ -18,13 +18,13 @@ it.each([
       for (const broker of api.brokers) await broker.clock.advanceAndSettle('1s');
     }
   };
-  await api.ask(`/history?topic=garden/north&since=${clock.wallTime() - 1}`); // the number is remembered from now on
+  await api.ask(`/history?topic=garden/north&since=${clock.wallTime() - 1}`); // the value is recorded from now on
   await publishFor(60);
   clock.setWallTime(clock.wallTime() + jumpMs);
   await publishFor(60);
   await api.broker.connect({ clientId: 'later' });
 
-  // the other node has the right time, and each node says the same
+  // The other node has the correct time, and all nodes give the same response.
   for (const node of [1, 2]) {
     const { history, now } = (await api.ask('/overview', {}, node)).body;
     const rates = history.points.slice(-10).map((point: { in: number }) => point.in);
@@ -43,7 +43,7 @@ it.each([
   expect(points.length).toBeGreaterThanOrEqual(9);
 });
 
-it('a live page hears of events after the clock was set back', async () => {
+it('a live page receives events after the clock was set back', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   await api.broker.connect({ clientId: 'before' });
@@ -56,5 +56,5 @@ it('a live page hears of events after the clock was set back', async () => {
     }
     if (seen.includes('after')) break;
   }
-  expect(seen).toEqual(['before', 'after', 'before']); // the event of before has another time now
+  expect(seen).toEqual(['before', 'after', 'before']); // the earlier event now has another time
 });

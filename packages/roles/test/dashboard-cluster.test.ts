@@ -4,7 +4,7 @@ import { ClusterQueries } from '../src/http-api/peer-query-fan-out.js';
 import { findEvents } from '../src/http-api/routes/client-routes.js';
 import type { ClusterFanOut, QueryTargets } from '../src/node/cluster-fan-out.js';
 
-/** Node 2 times out on the questions for which `isSlow` holds. Its answers are not validated. */
+/** Node 2 times out on the queries for which `isSlow` holds. Its responses are not validated. */
 function clusterWith(isSlow: (question: string) => boolean, answer: object = {}) {
   const clock = new ManualClock();
   const asked: string[] = [];
@@ -15,11 +15,12 @@ function clusterWith(isSlow: (question: string) => boolean, answer: object = {})
     clock.advance('2s');
     return { answers: [], missing: [{ node: 2, reason: 'no response within 2000 ms' }] };
   };
-  const cluster = new ClusterQueries(clock, () => ({ query: ask, local: 2 }) as unknown as ClusterFanOut); // a cluster needs no more of it
+  // no other member is used
+  const cluster = new ClusterQueries(clock, () => ({ query: ask, local: 2 }) as unknown as ClusterFanOut);
   return { clock, asked, cluster };
 }
 
-it('a node that takes long over a list of clients is asked everything else', async () => {
+it('a node that is slow to list its clients still gets all other queries', async () => {
   const { clock, asked, cluster } = clusterWith((question) => question === 'clients');
   const clients = () => cluster.query('clients', { matching: '', limit: 1 });
   expect((await clients()).missing).toHaveLength(1);
@@ -29,12 +30,12 @@ it('a node that takes long over a list of clients is asked everything else', asy
   expect(asked).toEqual(['clients', 'node', 'events']);
 });
 
-it('a request of several questions waits for a silent node once, and names it in each answer', async () => {
+it('a request with several queries waits once for an unresponsive node, and names it in each result', async () => {
   const { asked, cluster } = clusterWith(() => true);
   expect((await cluster.query('client', { id: 'a' })).missing).toHaveLength(1);
   expect((await cluster.query('judge', { client: 'a', topic: 't' })).missing).toHaveLength(1);
   expect((await cluster.query('events', { limit: 1 })).missing).toHaveLength(1);
-  expect(asked).toEqual(['client', 'node']); // nobody waits for the second
+  expect(asked).toEqual(['client', 'node']); // the second is not awaited
 });
 
 it('events name the nodes that are offline, and those that started after the oldest event', async () => {

@@ -1,4 +1,4 @@
-// Nodes of a cluster in one process, each with a broker in memory and the HTTP API in front of it.
+// A cluster in one process. Each node has an in-memory broker and the HTTP API.
 
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { TestBroker, type TestBrokerOptions } from '@robustmq/mqtt-broker/testing';
@@ -41,7 +41,7 @@ export class DashboardFixture implements AsyncDisposable {
   readonly brokers: readonly TestBroker[];
   readonly #close: readonly (() => Promise<unknown>)[];
   readonly #addresses: readonly string[];
-  /** Of who logged in last. */
+  /** The cookie of the last login. */
   cookie: string | undefined;
   readonly #silent: Set<number>;
   readonly newCode: () => Promise<string>;
@@ -107,7 +107,7 @@ export class DashboardFixture implements AsyncDisposable {
     return first;
   }
 
-  /** From now on the node does not answer the others. */
+  /** Makes a node stop responding to its peers. */
   silence(node: number): void {
     this.#silent.add(node);
   }
@@ -132,14 +132,14 @@ export class DashboardFixture implements AsyncDisposable {
     return { status: answer.status, body: content, headers: answer.headers };
   }
 
-  /** Each answer has the fields that `/openapi.json` names, and no others. */
+  /** Checks that a response has exactly the fields that `/openapi.json` describes. */
   async #compareWithPage(request: string, content: unknown): Promise<void> {
     described ??= fetch(this.url('/openapi.json')).then(async (page) => answersIn(await page.text()));
     const [route = ''] = request.split('?');
     (await described).get(route)?.parse(content);
   }
 
-  /** The events of a live stream, by name and data. Time goes on between them. */
+  /** Yields the name and data of each event of a live stream, and advances the clocks between events. */
   async *live(query: string): AsyncGenerator<readonly [name: string, data: Answered['body']]> {
     const end = new AbortController();
     const answer = await fetch(this.url(`/live?${query}`), {
@@ -164,7 +164,7 @@ export class DashboardFixture implements AsyncDisposable {
     }
   }
 
-  /** The clocks of all nodes go on until the work is done. */
+  /** Advances the clocks of all nodes until the work is done. */
   async whileTimePasses<Result>(work: Promise<Result>): Promise<Result> {
     const stopTime = this.#letTimePass();
     return await work.finally(stopTime);
@@ -191,10 +191,10 @@ export class DashboardFixture implements AsyncDisposable {
   }
 }
 
-/** From the page of the first server of this process: all have the same routes. */
+/** The response schemas of the first server in this process. All servers have the same routes. */
 let described: Promise<ReadonlyMap<string, z.ZodType>> | undefined;
 
-/** The schema of the answer of each route, such as `GET /clients`, from a page as OpenAPI has it. */
+/** Returns the response schema of each route, such as `GET /clients`, from an OpenAPI document. */
 function answersIn(page: string): Map<string, z.ZodType> {
   const { paths, components } = JSON.parse(page.replaceAll('#/components/schemas/', '#/$defs/'), (_, value) =>
     value?.properties ? { additionalProperties: false, ...value } : value,
@@ -234,10 +234,10 @@ function nodeOf(running: TestBroker, { id, program, set, meta, signal }: NodePar
     addresses: new Map([['mqtt', '0.0.0.0:1883']]),
     facts: { meta, broker, connections: () => broker.connectionCount },
   };
-  return node as unknown as Node; // all that the dashboard needs of one
+  return node as unknown as Node; // the dashboard uses nothing else
 }
 
-/** Answers as ClusterFanOut does over gRPC: through JSON. */
+/** Responds through JSON, as ClusterFanOut does over gRPC. */
 function fanOut(asks: ReadonlyMap<number, Ask>, silent: ReadonlySet<number>): ClusterFanOut {
   const ask = async (question: string, input: (node: number) => object, { without }: QueryTargets) => {
     const asked = [...asks].filter(([node]) => !without.includes(node));

@@ -2,7 +2,7 @@ import { tmpdir } from 'node:os';
 import { expect, it } from '@jest/globals';
 import { DashboardFixture } from './dashboard-fixture.js';
 
-it('a live stream tells what changes, and only that', async () => {
+it('a live stream sends only changes', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   const there = api.brokers[1];
@@ -23,10 +23,10 @@ it('a live stream tells what changes, and only that', async () => {
   expect(seen).toEqual(['overview', 'topics']);
 });
 
-it('brings the rows of many topics in portions, and says how many it leaves out', async () => {
+it('sends the rows of many topics in batches, and reports how many it omits', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
-  await api.ask('/topics'); // the counting begins
+  await api.ask('/topics'); // counting starts
   const sensor = await api.broker.connect();
   const name = (i: number) => `plant/${String(i).padStart(4, '0')}`;
   for (let i = 0; i < 1_100; i++) sensor.publish({ topicName: name(i), payload: `${i}` });
@@ -42,7 +42,7 @@ it('brings the rows of many topics in portions, and says how many it leaves out'
   expect(rows.has(name(1_000))).toBe(false);
 });
 
-it('tells each message of a topic, at whichever node it is published, and names parts that it does not know', async () => {
+it('sends each message of a topic, from any node, and names unknown parts', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   const [here, there] = api.brokers;
@@ -65,7 +65,7 @@ it('tells each message of a topic, at whichever node it is published, and names 
   expect(seen.slice(2).sort()).toEqual(['far closed', 'near closed']);
 });
 
-it('a silent node is named, and holds up nobody', async () => {
+it('an unresponsive node is named, and blocks no other node', async () => {
   await using api = await DashboardFixture.start({ nodes: 3 });
   await api.logIn();
   api.silence(2);
@@ -79,7 +79,7 @@ it('a silent node is named, and holds up nobody', async () => {
   expect((await api.ask('/overview')).body.problems).toMatchObject([{ say: 'Nodes 2 and 3 are unreachable' }]);
 });
 
-it('ends with the login', async () => {
+it('ends when the login ends', async () => {
   await using api = await DashboardFixture.start();
   expect((await api.ask('/live?of=overview')).status).toBe(401);
   await api.logIn();
@@ -93,7 +93,7 @@ it('ends with the login', async () => {
   expect(names.at(-1)).toBe('end');
 });
 
-it('any node has a day of numbers for all, and says which nodes have started since', async () => {
+it('any node has a day of cluster metrics, and names the nodes that have started since', async () => {
   await using api = await DashboardFixture.start({ nodes: 2, set: [`data_path=${tmpdir()}`] });
   await api.logIn();
   const startMs = api.broker.clock.wallTime();
@@ -113,7 +113,7 @@ it('any node has a day of numbers for all, and says which nodes have started sin
   }
 });
 
-it('shows no payloads any more to a user who has lost the role for them', async () => {
+it('stops showing payloads to a user who has lost the required role', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   const admin = api.cookie;
@@ -125,11 +125,11 @@ it('shows no payloads any more to a user who has lost the role for them', async 
     seen.push(name);
     await api.ask('/users', { body: { name: 'ann', role: 'view' }, cookie: admin });
   }
-  expect(seen).toEqual(['messages']); // and no `end`: the page opens a stream again
+  expect(seen).toEqual(['messages']); // no `end` event, so the page reopens the stream
   expect((await api.ask('/live?of=messages&name=garden')).status).toBe(403);
 });
 
-it('ends the stream of a program whose user was removed', async () => {
+it('ends the stream of an application whose user was removed', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   await api.ask('/users', { body: { name: 'ann', password: 'x', role: 'view' } });

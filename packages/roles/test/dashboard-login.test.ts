@@ -21,7 +21,7 @@ it('a link logs in once, at any node, and a logout ends it', async () => {
   expect(await api.ask('/login', { body: { code } })).toMatchObject({ status: 401, body: { code: 'WRONG_LOGIN' } });
 
   const [value = ''] = cookie.split(';');
-  expect(await api.ask('/login', { cookie: value })).toMatchObject({ status: 200 }); // node 1 takes it too
+  expect(await api.ask('/login', { cookie: value })).toMatchObject({ status: 200 }); // node 1 accepts it too
   const [name = '', signed = ''] = value.split('=');
   for (const forged of [`${name}=${signed.slice(0, -2)}`, `${name}=`, `${name}=a.b.c`, `${name}=%00`])
     expect(await api.ask('/login', { cookie: forged })).toMatchObject({ status: 401 });
@@ -84,7 +84,7 @@ it('a node without a token accepts no bearer token', async () => {
 });
 
 // [attack 45]
-it('who guesses codes is held up', async () => {
+it('guessing codes is throttled', async () => {
   await using api = await DashboardFixture.start();
   for (let i = 0; i < 10; i++) expect((await api.ask('/login', { body: { code: `${i}` } })).status).toBe(401);
   const held = await api.ask('/login', { body: { code: await api.newCode() } });
@@ -96,7 +96,7 @@ it('who guesses codes is held up', async () => {
 });
 
 // [attack 45]
-it('refuses what is no request of its own pages, and says why', async () => {
+it('rejects requests that do not come from its own pages, and gives the reason', async () => {
   await using api = await DashboardFixture.start({ set: ['http.hosts=["console.example"]'] });
   await api.logIn();
   const publish = { topic: 'a', text: 'x' };
@@ -122,7 +122,7 @@ it('refuses what is no request of its own pages, and says why', async () => {
 });
 
 // [attack 45]
-it('answers to addresses, localhost and the names it was told, and not to a name that a foreign page has', async () => {
+it('accepts IP addresses, localhost and configured host names, but not the host name of a foreign page', async () => {
   await using api = await DashboardFixture.start({ set: ['http.hosts=["console.example"]'] });
   const { port } = new URL(api.url('/'));
   const statusFor = (host: string) =>
@@ -139,7 +139,7 @@ it('answers to addresses, localhost and the names it was told, and not to a name
     expect([host, await statusFor(host)]).toEqual([host, 403]);
 });
 
-it('routes that http.open does not name need a login, or the token of this machine', async () => {
+it('routes that http.open does not list require a login or the local token', async () => {
   await using api = await DashboardFixture.start({ set: ['http.open=["health"]'] });
   await api.logIn();
   await api.ask('/users', { body: { name: 'prometheus', password: 'scrape', role: 'view' } });
@@ -154,7 +154,7 @@ it('routes that http.open does not name need a login, or the token of this machi
   expect(await statusFor('/metrics', { authorization: `Basic ${btoa('prometheus:x')}` })).toBe(401);
 });
 
-it('advice names the program that runs', async () => {
+it('advice names the running program', async () => {
   await using api = await DashboardFixture.start({ program: 'broker-only' });
   expect((await api.ask('/overview')).body.todo).toMatch(/: broker-only dashboard$/);
   await api.logIn();
@@ -162,7 +162,7 @@ it('advice names the program that runs', async () => {
   expect(body.todo).toEqual([{ say: 'Find out why it does not connect.', command: 'broker-only why hub connect' }]);
 });
 
-it('a body that is too long or breaks off ends its request, and not the server', async () => {
+it('an oversized or truncated body ends its request, not the server', async () => {
   await using api = await DashboardFixture.start();
   const { port } = new URL(api.url('/'));
   const head = { 'content-type': 'application/json' };
@@ -184,7 +184,7 @@ it('a body that is too long or breaks off ends its request, and not the server',
   expect(await api.ask('/login', { body: {} })).toMatchObject({ status: 400 });
 });
 
-it('one user has fifty requests a second', async () => {
+it('a user is limited to fifty requests per second', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   for (let i = 0; i < 50; i++) expect((await api.ask('/login')).status).toBe(200);
@@ -193,14 +193,14 @@ it('one user has fifty requests a second', async () => {
   expect((await api.ask('/login')).status).toBe(200);
 });
 
-it('wrong links lock out no user with a password', async () => {
+it('invalid links do not lock out users with a password', async () => {
   await using api = await DashboardFixture.start();
   const headers = { authorization: `Basic ${btoa('scraper:old')}` };
   for (let i = 0; i < 10; i++) await api.ask('/login', { body: { code: `${i}` } });
   expect((await api.ask('/login', { headers })).status).toBe(401);
 });
 
-it('refuses a request with very many fields before it is parsed, and names only the first wrong ones', async () => {
+it('rejects a request with too many fields before parsing it, and names only the first invalid fields', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   const fields = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, i) => [`f${i}`, '']));
@@ -214,7 +214,7 @@ it('refuses a request with very many fields before it is parsed, and names only 
   expect((await api.ask('/publish', { body: { text, topic: 'a' } })).status).toBe(200);
 });
 
-it('believes Sec-Fetch-Site behind a proxy, and says what the proxy needs where that header is missing', async () => {
+it('trusts Sec-Fetch-Site behind a proxy, and explains the proxy setup if that header is missing', async () => {
   await using api = await DashboardFixture.start();
   const logOut = (headers: object) =>
     api.ask('/logout', { body: {}, headers: { origin: 'https://proxy.example', ...headers } });
@@ -223,7 +223,7 @@ it('believes Sec-Fetch-Site behind a proxy, and says what the proxy needs where 
   expect((await logOut({})).body.todo).toContain('proxy_set_header Host $http_host;');
 });
 
-it('gives the secure cookie a name of its own, and a logout over HTTPS removes both', async () => {
+it('uses a separate name for the secure cookie, and a logout over HTTPS removes both cookies', async () => {
   await using api = await DashboardFixture.start();
   const headers = { 'x-forwarded-proto': 'https' };
   const cookie = (await api.ask('/login', { body: { code: await api.newCode() }, headers })).headers.get('set-cookie');
@@ -236,7 +236,7 @@ it('gives the secure cookie a name of its own, and a logout over HTTPS removes b
   ]);
 });
 
-it('asks programs for a password, and opens no dialog in a browser', async () => {
+it('challenges applications for a password, but opens no dialog in a browser', async () => {
   await using api = await DashboardFixture.start();
   const challenge = async (headers = {}) => (await api.ask('/overview', { headers })).headers.get('www-authenticate');
   expect(await challenge()).toMatch(/^Basic realm=/);
@@ -256,7 +256,7 @@ it('answers HEAD wherever it answers GET', async () => {
   expect((await api.ask('/overview', { body: {} })).headers.get('allow')).toBe('GET, HEAD');
 });
 
-it('the role read sees payloads and changes nothing', async () => {
+it('the read role sees payloads and changes nothing', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   await api.ask('/publish', { body: { topic: 'door', text: 'open', retain: true } });

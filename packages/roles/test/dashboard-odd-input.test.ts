@@ -3,7 +3,7 @@ import { type Answered, DashboardFixture } from './dashboard-fixture.js';
 
 const query = (name: string, value: string): string => `${name}=${encodeURIComponent(value)}`;
 
-it('names with any characters, up to 65,535 bytes, are found as they are', async () => {
+it('names with any characters, up to 65,535 bytes, are found unchanged', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   const ids = ['a/b', '..', '%2F', '<script>alert(1)</script>', '\u202Eright', '&a=b?c;d', '__proto__'];
@@ -12,7 +12,8 @@ it('names with any characters, up to 65,535 bytes, are found as they are', async
     await client.subscribe('in');
     expect((await api.ask(`/client?${query('id', id)}`)).body).toMatchObject({ id, subscriptions: [{ filter: 'in' }] });
     const why = await api.ask('/why', { body: { client: id, does: 'subscribe', topic: 'in' } });
-    expect(why.body.say).toBe(`${id.replace('\u202E', '\\u202e')} may subscribe to in.`); // it turns no sentence around
+    // it cannot reverse the text direction
+    expect(why.body.say).toBe(`${id.replace('\u202E', '\\u202e')} may subscribe to in.`);
   }
   expect((await api.ask('/clients')).body.items.map(({ id }: { id: string }) => id).sort()).toEqual([...ids].sort());
   api.broker.clock.advance('1s');
@@ -25,14 +26,14 @@ it('names with any characters, up to 65,535 bytes, are found as they are', async
   }
 });
 
-it('a long name fills no sentence', async () => {
+it('a long name is truncated in a sentence', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   const { body } = await api.ask('/why', { body: { client: 'x'.repeat(60_000), does: 'get', topic: 'a' } });
   expect(body.say).toMatch(/^x{100}…x{20} is not connected/);
 });
 
-it('of a large payload the beginning is shown, and never half a character', async () => {
+it('a large payload is truncated, but never within a character', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   await api.ask('/topics');
@@ -45,7 +46,7 @@ it('of a large payload the beginning is shown, and never half a character', asyn
   expect([retained.payload.bytes, retained.payload.text.length]).toEqual([bytes, 2 ** 19]);
 });
 
-it('what cannot be meant is refused, and the answer names the field', async () => {
+it('invalid input is rejected, and the response names the field', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   const wrong = async (asked: Promise<Answered>) => {

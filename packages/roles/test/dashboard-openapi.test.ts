@@ -9,7 +9,7 @@ import { DashboardFixture } from './dashboard-fixture.js';
  */
 const RELEASED = new URL('./released-api.txt', import.meta.url);
 
-it('everybody may read the page, and what the last release had is still there', async () => {
+it('the OpenAPI document is public, and still has everything from the last release', async () => {
   await using api = await DashboardFixture.start();
   const { status, body: page } = await api.ask('/openapi.json');
   expect(status).toBe(200);
@@ -36,7 +36,7 @@ it('everybody may read the page, and what the last release had is still there', 
   expect({ lost, demanded }).toEqual({ lost: [], demanded: [] });
 });
 
-it('each route serves the role that the page names, and nobody below it', async () => {
+it('each route accepts its documented role, and no lower one', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   const { body: page } = await api.ask('/openapi.json');
@@ -64,7 +64,7 @@ it('each route serves the role that the page names, and nobody below it', async 
   expect(served).toEqual(expected);
 });
 
-/** A route that asks for a lower role than before still serves everybody whom it served. */
+/** A route that requires a lower role than before is still compatible. */
 function withHigherRoles(part: string): string[] {
   const roles = Role.options.map((role) => `role ${role}`);
   return roles.includes(part) ? roles.slice(roles.indexOf(part)) : [part];
@@ -97,7 +97,7 @@ interface Page {
   readonly components: { readonly schemas: Readonly<Record<string, Schema>> };
 }
 
-/** What each route and each schema has: names of fields with their types, and the values of enumerations. */
+/** Returns the typed field names and enumeration values of each route and schema. */
 function outlineOf({ paths, components }: Page): Map<string, string[]> {
   const outline = new Map<string, string[]>();
   for (const [path, methods] of Object.entries(paths))
@@ -116,7 +116,7 @@ function outlineOf({ paths, components }: Page): Map<string, string[]> {
   return outline;
 }
 
-/** The fields of an object, also of objects within it, or the values of an enumeration, or the type. */
+/** Returns the fields of an object, including nested ones, or the values of an enumeration, or the type. */
 function partsOf(schema: Schema, name: string): string[] {
   const { items, properties, required = [], anyOf } = schema;
   if (schema.enum) return schema.enum.map((value) => `${name} ${value}`.trim());

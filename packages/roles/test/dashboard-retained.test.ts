@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { DashboardFixture } from './dashboard-fixture.js';
 
-it('retained messages are listed by topic, and removed when their number is confirmed', async () => {
+it('retained messages are listed by topic, and removed once their count is confirmed', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   const { broker } = api;
@@ -29,7 +29,7 @@ it('retained messages are listed by topic, and removed when their number is conf
   expect((await late.receive('publish')).topicName).toBe('plant');
 });
 
-it('the history of a number comes from the stream that keeps its topic', async () => {
+it('the history of a value comes from the stream that stores its topic', async () => {
   await using api = await DashboardFixture.start({ broker: { engine: { streams: ['boilers plant/#'] } } });
   await api.logIn();
   const { broker } = api;
@@ -49,7 +49,7 @@ it('the history of a number comes from the stream that keeps its topic', async (
   expect((await api.ask(`/history?topic=plant/%23&since=0`)).status).toBe(400);
 });
 
-it('without a stream all nodes remember a number from the first question on', async () => {
+it('without a stream, all nodes record a value from the first query on', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   const [here, there] = api.brokers;
@@ -66,7 +66,7 @@ it('without a stream all nodes remember a number from the first question on', as
   expect(empty).toEqual({ points: [], messages: 0 });
   await publish(10, 30);
   expect((await ask()).points).toMatchObject([{ value: 20, least: 10, most: 30 }]);
-  for (const { clock } of api.brokers) await clock.advanceAndSettle('10m'); // nobody looks at the live tree any more
+  for (const { clock } of api.brokers) await clock.advanceAndSettle('10m'); // the live tree has no more viewers
   await publish(50);
   expect(await ask()).toMatchObject({ sinceMs, messages: 3, points: [{ value: 20 }, { value: 50 }] });
 });

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { DashboardFixture } from './dashboard-fixture.js';
 
-it('the topics of all nodes are one tree, each message counted once', async () => {
+it('the topics of all nodes form one tree, with each message counted once', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   expect((await api.ask('/topics')).body).toEqual({
@@ -40,7 +40,7 @@ it('the topics of all nodes are one tree, each message counted once', async () =
   expect((await api.ask('/topics')).body.missing).toEqual([{ node: 2, reason: 'no answer' }]);
 });
 
-it('a topic has its last message, and what is retained', async () => {
+it('a topic shows its last message and its retained message', async () => {
   await using api = await DashboardFixture.start();
   await api.logIn();
   const name = 'a//<script>..%2F\u202e';
@@ -60,7 +60,7 @@ it('a topic has its last message, and what is retained', async () => {
   expect(row.value).toEqual({ bytes: 1400, text: 'ä'.repeat(512), isCut: true });
 });
 
-it('a publish says who got the message, who will, and who did not', async () => {
+it('a publish reports which clients received the message, will receive it, or did not', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   const [here, there] = api.brokers;
@@ -99,7 +99,7 @@ it('a publish says who got the message, who will, and who did not', async () => 
   expect(await api.ask('/publish', { body: { topic: 'a/'.repeat(300) } })).toMatchObject({ status: 400 });
 });
 
-it('the flow joins who publishes with who receives', async () => {
+it('the flow connects publishers with subscribers', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   await api.ask('/topics');
@@ -130,12 +130,12 @@ it('the flow joins who publishes with who receives', async () => {
   });
 });
 
-it('counts topics that each node has for itself, and once those that all know', async () => {
+it('counts node-local topics separately, and topics that all nodes know once', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   for (const broker of api.brokers) {
     const valve = await broker.connect();
-    valve.publish({ topicName: 'garden/valve', payload: 'open', retain: true }); // as all nodes of a cluster have it
+    valve.publish({ topicName: 'garden/valve', payload: 'open', retain: true }); // as on all nodes of a cluster
     await broker.idle();
   }
   await api.ask('/topics');
@@ -147,7 +147,7 @@ it('counts topics that each node has for itself, and once those that all know', 
   expect((await api.ask('/topics')).body.items).toMatchObject([{ path: 'garden', topics: 5 }]);
 });
 
-it('the history has a peak among fast messages, begins with the first look, and says when it skips messages', async () => {
+it('the history preserves a peak among fast messages, starts at the first query, and reports skipped messages', async () => {
   await using api = await DashboardFixture.start();
   await api.broker.advance('2s');
   await api.logIn();

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { DashboardFixture } from './dashboard-fixture.js';
 
-it('a trace has each packet of a client, at whichever node, and where its messages went', async () => {
+it('a trace has each packet of a client, on any node, and the recipients of its messages', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   const there = api.brokers[1];

@@ -1,5 +1,5 @@
-// A broker that was sent to the wrong cluster, that has the id of another node, or a copy of its data directory: it is
-// told what to do, and so is the node that it came to.
+// Tests a broker that joins the wrong cluster, or has the id or a copied data directory of another node. Both that
+// broker and the node that it contacts must report a remedy.
 
 import { afterEach, expect, it } from '@jest/globals';
 import { Health, loadConfig, type NodeRecord, type RpcServer, startRpcServer } from '@robustmq/node-runtime';
@@ -13,7 +13,7 @@ afterEach(async () => {
   for (const server of servers.splice(0)) await server.close();
 });
 
-/** Node 3 of the cluster "ours", and what it says. */
+/** Starts node 3 of the cluster "ours", and captures its log. */
 async function nodeThere() {
   const said: string[] = [];
   const log = { ...nullLogger, warn: (_fields: object | string, text = '') => void said.push(text) };
@@ -27,7 +27,7 @@ async function nodeThere() {
   servers.push(server);
   const grpc = `127.0.0.1:${server.address.port}`;
   const record = { nodeId: 3, cluster: 'ours', dataDirectoryId: 'disk-3', roles: ['meta'], addresses: { grpc } };
-  return { said, grpc, record: record as unknown as NodeRecord }; // what is read of it
+  return { said, grpc, record: record as unknown as NodeRecord }; // no other member is read
 }
 
 function newcomer(settings: readonly string[], directoryId = 'disk-new'): Node {
@@ -46,13 +46,13 @@ it('a node of another cluster does not start', async () => {
   expect(said).toEqual([expect.stringContaining('rejected a node of another cluster')]);
 });
 
-it('a node with the id of another one waits for that, which hears of it', async () => {
+it('a node with a duplicate id waits for the other node, which is notified', async () => {
   const { said, record } = await nodeThere();
   await describeNode(newcomer(['node_id=3', 'cluster_name=ours']), [record]);
   expect(said).toEqual([expect.stringContaining('another process was started with the node_id of this node')]);
 });
 
-it('a node on a copy of the data directory of one that runs does not start', async () => {
+it("a node does not start on a copy of a running node's data directory", async () => {
   const { said, grpc } = await nodeThere();
   await expect(assertNotCopiedDirectory(newcomer(['node_id=3'], 'disk-3'), grpc)).rejects.toThrow(
     `node 3 runs at ${grpc}, and /data is a copy of its data directory`,

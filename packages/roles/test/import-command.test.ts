@@ -316,7 +316,7 @@ describe('output files', () => {
     expect(readdirSync(fixture.directory)).toEqual(before);
   });
 
-  it('refuses a data directory that a node has used', async () => {
+  it('rejects a data directory that a node has used', async () => {
     using fixture = fixtureOf(USERS, { 'new/meta/state': '' });
     await expect(fixture.run()).rejects.toThrow(/new is not empty/);
   });
@@ -330,7 +330,7 @@ describe('output files', () => {
     expect(readdirSync(fixture.directory)).toEqual(before);
   });
 
-  it('refuses an ACL file in place of mosquitto.conf', async () => {
+  it('rejects an ACL file in place of mosquitto.conf', async () => {
     using fixture = fixtureOf('user ann\ntopic read a\ntopic write b\n');
     await expect(fixture.run()).rejects.toThrow(/is not a mosquitto.conf/);
   });

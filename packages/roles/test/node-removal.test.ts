@@ -109,7 +109,7 @@ describe('stop --when-safe', () => {
 describe('brokers remove', () => {
   const remove = () => removeNode(loaded.config, 3, interruptAt(/replicas remaining$|does not respond/));
 
-  it('refuses a node that responds', async () => {
+  it('rejects a node that responds', async () => {
     await journal({ live: [1, 2], shards: [] });
     const record = { nodeId: 3, incarnation: 'a', roles: ['broker'], version: '1', startedAt: '' };
     await put('nodes/3', { ...record, addresses: { grpc: address } });

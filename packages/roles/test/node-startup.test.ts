@@ -1,4 +1,4 @@
-// A port that another program has taken: no reason to serve no messages, unless somebody chose it.
+// Tests startup when another process uses a port. That is fatal only if the port was configured explicitly.
 
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
@@ -44,10 +44,10 @@ function nodeOn(given: ReadonlyMap<string, unknown>): { readonly node: Node; rea
     loaded: { ...loaded, config, given },
     disk: { open: () => Promise.reject(new Error('no disk')) },
   };
-  return { node: node as unknown as Node, warnings }; // all that it needs of one
+  return { node: node as unknown as Node, warnings }; // no other member is used
 }
 
-it('has HTTP listen elsewhere, and says where and how to choose', async () => {
+it('HTTP falls back to another port if its default port is in use, and reports the port and the setting', async () => {
   const { node, warnings } = nodeOn(new Map());
   const http = await startHttp(node);
   const address = node.addresses.get('http');
@@ -58,12 +58,12 @@ it('has HTTP listen elsewhere, and says where and how to choose', async () => {
   await http?.[Symbol.asyncDispose]();
 });
 
-it('is an error where somebody chose it', async () => {
+it('a port in use is an error if it was configured explicitly', async () => {
   const { node } = nodeOn(new Map([['http.bind', `127.0.0.1:${port}`]]));
   await expect(startHttp(node)).rejects.toMatchObject({ code: 'PORT_IN_USE' });
 });
 
-it('is no failed start when another broker has taken over before this one was ready', async () => {
+it('startup does not fail if another broker takes over before this one is ready', async () => {
   const clock = new ManualClock();
   const node = { ...nodeOn(new Map()).node, clock };
   node.health.bind('listeners', () => ({ ok: false, reason: 'no listener is open' }));
@@ -75,7 +75,7 @@ it('is no failed start when another broker has taken over before this one was re
   await reportReady(node, registration);
 });
 
-it('waits while the other nodes elect', async () => {
+it('waits while the other nodes hold an election', async () => {
   const clock = new ManualClock();
   const node = { ...nodeOn(new Map()).node, clock };
   let isElected = false;
@@ -87,7 +87,7 @@ it('waits while the other nodes elect', async () => {
   await ready;
 });
 
-it('is no failed start when a busy machine does not answer in time', async () => {
+it('startup does not fail if a busy machine does not respond in time', async () => {
   const clock = new ManualClock();
   const { node, warnings } = nodeOn(new Map());
   const busy = { ...node, clock, health: new Health({ checks: [], clock }) };
@@ -98,7 +98,7 @@ it('is no failed start when a busy machine does not answer in time', async () =>
   expect(warnings).toEqual(['started but not ready, until this is resolved: storage: no response within 1000 ms']);
 });
 
-it('counts the clients of the broker that serves now, and forgets those before it', async () => {
+it('counts only the clients of the current broker instance', async () => {
   const clock = new ManualClock();
   const node = { ...nodeOn(new Map()).node, clock, recoveryRequested: new AbortController().signal };
   const [first, next] = [jest.fn(() => 0), jest.fn(() => 0)];

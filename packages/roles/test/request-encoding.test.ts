@@ -8,7 +8,7 @@ const BODY = '{"topic":"home/k\u00fcche"}';
 
 function read(body: Buffer, parameters = ''): Promise<unknown> {
   const headers = { 'content-length': String(body.length), 'content-type': `application/json${parameters}` };
-  return jsonBody(Object.assign(Readable.from([body]), { headers }) as IncomingMessage); // all that it reads
+  return jsonBody(Object.assign(Readable.from([body]), { headers }) as IncomingMessage); // it reads nothing else
 }
 
 it.each([
@@ -21,14 +21,15 @@ it.each([
 });
 
 it.each(['', '; charset=utf-8', '; charset=unknown'])(
-  'refuses a body in Latin-1 with the parameters %j',
+  'rejects a body in Latin-1 with the parameters %j',
   async (given) => {
     await expect(read(Buffer.from(BODY, 'latin1'), given)).rejects.toThrow('not UTF-8');
   },
 );
 
-it('refuses a query in Latin-1, and reads a login in it', () => {
-  expect(() => queryOf({ url: '/retained?topic=k%FCche' } as IncomingMessage)).toThrow('UTF-8'); // all that it reads
+it('rejects a query in Latin-1, but accepts credentials in Latin-1', () => {
+  // it reads nothing else
+  expect(() => queryOf({ url: '/retained?topic=k%FCche' } as IncomingMessage)).toThrow('UTF-8');
   const authorization = `Basic ${Buffer.from('ann:gr\u00fcn', 'latin1').toString('base64')}`;
   expect(basicLogin({ authorization })).toEqual({ name: 'ann', password: 'gr\u00fcn' });
 });

@@ -1,5 +1,5 @@
-// Brokers that are to serve together, on real ports and one metadata: who has to wait, for whom, and what both sides
-// say.
+// Tests brokers that serve together, with real ports and shared metadata: which broker waits, and what each one
+// reports.
 
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
@@ -22,7 +22,7 @@ afterEach(async () => {
 });
 
 const json = (value: object) => Buffer.from(JSON.stringify(value));
-/** What a broker writes of itself (broker-list.ts of the broker). */
+/** The record that a broker writes about itself (see broker-list.ts in the broker). */
 const listed = ({ address }: { address: string }) => json({ epoch: 1, address, state: 'serving', unheard: {} });
 
 const addressOf = ({ join }: BrokerClaim) => join?.cluster.address ?? '';
@@ -61,7 +61,7 @@ class Cluster {
     for (const [part, found] of this.#waiting) if (line.includes(part)) found();
   }
 
-  /** Resolves when a node has said that. */
+  /** Resolves when a node has logged this text. */
   async heard(part: string): Promise<void> {
     if (this.#said.some((line) => line.includes(part))) return;
     await new Promise<void>((resolve) => this.#waiting.set(part, resolve));
@@ -90,7 +90,7 @@ class Cluster {
     const taking = BrokerClaim.take(options, { ...deps, join }, stop.signal);
     opened.push(async () => {
       stop.abort();
-      await taking.then((place) => place[Symbol.asyncDispose]()).catch(() => {}); // it may still have waited
+      await taking.then((place) => place[Symbol.asyncDispose]()).catch(() => {}); // it may still be waiting
     });
     return await taking;
   }
@@ -100,8 +100,8 @@ class Cluster {
   }
 }
 
-describe('a broker that is to serve beside others', () => {
-  it('waits for nobody when all begin together, and the last one gives the claim back', async () => {
+describe('a broker that serves together with peers', () => {
+  it('does not wait if all start together, and the last one releases the claim', async () => {
     const cluster = new Cluster();
     const [first, second] = await Promise.all([cluster.place(1), cluster.place(2)]);
     expect(await cluster.claim()).toBe('{"many":true}');
@@ -113,7 +113,7 @@ describe('a broker that is to serve beside others', () => {
     expect(await cluster.claim()).toBeUndefined();
   });
 
-  it('waits for one that serves alone, and then until the first of them has refused that one', async () => {
+  it('waits for an exclusive broker, and then until the first of the peers has fenced it', async () => {
     const cluster = new Cluster();
     const alone = await cluster.alone(1);
     const places = [2, 3].map((node) => cluster.place(node));
@@ -133,34 +133,37 @@ describe('a broker that is to serve beside others', () => {
     ['serves', { state: 'serves', runs: true }],
     ['is drained', { state: 'standing by: drained', runs: true }],
     ['is of the version before', { state: 'serves', runs: false }],
-  ])('stands by while it does not reach the port of an earlier one that %s, and both say so', async (_, alive) => {
-    const cluster = new Cluster();
-    await (await cluster.place(1)).join?.complete();
-    const summary = { state: 'starting', clients: 0, sessions: 0, unheard: [], runs: false };
-    const { address: grpc, close } = await serveAnswers(async () => summary);
-    const { server, address } = await listen();
-    server.close();
-    const addresses = { grpc };
-    const record = { nodeId: 1, incarnation: 'a', roles: ['broker'], addresses, version: '1', startedAt: '' };
-    await cluster.meta.put('nodes/1', json(record));
-    await cluster.meta.put('mqtt/brokers/1', listed({ address }));
-    await cluster.place(3); // what is listed is an earlier life of node 1, which has not come so far again
-    Object.assign(summary, alive);
-    const second = cluster.place(2);
-    await cluster.heard(`[2] this node cannot reach the broker port of node 1 at ${address} (`);
-    await cluster.heard('[1] node 2 is on standby, because it cannot reach the broker port of this node');
-    await close();
-    await cluster.meta.delete({ key: 'nodes/1' }); // its registration has run out: it has ended
-    await second;
-  });
+  ])(
+    'stays in standby while it cannot reach the port of an earlier broker that %s, and both report that',
+    async (_, alive) => {
+      const cluster = new Cluster();
+      await (await cluster.place(1)).join?.complete();
+      const summary = { state: 'starting', clients: 0, sessions: 0, unheard: [], runs: false };
+      const { address: grpc, close } = await serveAnswers(async () => summary);
+      const { server, address } = await listen();
+      server.close();
+      const addresses = { grpc };
+      const record = { nodeId: 1, incarnation: 'a', roles: ['broker'], addresses, version: '1', startedAt: '' };
+      await cluster.meta.put('nodes/1', json(record));
+      await cluster.meta.put('mqtt/brokers/1', listed({ address }));
+      await cluster.place(3); // the entry is from an earlier instance of node 1; the new one is not listed yet
+      Object.assign(summary, alive);
+      const second = cluster.place(2);
+      await cluster.heard(`[2] this node cannot reach the broker port of node 1 at ${address} (`);
+      await cluster.heard('[1] node 2 is on standby, because it cannot reach the broker port of this node');
+      await close();
+      await cluster.meta.delete({ key: 'nodes/1' }); // its registration has expired, so it has stopped
+      await second;
+    },
+  );
 
   it.each([
     ['one that is registered and refuses both ports', '127.0.0.1:1', /connect ECONNREFUSED 127.0.0.1:1/],
     ['one that is registered at the address of this node', 'a:1', /also the address of this node/],
-  ])('stands by for %s, until its registration runs out', async (_, address, wanted) => {
+  ])('stays in standby for %s, until its registration expires', async (_, address, wanted) => {
     const meta = createMemoryMeta({ clock });
     const { config } = loadConfig({ set: ['node_id=2', 'mqtt.listeners.tcp.bind=off', 'mqtt.listeners.ws.bind=off'] });
-    const node = { config, clock, log: nullLogger } as unknown as Node; // all that it needs of one
+    const node = { config, clock, log: nullLogger } as unknown as Node; // no other member is used
     const port = await BrokerPort.open({ host: '127.0.0.1', port: 0 });
     const addresses = { grpc: '127.0.0.1:1' };
     const record = { nodeId: 1, incarnation: 'a', roles: ['broker'], addresses, version: '1', startedAt: '' };
@@ -173,10 +176,10 @@ describe('a broker that is to serve beside others', () => {
     expect(await check()).toBeUndefined();
   });
 
-  it('stands by while a node that is registered has a name that is not known here, and says what to set', async () => {
+  it('stays in standby while the name of a registered node does not resolve, and names the setting', async () => {
     const meta = createMemoryMeta({ clock });
     const { config } = loadConfig({ set: ['node_id=2', 'mqtt.listeners.tcp.bind=off', 'mqtt.listeners.ws.bind=off'] });
-    const node = { config, clock, log: nullLogger } as unknown as Node; // all that it needs of one
+    const node = { config, clock, log: nullLogger } as unknown as Node; // no other member is used
     const dial = () => Promise.reject(Object.assign(new Error('getaddrinfo ENOTFOUND pc1'), { code: 'ENOTFOUND' }));
     const record = { nodeId: 1, incarnation: 'a', roles: ['broker'], addresses: {}, version: '1', startedAt: '' };
     await meta.put('nodes/1', json(record));
@@ -188,7 +191,7 @@ describe('a broker that is to serve beside others', () => {
     );
   });
 
-  it('stands by while another node of the machine has the port for its clients', async () => {
+  it('stays in standby while another node on the machine uses its client port', async () => {
     const cluster = new Cluster();
     const { server, address } = await listen();
     const first = await cluster.place(1);
@@ -198,7 +201,7 @@ describe('a broker that is to serve beside others', () => {
     const key = 'mqtt/broker-arriving/2';
     const { lease = '' } = (await cluster.meta.get(key)) ?? {};
     const changes = cluster.meta.watch({ key }, { fromRevision: cluster.meta.revision + 1 });
-    await cluster.meta.revokeLease(lease); // it has run out while this node had no metadata
+    await cluster.meta.revokeLease(lease); // it expired while this node could not reach the metadata
     for await (const { events } of changes) if (events.some(({ type }) => type === 'put')) break;
     server.close();
     await second;
@@ -216,7 +219,7 @@ it.each([
 ])('a node with %j serves %s', async (set, wanted) => {
   const said: string[] = [];
   const log = { ...nullLogger, info: (...line: readonly unknown[]) => void said.push(String(line.at(-1))) };
-  const node = { loaded: loadConfig({ set }), log } as unknown as Node; // all that it needs of one
+  const node = { loaded: loadConfig({ set }), log } as unknown as Node; // no other member is used
   const state = (await allowsManyBrokers(node, createMemoryMeta({ clock }))) ? 'together' : 'alone';
   expect([state, ...said].join().replace(/,.*on standby/, '')).toContain(wanted);
 });
@@ -224,19 +227,19 @@ it.each([
 it.each([
   ['those that have joined it', 'nodes/2'],
   ['those that are to join it, when it is what was left of a cluster', 'journal/recovered'],
-])('a node whose settings name no other one serves beside %s', async (_, key) => {
+])('a node whose settings name no peer serves together with %s', async (_, key) => {
   const meta = createMemoryMeta({ clock });
   const record = { nodeId: 2, incarnation: 'a', roles: ['broker'], addresses: {}, version: '1', startedAt: '' };
   await meta.put(key, json(record));
-  const node = { loaded: loadConfig({ set: [] }), log: nullLogger } as unknown as Node; // all that it needs of one
+  const node = { loaded: loadConfig({ set: [] }), log: nullLogger } as unknown as Node; // no other member is used
   expect(await allowsManyBrokers(node, meta)).toBe(true);
 });
 
-it('a broker that has arrived says so no more, also when it arrives while its expired lease is replaced', async () => {
+it('a broker that has joined stops announcing its arrival, even if it joins while its expired lease is replaced', async () => {
   const meta = createMemoryMeta({ clock });
   const { config } = loadConfig({ set: ['node_id=1', 'mqtt.listeners.tcp.bind=off', 'mqtt.listeners.ws.bind=off'] });
   const manual = new ManualClock();
-  const node = { config, clock: manual, log: nullLogger } as unknown as Node; // all that it needs of one
+  const node = { config, clock: manual, log: nullLogger } as unknown as Node; // no other member is used
   await using join = new ClusterJoin(node, { meta, address: 'a:1', port: portWith(async () => 'refused') });
   const { signal } = new AbortController();
   await join.check(signal);

@@ -1,4 +1,4 @@
-// What people read when a server is ready: nothing that would be refused, and nothing that is not so.
+// Tests the startup banner. It must be accurate, and suggest no command that would be rejected.
 
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -36,7 +36,7 @@ async function screenOf(set: readonly string[], shown: Shown = {}): Promise<stri
   return terminalBanner(await nodeWith(set, shown), { state: 'is ready (0.4 s)' }).join('\n');
 }
 
-describe('The first screen', () => {
+describe('The startup banner', () => {
   it('has eight lines', async () => {
     expect((await screenOf(['data_path=./data'])).split('\n')).toEqual([
       'robust-server 1.2.3 is ready (0.4 s)',
@@ -50,7 +50,7 @@ describe('The first screen', () => {
     ]);
   });
 
-  it('breaks texts between words where the terminal is narrow, and commands nowhere', async () => {
+  it('wraps text between words on a narrow terminal, and never wraps commands', async () => {
     const node = await nodeWith(['data_path=./data', 'storage.type=memory'], {
       mqtt: '[::]:1884',
       hasMosquitto: false,
@@ -75,7 +75,7 @@ describe('The first screen', () => {
     for (const line of screen.split('\n')) expect(line.length).toBeLessThanOrEqual(80);
   });
 
-  it('is a line of the log for each where no terminal is', async () => {
+  it('is logged line by line if there is no terminal', async () => {
     expect(bannerLogLines(await nodeWith([], {}))).toEqual([
       'listening: MQTT at [::]:1884',
       expect.stringMatching(/^storage: on disk in /),
@@ -90,37 +90,37 @@ describe('The first screen', () => {
     ['redis', ['storage.redis.url=redis://:hidden@h'], /in Redis: acknowledged messages may be lost/],
     ['postgres', ['storage.postgres.url=postgres://u:hidden@h/d'], /in PostgreSQL/],
     ['s3', ['storage.s3.bucket=letters'], /in the bucket letters/],
-  ])('says how safe messages are in the storage %s', async (type, set, wanted) => {
+  ])('describes the durability of messages in the storage %s', async (type, set, wanted) => {
     const screen = await screenOf([`storage.type=${type}`, ...set]);
     expect(screen).toMatch(wanted);
     expect(screen).not.toContain('hidden');
   });
 
-  it('has the clients say who they are where that is needed', async () => {
+  it('includes credentials in client commands if they are required', async () => {
     expect(await screenOf(['mqtt.auth.anonymous=nowhere'])).toContain('mosquitto_sub -p 1884 -u NAME -P PASSWORD');
     expect(await screenOf([], { mqtt: '192.0.2.1:1883' })).toContain('mosquitto_sub -h 192.0.2.1 -u NAME -P PASSWORD');
     expect(await screenOf(['mqtt.auth.anonymous=everywhere'])).not.toContain('Add a user');
   });
 
-  it('names clients that Node brings where there is no Mosquitto', async () => {
+  it('suggests Node.js clients if Mosquitto is not installed', async () => {
     expect(await screenOf([], { hasMosquitto: false })).toContain("npx mqtt sub -p 1884 -t 'hello/#'");
   });
 
-  it('suggests nothing that access rules may refuse', async () => {
+  it('suggests nothing that access rules may deny', async () => {
     expect(await screenOf(['mqtt.acl.default=deny'])).not.toContain('Try');
     expect(await screenOf(['mqtt.acl.rules=["allow all x"]'])).not.toContain('Try');
     expect(await screenOf([], { rules: ['allow all x'] })).not.toContain('Try');
   });
 });
 
-describe('The copies of messages', () => {
+describe('The replicas of messages', () => {
   const put = (meta: ReturnType<typeof createMemoryMeta>, key: string, value: object) =>
     meta.put(key, Buffer.from(JSON.stringify(value)));
 
-  it('are those on nodes that take part, of the shard that has the fewest', async () => {
+  it('are counted on participating nodes, for the shard that has the fewest', async () => {
     const meta = createMemoryMeta();
     const count = () => countReplicas(meta, new AbortController().signal);
-    expect(await count()).toBeUndefined(); // one node has nobody to tell that it lives
+    expect(await count()).toBeUndefined(); // a single node sends no heartbeats
     for (const node of [1, 2, 3]) await put(meta, `journal/live/${node}`, {});
     expect(await count()).toEqual({ least: 3, planned: 3, nodes: [1, 2, 3] });
     for (const [uid, nodes] of [
@@ -132,7 +132,7 @@ describe('The copies of messages', () => {
       await put(meta, segment, { replicas: nodes.map((node) => ({ node, incarnation: 'x' })) });
     }
     const relaxed = { uid: 3, epoch: 7, config: { durability: { kind: 'relaxed' } } };
-    await put(meta, 'journal/shards/mqtt/default/streams/3', relaxed); // stays with the node that had it alone
+    await put(meta, 'journal/shards/mqtt/default/streams/3', relaxed); // stays on the formerly standalone node
     expect(await count()).toEqual({ least: 2, planned: 3, nodes: [1, 2, 3] }); // node 4 is gone
     await put(meta, 'journal/nodes/3', { incarnation: 'x', mode: 'drains' });
     expect(await count()).toEqual({ least: 1, planned: 3, nodes: [1, 2] });
@@ -161,17 +161,20 @@ describe('The copies of messages', () => {
       [1, 2, 4],
       '1 replica on disk, on nodes 1, 2 and 4: the target is 3, but some shards stay on one node until it restarts',
     ],
-  ])('are %i of %i, and the screen says why they are fewer than wanted', async (least, planned, nodes, words) => {
-    const node = await nodeWith(['journal.replication_factor=3'], {});
-    const screen = terminalBanner(node, { state: 'is ready', replicas: { least, planned, nodes } }).join('\n');
-    expect(screen).toContain(words);
-  });
+  ])(
+    'are %i of %i, and the banner explains why there are fewer than configured',
+    async (least, planned, nodes, words) => {
+      const node = await nodeWith(['journal.replication_factor=3'], {});
+      const screen = terminalBanner(node, { state: 'is ready', replicas: { least, planned, nodes } }).join('\n');
+      expect(screen).toContain(words);
+    },
+  );
 
   it.each([
     [2, [4, 5], 2, '2 replicas on disk, on nodes 4 and 5: acknowledged messages survive the loss of 1 node'],
     [1, [5], 2, '1 replica on disk, on node 5. The target is 2, which needs 1 more journal node'],
     [3, [4, 5, 6], 3, '3 replicas on disk, on nodes 4, 5 and 6: acknowledged messages survive the loss of 1 node'],
-  ])('are %i on the brokers %j where no other node keeps messages', async (copies, live, brokers, words) => {
+  ])('are %i on the brokers %j if no other node stores messages', async (copies, live, brokers, words) => {
     const meta = createMemoryMeta();
     await put(meta, 'journal/nodes/1', { mode: 'drains' });
     for (let node = 4; node < 4 + brokers; node++) await put(meta, `journal/nodes/${node}`, { leftAlone: 'goes on' });
@@ -185,7 +188,7 @@ describe('The copies of messages', () => {
     await meta.close();
   });
 
-  it('are as many for new shards as the cluster has, where neither a setting nor meta.peers says so', async () => {
+  it('of new shards follow the cluster if neither a setting nor meta.peers gives their number', async () => {
     const meta = createMemoryMeta();
     const joining = ['meta.join=true', 'node_id=4', 'meta.peers.1=a:1', 'meta.peers.4=b:1'];
     expect(await replicationFactorForNewShards(load(joining), meta)).toBe(1);
@@ -198,25 +201,25 @@ describe('The copies of messages', () => {
   });
 });
 
-describe('A command to be copied', () => {
+describe('A copyable command', () => {
   const typed = (set: readonly string[], bundle = '/nowhere/main.ts') =>
     suggestedCommand({ app, loaded: load(set) }, 'users add NAME', bundle);
 
-  it('of an answer is one of the program that prints it', () => {
+  it('in a response names the program that prints it', () => {
     expect(commandOf('broker-only', '    robust-server users add ann')).toBe('    broker-only users add ann');
     expect(commandOf('broker-only', 'a client says robust-server x')).toBe('a client says robust-server x');
   });
 
-  it('names the launcher beside the bundle that runs', async () => {
+  it('names the launcher next to the running bundle', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'robustmq typed-'));
     await mkdir(join(folder, 'bin'));
     await writeFile(join(folder, 'bin', app.name), '');
-    const launcher = `'${join(folder, 'bin', app.name)}'`; // there is a blank in it
+    const launcher = `'${join(folder, 'bin', app.name)}'`; // it contains a space
     expect(typed([], join(folder, 'robust-server.mjs'))).toBe(`${launcher} users add NAME`);
     expect(typed([], join(folder, 'lib', 'robust-server.mjs'))).toBe(`${launcher} users add NAME`);
   });
 
-  it('names the launcher of a clone by its path from here', async () => {
+  it('names the launcher of a clone by its relative path', async () => {
     const clone = await mkdtemp(join(process.cwd(), '.clone-'));
     const built = join(clone, 'apps', app.name, 'dist');
     try {
@@ -231,7 +234,7 @@ describe('A command to be copied', () => {
     }
   });
 
-  it('has the flags by which it finds the server, and no others', () => {
+  it('has only the flags that it needs to find the server', () => {
     const command = 'robust-server users add NAME';
     expect(typed(['mqtt.listeners.tcp.bind=127.0.0.1:1', 'data_path=/d'])).toBe(command);
     expect(typed(['grpc.bind=127.0.0.1:1', 'data_path=/my data'])).toBe(`${command} --data-path '/my data'`);

@@ -1,4 +1,4 @@
-// What commands hear from a server that does not answer as it should.
+// Tests the status and stop commands against a server that does not respond correctly.
 
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -26,7 +26,7 @@ async function ask(answer: (response: ServerResponse) => void, atMostMs?: number
   }
 }
 
-it('an answer that is whole is read, and none is waited for without end', async () => {
+it('a complete response is read, and waiting for a response times out', async () => {
   expect(await ask((response) => response.end('{"status":"ready"}'))).toEqual({ status: 'ready' });
   expect(await ask((response) => response.end('hello'))).toBeUndefined();
   const cutShort = ask((response) => response.write('{"status":', () => response.destroy()));
@@ -35,7 +35,7 @@ it('an answer that is whole is read, and none is waited for without end', async 
   await expect(half).rejects.toMatchObject({ code: 'NO_ANSWER', message: 'no response within 100 ms' });
 });
 
-it('who stops a server learns from its directory how long that may take', async () => {
+it("the stop command reads the shutdown timeout from the server's directory", async () => {
   const path = await mkdtemp(join(tmpdir(), 'robustmq-control-'));
   const { config } = loadConfig({ set: [`data_path=${path}`, 'shutdown.deadline_ms=60000'] });
   const disk = nodeDisk();
@@ -58,7 +58,7 @@ it('who stops a server learns from its directory how long that may take', async 
   await rm(path, { recursive: true });
 });
 
-it('a server that has just started is not said to stop because the one before it with its pid was', async () => {
+it('a new server is not reported as stopping because an earlier one with the same pid was', async () => {
   const path = await mkdtemp(join(tmpdir(), 'robustmq-control-'));
   const load = () => loadConfig({ set: [`data_path=${path}`, 'log.level=error'] });
   const loaded = load();
@@ -71,7 +71,7 @@ it('a server that has just started is not said to stop because the one before it
   };
   const serve = async () => void heard.push(await readRunningServer(path));
   const life = () => runNode({ app: { name: 'test', version: '1', serve }, context, loaded, load });
-  await life(); // says at its end that it stops
+  await life(); // announces its shutdown when it exits
   await life();
   expect(heard).toEqual([1, 2].map(() => ({ pid: process.pid, addresses: {} })));
   await rm(path, { recursive: true });

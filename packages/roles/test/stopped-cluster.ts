@@ -1,4 +1,4 @@
-// Metadata nodes that were a cluster, and are stopped. Real sockets and disks.
+// The stopped metadata nodes of a cluster, with real sockets and disks.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -5,7 +5,7 @@ const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 const START = 1_000 * 24 * HOUR;
 
-it('remembers 15 minutes in short steps, an hour in longer ones, and a day', () => {
+it('retains 15 minutes at a fine resolution, an hour at a coarser one, and a day', () => {
   const number = new TimeSeries();
   for (let atMs = START; atMs < START + 30 * HOUR; atMs += 5000) number.add((atMs - START) / HOUR, atMs);
   const nowMs = START + 30 * HOUR - 1;
@@ -19,7 +19,7 @@ it('remembers 15 minutes in short steps, an hour in longer ones, and a day', () 
   expect(all).toHaveLength(23 * 12 + 45.5 * 2 + 14.5 * 12); // 23 hours, 45.5 minutes and 14.5 minutes
 });
 
-it('forgets what is older, also when nothing came since', () => {
+it('discards older values, even if no new value has arrived', () => {
   const number = new TimeSeries();
   number.add(7, START);
   expect(number.steps('15min', START + 14 * MINUTE)).toMatchObject([{ value: 7 }]);

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { BinaryHeap } from './binary-heap.js';
 
 describe('BinaryHeap', () => {
-  it('gives back what was pushed, smallest first, however pushes and shifts are mixed', () => {
+  it('returns items in ascending order, for any mix of pushes and shifts', () => {
     fc.assert(
       fc.property(fc.array(fc.oneof(fc.integer(), fc.constant('shift' as const)), { maxLength: 300 }), (steps) => {
         const heap = new BinaryHeap<number>((a, b) => a < b);

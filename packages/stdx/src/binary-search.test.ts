@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { firstWhere } from './binary-search.js';
 
-it('finds the first index where a condition holds, in every part of every list, and looks nowhere else', () => {
+it('finds the first index at which a condition holds, in any range of any list, and reads only that range', () => {
   for (let low = 0; low <= 9; low++)
     for (let high = low; high <= 9; high++)
       for (let first = 0; first <= 10; first++) {

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { ownCopy, PackedBytes } from './buffer-slab-allocator.js';
 
 describe('packed bytes', () => {
-  it('are copies that share blocks, and large ones have memory of their own', () => {
+  it('are copies that share blocks, except for large ones', () => {
     const packed = new PackedBytes();
     const pieces = Array.from({ length: 100 }, (_, i) => Buffer.alloc(1000 * ((i % 12) + 1), i));
     const copies = pieces.map((piece) => packed.copy(piece));
@@ -16,7 +16,7 @@ describe('packed bytes', () => {
   });
 });
 
-it('a copy of its own has memory that holds nothing else', () => {
+it('an unpooled copy does not share its memory', () => {
   const own = ownCopy(Buffer.from('a small one'));
   expect(own.toString()).toBe('a small one');
   expect(own.buffer.byteLength).toBe(own.length);

@@ -7,7 +7,7 @@ setFlagsFromString('--expose-gc');
 const collectYoung = () => runInNewContext('gc')({ type: 'minor' });
 
 describe('ChurnMap', () => {
-  test('holds what a Map holds, also after many deletions', () => {
+  test('behaves like a Map, even after many deletions', () => {
     const [map, model] = [new ChurnMap(), new Map()];
     let same = 0;
     for (let i = 0; i < 5000; i++) {
@@ -25,7 +25,7 @@ describe('ChurnMap', () => {
     expect([...map.keys(), map.size]).toEqual([0]);
   });
 
-  test('may change while somebody goes through it', () => {
+  test('can be modified during iteration', () => {
     const set = new ChurnSet();
     for (let i = 0; i < 200; i++) set.add(i);
     const seen = [];
@@ -37,14 +37,14 @@ describe('ChurnMap', () => {
     expect(seen).toEqual([0, 199, 'new']);
   });
 
-  test('leaves what was deleted to the quick collections', () => {
+  test('lets minor collections reclaim deleted entries', () => {
     const map = new ChurnMap();
     const bytesHeld = () => {
       collectYoung();
       return process.memoryUsage().heapUsed;
     };
     for (let i = 0; i < 32; i++) map.set(i, new Array(128).fill(i));
-    for (let i = 0; i < 3; i++) collectYoung(); // the Map is old now
+    for (let i = 0; i < 3; i++) collectYoung(); // the Map is now in the old generation
     const before = bytesHeld();
     for (let i = 32; i < 4000; i++) {
       map.set(i, new Array(128).fill(i));

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { ManualClock, systemClock } from './clock.js';
 
 describe('ManualClock', () => {
-  it('fires what comes due in order of time, then in the order it was set (C1)', () => {
+  it('fires due timers in order of due time, then of creation (C1)', () => {
     const clock = new ManualClock();
     const fired: string[] = [];
     clock.setTimer(20, () => fired.push('late'));
@@ -14,7 +14,7 @@ describe('ManualClock', () => {
     expect(fired).toEqual(['first of two', 'second of two', 'late']);
   });
 
-  it('shows a timer its own due time, also one set while another fires', () => {
+  it('shows each timer its own due time, even one set while another fires', () => {
     const clock = new ManualClock({ startMs: 100 });
     const seen: number[] = [];
     clock.setTimer(10, () => {
@@ -26,7 +26,7 @@ describe('ManualClock', () => {
     expect(clock.now()).toBe(200);
   });
 
-  it('fires late what came due while the process stood still, before promises go on', async () => {
+  it('fires timers that became due during a pause late, before promises continue', async () => {
     const clock = new ManualClock();
     const seen: [string, number][] = [];
     void Promise.resolve().then(() => seen.push(['promise', clock.now()]));
@@ -53,14 +53,14 @@ describe('ManualClock', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  it('takes a duration in words', () => {
+  it('accepts a duration as text', () => {
     const clock = new ManualClock();
     for (const duration of ['250ms', '1.5s', '2m', '1h', '1d'] as const) clock.advance(duration);
     expect(clock.now()).toBe(250 + 1500 + 120_000 + 3_600_000 + 86_400_000);
-    expect(() => clock.advance('1 week' as '1h')).toThrow('is not a duration'); // as a program without types may
+    expect(() => clock.advance('1 week' as '1h')).toThrow('is not a duration'); // as untyped code might
   });
 
-  it('moves wall time with it', () => {
+  it('advances the wall clock too', () => {
     const wallTimeMs = Date.UTC(2027, 3, 5, 6, 7, 8, 9);
     const clock = new ManualClock({ wallTimeMs });
     expect(clock.wallTime()).toBe(wallTimeMs);
@@ -68,7 +68,7 @@ describe('ManualClock', () => {
     expect(clock.wallTime()).toBe(wallTimeMs + 500);
   });
 
-  it('moves wall time alone while the machine is suspended', () => {
+  it('advances only the wall clock while the machine is suspended', () => {
     const clock = new ManualClock();
     const wallTimeMs = clock.wallTime();
     clock.setTimer(10, () => {
@@ -78,7 +78,7 @@ describe('ManualClock', () => {
     expect([clock.now(), clock.wallTime() - wallTimeMs]).toEqual([0, 3_600_000]);
   });
 
-  it('lets promises settle between timers when asked to', async () => {
+  it('lets promises settle between timers on request', async () => {
     const clock = new ManualClock();
     const order: string[] = [];
     clock.setTimer(10, () => {
@@ -89,20 +89,20 @@ describe('ManualClock', () => {
     expect(order).toEqual(['promise of the first', 'second']);
   });
 
-  it('refuses to go back', () => {
+  it('rejects moving backward', () => {
     expect(() => new ManualClock().advance(-1)).toThrow('only moves forward');
   });
 });
 
 describe('systemClock', () => {
-  it('does not go back, and fires a timer', async () => {
+  it('is monotonic, and fires a timer', async () => {
     const before = systemClock.now();
     // The timer alone keeps no process alive, but the test runner does.
     await new Promise<void>((resolve) => systemClock.setTimer(1, resolve));
     expect(systemClock.now()).toBeGreaterThanOrEqual(before);
   });
 
-  it('takes delays beyond 2^31 - 1 ms instead of firing at once', async () => {
+  it('accepts delays beyond 2^31 - 1 ms instead of firing immediately', async () => {
     let fired = false;
     const timer = systemClock.setTimer(2 ** 40, () => {
       fired = true;

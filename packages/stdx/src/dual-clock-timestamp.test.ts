@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from './clock.js';
 import { isOver, LONG_AGO, later, momentOf } from './dual-clock-timestamp.js';
 
-it('time is over when one of the clocks says so', () => {
+it('a duration has elapsed as soon as either clock shows it', () => {
   const clock = new ManualClock();
   const until = later(momentOf(clock), 1_000);
   clock.advance(999);

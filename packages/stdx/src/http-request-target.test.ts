@@ -8,6 +8,6 @@ it.each([
   ['HTTPS://host', '/'],
   ['http://host?x=1', '/?x=1'],
   ['*', '*'],
-])('%s asks for %s', (target, wanted) => {
+])('%s requests %s', (target, wanted) => {
   expect(originForm(target)).toBe(wanted);
 });

@@ -4,7 +4,7 @@ import { RecordTime } from './non-decreasing-clock.js';
 
 const HOUR = 3_600_000;
 
-it('goes on while the clock is set back, and follows it ahead', () => {
+it('keeps advancing when the clock is set back, and follows it forward', () => {
   const clock = new ManualClock();
   const time = new RecordTime(clock);
   const startMs = time.now();
@@ -18,5 +18,5 @@ it('goes on while the clock is set back, and follows it ahead', () => {
   clock.setWallTime(clock.wallTime() + HOUR);
   expect([time.now(), time.behindMs()]).toEqual([startMs + 120_000 + HOUR, 0]);
   clock.setWallTime(clock.wallTime() - 7_000);
-  expect(time.behindMs()).toBe(10_000); // a whole number of steps, and never back
+  expect(time.behindMs()).toBe(10_000); // a whole number of steps, and never backward
 });

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { onAbort } from './on-abort.js';
 
-it('acts once, when the signal aborts', () => {
+it('runs the callback once when the signal aborts', () => {
   const controller = new AbortController();
   let acted = 0;
   onAbort(controller.signal, () => acted++);
@@ -11,7 +11,7 @@ it('acts once, when the signal aborts', () => {
   expect(acted).toBe(1);
 });
 
-it('acts at once where the signal has aborted before', () => {
+it('runs the callback immediately if the signal has already aborted', () => {
   let acted = 0;
   onAbort(AbortSignal.abort(), () => acted++);
   expect(acted).toBe(1);

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from './clock.js';
 import { waitAtMost } from './pause.js';
 
-it('work is waited for as long as was said, and what it rejects with in time is told', async () => {
+it('waits for work up to the timeout, and propagates a rejection within that time', async () => {
   const clock = new ManualClock();
   expect(await waitAtMost(clock, 100, Promise.resolve())).toBe('done');
   await expect(waitAtMost(clock, 100, Promise.reject(new Error('broken')))).rejects.toThrow('broken');

@@ -38,7 +38,7 @@ it.each([
   ['the key', KEY, /^a has no certificate, but a PRIVATE KEY$/],
   ['damaged', CERTIFICATE, /^the certificate in a is incomplete or damaged/],
   ['no file of certificates', 'hello', /^a is not a PEM file/],
-])('The mistake is named where the certificate is %s', (_name, content, message) => {
+])('The mistake is named if the certificate is %s', (_name, content, message) => {
   expect(mistakeInCertificates(named('a', content))).toMatch(message);
   expect(mistakeInPair(named('a', content), named('key', KEY))).toMatch(message);
 });
@@ -47,6 +47,6 @@ it.each([
   ['the certificate', CERTIFICATE, /^b has no private key, but a CERTIFICATE$/],
   ['locked', '-----BEGIN ENCRYPTED PRIVATE KEY-----\n', /^the private key b has a passphrase/],
   ['in DER', der('020100300d'), /^b is a private key in DER/],
-])('The mistake is named where the key is %s', (_name, content, message) => {
+])('The mistake is named if the key is %s', (_name, content, message) => {
   expect(mistakeInPair(named('a', CERTIFICATE), named('b', content))).toMatch(message);
 });

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from './clock.js';
 import { Rounds } from './periodic-task.js';
 
-it('rounds come so long after the one before has ended, one at a time, and none after stop()', async () => {
+it('runs one round at a time, each an interval after the previous one ends, and none after stop()', async () => {
   const clock = new ManualClock();
   const seen: string[] = [];
   const ends: (() => void)[] = [];

@@ -3,7 +3,7 @@ import { ManualClock } from './clock.js';
 import { nullLogger } from './logger.js';
 import { LimitedLog } from './rate-limited-log.js';
 
-it('writes so many lines in a window, says afterwards how many were left out, and begins again', () => {
+it('writes a limited number of lines per window, then reports how many were suppressed, and resets', () => {
   const clock = new ManualClock();
   const lines: unknown[] = [];
   const write = (level: string) => (fields: unknown, message?: string) => void lines.push([level, fields, message]);

@@ -6,7 +6,7 @@ import { retry } from './retry.js';
 const delays = { nextDelayMs: () => 10 };
 
 describe('pause', () => {
-  it('ends after its time, or when the signal aborts, and leaves no timer', async () => {
+  it('ends after its delay or when the signal aborts, and leaves no timer', async () => {
     const clock = new ManualClock();
     const ended: string[] = [];
     const { signal, abort } = controller();
@@ -23,7 +23,7 @@ describe('pause', () => {
 });
 
 describe('retry', () => {
-  it('repeats what may go better, and tells its result', async () => {
+  it('retries a retryable error, and returns the result', async () => {
     const clock = new ManualClock();
     const attempts: number[] = [];
     const result = retry(
@@ -39,7 +39,7 @@ describe('retry', () => {
     expect(attempts).toEqual([0, 10, 20]);
   });
 
-  it('gives the last error when another attempt cannot help, or would begin at the deadline', async () => {
+  it('throws the last error if it is not retryable, or if the next attempt would start at the deadline', async () => {
     const clock = new ManualClock();
     let attempts = 0;
     const fail = () => Promise.reject(new Error(`failure ${++attempts}`));
@@ -51,7 +51,7 @@ describe('retry', () => {
     await last;
   });
 
-  it('begins no attempt after an abort', async () => {
+  it('starts no attempt after an abort', async () => {
     const clock = new ManualClock();
     const { signal, abort } = controller();
     let attempts = 0;

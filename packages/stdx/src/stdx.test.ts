@@ -1,4 +1,4 @@
-// One file for the small parts: each costs jest more to load than to test.
+// The small modules share one test file, because jest takes longer to load a file than to test them.
 
 import zlib from 'node:zlib';
 import { describe, expect, it } from '@jest/globals';
@@ -17,15 +17,15 @@ import { createPrng } from './prng.js';
 import { Watermark } from './watermark.js';
 
 describe('assert', () => {
-  it('passes what holds and names what does not', () => {
+  it('accepts a true condition, and names a false one', () => {
     expect(() => assert(1 + 1 === 2, 'arithmetic')).not.toThrow();
     expect(() => assert(false, 'water is dry')).toThrow(new AssertionFailure('water is dry'));
-    expect(() => unreachable('stray' as never)).toThrow('unreachable value: "stray"'); // what the compiler would refuse
+    expect(() => unreachable('stray' as never)).toThrow('unreachable value: "stray"'); // the compiler would reject this
   });
 });
 
 describe('at', () => {
-  it('gives what the list holds, undefined as well, and fails for an index outside it', () => {
+  it('returns the element, even undefined, and throws for an index out of range', () => {
     expect([at(['a', 'b'], 1), at([undefined], 0), at(Buffer.from([7]), 0)]).toEqual(['b', undefined, 7]);
     for (const index of [-1, 2, 0.5, Number.NaN])
       expect(() => at(['a', 'b'], index)).toThrow(new AssertionFailure(`an index is within its list: ${index}`));
@@ -33,14 +33,14 @@ describe('at', () => {
 });
 
 describe('hash32', () => {
-  it('is FNV-1a of the UTF-8 bytes, which what is stored depends on', () => {
+  it('is FNV-1a of the UTF-8 bytes, on which stored data depends', () => {
     // The first three are the test vectors of the algorithm's authors.
     expect(['', 'a', 'foobar', 'häuser/ñ/温度/🔥'].map((text) => hash32(text))).toEqual([
       0x811c9dc5, 0xe40c292c, 0xbf9cf968, 0xbade51a8,
     ]);
   });
 
-  it('of the first characters is the hash of a text that ends there', () => {
+  it('of the first characters equals the hash of that prefix', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), fc.nat({ max: 12 }), (text, length) => {
         expect(hash32(text, Math.min(length, text.length))).toBe(hash32(text.slice(0, length)));
@@ -53,11 +53,11 @@ describe('option ranges', () => {
   const ranges = { size: { standard: 8, low: 1, high: 64 }, age: { standard: 0, low: 0, high: 9 } };
   const refuse = (problem: string) => new RangeError(problem);
 
-  it('gives what is legal, and the standard value of what is not given', () => {
+  it('returns a valid value, or the default for a missing one', () => {
     expect(resolveRanges(ranges, { size: 64, age: undefined }, refuse)).toEqual({ size: 64, age: 0 });
   });
 
-  it('refuses all but whole numbers from the lowest to the highest', () => {
+  it('accepts only integers within the range', () => {
     for (const size of [0, 65, 1.5, Number.NaN, Number.POSITIVE_INFINITY]) {
       const problem = `size is ${size}; a whole number from 1 to 64 is needed`;
       expect(() => resolveRanges(ranges, { size }, refuse)).toThrow(new RangeError(problem));
@@ -67,13 +67,13 @@ describe('option ranges', () => {
 });
 
 describe('prng', () => {
-  it('gives the same numbers for the same seed, others for another', () => {
+  it('is deterministic for a seed, and differs between seeds', () => {
     const draw = (seed: string) => Array.from({ length: 50 }, createPrng(seed).next.bind(createPrng(seed)));
     expect(draw('a')).toEqual(draw('a'));
     expect(draw('a')).not.toEqual(draw('b'));
   });
 
-  it('forks without shifting the parent', () => {
+  it('forks without affecting the parent', () => {
     const alone = createPrng(7);
     const parent = createPrng(7);
     const child = parent.fork('disk');
@@ -94,7 +94,7 @@ describe('prng', () => {
 });
 
 describe('Backoff', () => {
-  it('doubles up to its limit, within the upper half, and starts again after a success', () => {
+  it('doubles up to its limit, with jitter in the upper half, and resets after a success', () => {
     const backoff = new Backoff({ firstMs: 100, longestMs: 1_000 }, createPrng(1));
     for (const ceiling of [100, 200, 400, 800, 1_000, 1_000]) {
       const delay = backoff.nextDelayMs();
@@ -107,7 +107,7 @@ describe('Backoff', () => {
 });
 
 describe('BoundedQueue', () => {
-  it('behaves as a list that refuses beyond its capacity', () => {
+  it('behaves like a list that rejects items beyond its capacity', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 40 }), fc.array(fc.boolean()), (capacity, pushes) => {
         const queue = new BoundedQueue<number>(capacity);
@@ -133,7 +133,7 @@ describe('BoundedQueue', () => {
 });
 
 describe('crc32', () => {
-  it('gives the check value of the standard', () => {
+  it('returns the standard check value', () => {
     expect(crc32(Buffer.from('123456789'))).toBe(0xcbf43926);
   });
 
@@ -153,7 +153,7 @@ describe('crc32', () => {
 });
 
 describe('ByteWriter and ByteReader', () => {
-  it('read back what was written', () => {
+  it('round-trip values', () => {
     fc.assert(
       fc.property(
         fc.nat({ max: 255 }),
@@ -173,7 +173,7 @@ describe('ByteWriter and ByteReader', () => {
     );
   });
 
-  it('says so when the bytes end early, and refuses numbers that a number cannot hold', () => {
+  it('report truncated input, and reject integers that a number cannot represent', () => {
     expect(() => new ByteReader(Buffer.from([0, 0, 0, 9, 1])).bytes()).toThrow(UnexpectedEnd);
     expect(() => new ByteReader(Buffer.alloc(8, 0xff)).u64()).toThrow(RangeError);
     expect(() => new ByteWriter().u64(2 ** 53)).toThrow(AssertionFailure);
@@ -195,7 +195,7 @@ describe('CodedError', () => {
     expect(errorMessage('plain')).toBe('plain');
   });
 
-  it('has a reason where Node says it of each address of a name', () => {
+  it('has a reason if Node reports one for each address of a host name', () => {
     const each = ['connect ECONNREFUSED ::1:1', 'connect ECONNREFUSED 127.0.0.1:1'].map((text) => new Error(text));
     const ofNode = new AggregateError(each);
     const both = 'connect ECONNREFUSED ::1:1, connect ECONNREFUSED 127.0.0.1:1';
@@ -205,7 +205,7 @@ describe('CodedError', () => {
 });
 
 describe('Watermark', () => {
-  it('resolves those it has reached, and only those', async () => {
+  it('resolves only the waiters whose value it has reached', async () => {
     const mark = new Watermark(0);
     const reached: number[] = [];
     const waits = [3, 1, 2].map((target) => mark.reaches(target).then(() => reached.push(target)));
@@ -217,12 +217,12 @@ describe('Watermark', () => {
     await Promise.all(waits);
   });
 
-  it('never falls', () => {
+  it('never decreases', () => {
     const mark = new Watermark(5);
     expect(() => mark.raise(4)).toThrow(AssertionFailure);
   });
 
-  it('gives up a wait whose signal aborts, and forgets it', async () => {
+  it('cancels and removes a waiter whose signal aborts', async () => {
     const mark = new Watermark(0);
     const controller = new AbortController();
     const wait = mark.reaches(1, { signal: controller.signal });
@@ -232,7 +232,7 @@ describe('Watermark', () => {
     await expect(mark.reaches(1, { signal: controller.signal })).rejects.toThrow('no patience');
   });
 
-  it('tells everybody when it fails, before and after', async () => {
+  it('rejects current and future waiters when it fails', async () => {
     const mark = new Watermark(0);
     const before = mark.reaches(1);
     mark.fail(new Error('disk gone'));

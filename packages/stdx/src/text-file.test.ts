@@ -18,7 +18,7 @@ describe('A text file', () => {
     expect(decodeText(bytes, 'f')).toBe(TEXT);
   });
 
-  it('has lines, also where a carriage return alone ends them', () => {
+  it('is split into lines, even at a lone carriage return', () => {
     expect(decodeText(Buffer.from('# a comment\rann:x\r'), 'f')).toBe('# a comment\nann:x\n');
     expect(decodePem(Buffer.from('-----BEGIN\rAAAA\r')).toString()).toBe('-----BEGIN\nAAAA\n');
   });
@@ -29,13 +29,13 @@ describe('A text file', () => {
     ['UTF-16 without a mark', Buffer.from('a\nb', 'utf16le'), 'users:1: a NUL character'],
     ['UTF-16 that was cut', Buffer.from('\ufeffa\nb', 'utf16le').subarray(0, -1), 'users:2: damaged UTF-16'],
     ['UTF-32', Buffer.from('fffe0000610000000a000000', 'hex'), 'users:1: damaged UTF-16'],
-  ])('in %s is refused with its line and what to do, and not shown', (_name, bytes, message) => {
+  ])('in %s is rejected with the line and a remedy, without showing its content', (_name, bytes, message) => {
     const read = () => decodeText(bytes, 'users');
     expect(read).toThrow(TextError);
     expect(read).toThrow(new RegExp(`^${message}.*: save it as UTF-8$`));
   });
 
-  it('of any bytes is text without a NUL, or refused with a line that exists', () => {
+  it('of any bytes is either text without a NUL, or rejected with a valid line number', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (given) => {
         const bytes = Buffer.from(given);
@@ -55,7 +55,7 @@ describe('A text file', () => {
 
 describe('A PEM file', () => {
   const PEM = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n';
-  it('is read with any mark, and with a comment in any encoding', () => {
+  it('is read with any byte-order mark, and with a comment in any encoding', () => {
     for (const bytes of [Buffer.from(`\ufeff${PEM}`), Buffer.from(`\ufeff${PEM}`, 'utf16le')])
       expect(decodePem(bytes).toString()).toBe(PEM);
     const commented = Buffer.concat([Buffer.from('Gerät\n', 'latin1'), Buffer.from(PEM)]);
@@ -67,11 +67,11 @@ describe('A PEM file', () => {
     ['on one line', PEM.replaceAll('\n', ' ')],
     ['copied from JSON', JSON.stringify(PEM)],
     ['after the mark of a second file', `# first\n\ufeff${PEM}`],
-  ])('has its block on lines of its own when it is %s', (_name, text) => {
+  ])('has its block on separate lines when it is %s', (_name, text) => {
     expect(decodePem(Buffer.from(text)).toString()).toContain(`${text.startsWith('-') ? '' : '\n'}${PEM}`);
   });
 
-  it('is read where `cat` put two blocks into one line', () => {
+  it('is read if `cat` joined two blocks on one line', () => {
     expect(decodePem(Buffer.from(PEM.trimEnd() + PEM)).toString()).toBe(PEM + PEM);
   });
 });

@@ -2,15 +2,15 @@ import { expect, it } from '@jest/globals';
 import type { Clock } from './clock.js';
 import { inPortions, PortionedLoop, SharedPortions } from './time-sliced-loop.js';
 
-/** A clock on which every look takes a millisecond, and what waits for a later turn. */
+/** Returns a clock that advances by a millisecond on each read, and the callbacks deferred to a later iteration. */
 function slowClock() {
   const turns: (() => void)[] = [];
   let nowMs = 0;
   const clock = { now: () => nowMs++, setImmediate: (fire: () => void) => turns.push(fire) };
-  return { clock: clock as unknown as Clock, turns }; // the methods of a Clock that are called
+  return { clock: clock as unknown as Clock, turns }; // no other Clock method is called
 }
 
-it('goes through many in portions, and through all of them again after another change', () => {
+it('visits many items in slices, and visits all again after another change', () => {
   const { clock, turns } = slowClock();
   const items = new Set(Array.from({ length: 10 }, (_, i) => i));
   const visited: number[] = [];
@@ -19,10 +19,10 @@ it('goes through many in portions, and through all of them again after another c
   const first = visited.length;
   expect(first).toBeGreaterThan(0);
   expect(first).toBeLessThan(5);
-  items.delete(9); // left meanwhile
+  items.delete(9); // removed meanwhile
   loop.begin();
   loop.begin();
-  expect(visited).toHaveLength(first); // nobody waits for it
+  expect(visited).toHaveLength(first); // not awaited
   let most = 0;
   for (let turn = turns.shift(); turn !== undefined; turn = turns.shift()) {
     const before = visited.length;
@@ -35,7 +35,7 @@ it('goes through many in portions, and through all of them again after another c
   expect(visited.length).toBe(18 + first);
 });
 
-it('goes through many once, and others have their turns in between', async () => {
+it('visits many items once, and yields to the event loop in between', async () => {
   const { clock, turns } = slowClock();
   const visited: number[] = [];
   const done = inPortions(
@@ -55,7 +55,7 @@ it('goes through many once, and others have their turns in between', async () =>
   expect(most).toBeLessThan(5);
 });
 
-it('has all who share portions use no more time of a turn than one of them', async () => {
+it('limits loops that share slices to the time budget of one loop per iteration', async () => {
   const { clock, turns } = slowClock();
   const portions = new SharedPortions(clock);
   const visited: string[] = [];

@@ -33,7 +33,7 @@ it('masks a malformed URL', () => {
   ]);
 });
 
-it('moves the login of a URL into a header', () => {
+it('moves the credentials of a URL into a header', () => {
   const { url, headers } = withBasicAuth(new URL('https://ann:gr\u00fcn%23100%@example.com/a'));
   expect(url.href).toBe('https://example.com/a');
   expect(headers).toEqual({ authorization: `Basic ${Buffer.from('ann:gr\u00fcn#100%').toString('base64')}` });

@@ -20,12 +20,12 @@ export interface Answer {
 
 export interface Question {
   readonly method: string;
-  /** Of the object; empty for requests about the bucket. */
+  /** The object key; empty for bucket requests. */
   readonly key: string;
-  /** For which the request was signed. */
+  /** The region for which the request was signed. */
   readonly region: string | undefined;
   readonly hasDigest: boolean;
-  /** What the store would answer, and has done by now. */
+  /** The normal response. The request has already been executed. */
   readonly answer: Answer;
 }
 
@@ -110,7 +110,7 @@ export class SmallS3 implements AsyncDisposable {
     }
   }
 
-  /** As S3 documents it: without Content-MD5 it is refused. */
+  /** As documented for S3, a request without Content-MD5 is rejected. */
   #deleteMany(headers: http.IncomingHttpHeaders, body: Buffer): Answer {
     if (headers['content-md5'] !== createHash('md5').update(body).digest('base64'))
       return { status: 400, error: 'MissingContentMD5' };

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
 import { freePort, isInstalled, skipAloud, whenItListens } from './servers.js';
 
-/** Says in the output why the tests are skipped when MinIO is not there. */
+/** Returns whether MinIO is installed. If not, prints why the tests are skipped. */
 export function findMinio(tests: string): boolean {
   const isThere = isInstalled('minio');
   if (!isThere) skipAloud(tests, 'MinIO is not installed (micromamba create -n minio -c conda-forge minio-server)');
@@ -15,7 +15,7 @@ export function findMinio(tests: string): boolean {
 
 const USUAL_SECRET = 'usual-secret';
 
-/** An object store of the test's own, with its objects in a temporary directory. */
+/** A private object store for a test, in a temporary directory. */
 export class MinioServer {
   readonly credentials = { accessKeyId: 'test-key', secretAccessKey: USUAL_SECRET };
   readonly endpoint: string;
@@ -29,7 +29,7 @@ export class MinioServer {
     this.#directory = directory;
   }
 
-  /** Resolves when the server answers and has the bucket. */
+  /** Resolves when the server responds and has the bucket. */
   static async start(bucket: string): Promise<MinioServer> {
     const server = new MinioServer(await freePort(), await fs.mkdtemp(path.join(os.tmpdir(), 'minio-')));
     try {
@@ -45,12 +45,12 @@ export class MinioServer {
     }
   }
 
-  /** Stops answering, and goes on with what it was doing. */
+  /** Suspends or resumes the server. */
   pause(state: 'paused' | 'running'): void {
     this.#process?.kill(state === 'paused' ? 'SIGSTOP' : 'SIGCONT');
   }
 
-  /** Starts the server again with the same objects and another secret, or with the one of `credentials`. */
+  /** Restarts the server with the same objects, and with either another secret or the one in `credentials`. */
   async takeSecret(which: 'another' | 'usual'): Promise<void> {
     await this.#end();
     await this.#run(which === 'usual' ? USUAL_SECRET : 'another-secret');
@@ -67,7 +67,7 @@ export class MinioServer {
       MINIO_ROOT_USER: this.credentials.accessKeyId,
       MINIO_ROOT_PASSWORD: secret,
       MINIO_BROWSER: 'off',
-      MINIO_UPDATE: 'off', // it would ask its makers for a newer version
+      MINIO_UPDATE: 'off', // otherwise it checks online for updates
     };
     const args = ['server', '--quiet', '--address', `127.0.0.1:${this.#port}`, path.join(this.#directory, 'objects')];
     const running = spawn('minio', args, { stdio: 'ignore', env: { PATH: process.env['PATH'], ...env } });

@@ -5,7 +5,7 @@ import { freePort, isInstalled, whenItListens } from './servers.js';
 
 export const hasPgBouncer = isInstalled('pgbouncer');
 
-/** PgBouncer with its defaults in front of a server, with one connection to it that all share. */
+/** PgBouncer with its defaults, and one server connection that all clients share. */
 export class PgBouncer implements AsyncDisposable {
   readonly url: string;
   readonly #process: ChildProcess;

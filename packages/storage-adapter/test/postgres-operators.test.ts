@@ -38,14 +38,14 @@ withPostgres('postgres as operators run it', () => {
     await until(async () => (await is())?.['reset_val'] === state);
   };
 
-  it('holds appends while it is read-only, and reports that in its health', async () => {
+  it('delays appends while it is read-only, and reports that in its health', async () => {
     const { storage, shard } = await openShard('held');
     await using hasty = await open('held', { giveUpMs: 1 });
     await setReadOnly('on');
     const held = storage.append(shard, [record('held')]);
     expect(await codeOf(hasty.append(shard, [record('given up')]))).toBe('UNAVAILABLE');
     expect(await codeOf(storage.probe(10_000))).toBe('UNAVAILABLE');
-    expect(await codeOf(open('new'))).toBe('UNAVAILABLE'); // a start waits for it
+    expect(await codeOf(open('new'))).toBe('UNAVAILABLE'); // startup waits for it
     await setReadOnly('off');
     await held;
     await storage.probe(10_000);
@@ -53,7 +53,7 @@ withPostgres('postgres as operators run it', () => {
     await storage.close();
   });
 
-  it('names a synchronous standby that is offline, also to a user without privileges', async () => {
+  it('names a synchronous standby that is offline, even to a user without privileges', async () => {
     await server.ask("CREATE USER plain PASSWORD 'plain'; CREATE SCHEMA diagnosed AUTHORIZATION plain");
     await using storage = await open('diagnosed', { url: server.url.replace(/\/\/[^@]*@/, '//plain:plain@') });
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
@@ -107,7 +107,7 @@ withPostgres('postgres as operators run it', () => {
     };
     await setStandby('absent');
     try {
-      await server.ask('CHECKPOINT'); // the checkpointer puts the setting in force
+      await server.ask('CHECKPOINT'); // the checkpointer applies the setting
       expect(await cancelling(storage.append(shard, [record('unconfirmed')]))).toBe('UNKNOWN_OUTCOME');
       expect(await cancelling(storage.read(shard, all))).toBe('UNAVAILABLE');
       expect(texts((await storage.read(shard, { ...all, maxRecords: 1 })).records)).toEqual(['confirmed']);
@@ -136,7 +136,7 @@ withPostgres('postgres as operators run it', () => {
     expect(storage.rollbacks).toEqual([{ shard, from, to: 2 }]);
   });
 
-  it('does not take a lagging standby for a rollback when only the probe reaches the primary', async () => {
+  it('does not mistake a lagging standby for a rollback when only the probe reaches the primary', async () => {
     const logged: unknown[] = [];
     const logger = { ...nullLogger, debug: (...given: unknown[]) => void logged.push(...given) };
     const url = `${server.url}?options=${encodeURIComponent('-c search_path=lagging,pg_catalog')}`;
@@ -150,7 +150,7 @@ withPostgres('postgres as operators run it', () => {
     expect(storage.rollbacks).toEqual([]);
   });
 
-  it('continues a shard where resumeAt says, and reads across the gap', async () => {
+  it('continues a shard at resumeAt, and reads across the gap', async () => {
     const { storage: before, shard } = await openShard('gap');
     await before.append(shard, [record('before')]);
     await before.close();
@@ -177,7 +177,7 @@ withPostgres('postgres as operators run it', () => {
     expect((await slower.describeShard(shard)).end).toBe(501);
   });
 
-  it('is followed to another server when the name leads there', async () => {
+  it('is followed to another server when its host name resolves there', async () => {
     await using old = await PostgresServer.start();
     using way = await SilentWay.to(old.port);
     const { storage, shard } = await openShard('moved', old.url.replace(`${old.port}`, `${way.port}`));
@@ -221,12 +221,12 @@ withPostgres('postgres as operators run it', () => {
     await storage.close();
   });
 
-  it('takes options in its URL, and fences whatever the default isolation is', async () => {
+  it('accepts options in its URL, and fences under any default isolation level', async () => {
     const url = `${server.url}?options=${encodeURIComponent('-c default_transaction_isolation=serializable')}`;
     const { storage: first } = await openShard('isolated', url);
     await using second = await open('isolated', { url });
     await first.claim(1);
-    // As createShard() of the first one does it, cut in the middle.
+    // Simulates the createShard() of the first storage, interrupted halfway.
     const creating = new Client(server.url);
     await creating.connect();
     await creating.query('BEGIN; SET LOCAL search_path = isolated; SELECT epoch FROM claim FOR SHARE');
@@ -249,7 +249,7 @@ withPostgres('postgres as operators run it', () => {
     const url = server.url.replace('postgres@', 'least@');
     const { storage, shard } = await openShard('order', url);
     await storage.append(shard, [record('a')]);
-    const shared = storage.claim({ writer: 'broker/1', epoch: 1 }); // which earlier versions had no table for
+    const shared = storage.claim({ writer: 'broker/1', epoch: 1 }); // earlier versions had no table for this
     await expect(shared).rejects.toMatchObject({ code: 'ENGINE_UNFIT' });
     await expect(shared).rejects.toThrow('GRANT CREATE ON SCHEMA');
     await storage.append(shard, [record('b')]);
@@ -258,7 +258,7 @@ withPostgres('postgres as operators run it', () => {
     expect(await codeOf(open('pg_mine'))).toBe('INVALID_ARGUMENT');
   });
 
-  it('checks the certificate of the server with every sslmode but no-verify, and says how', async () => {
+  it('verifies the server certificate with every sslmode except no-verify, and gives advice', async () => {
     const subject = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=IP:127.0.0.1'];
     const made = execFileSync(
       'openssl',

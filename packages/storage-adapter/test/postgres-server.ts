@@ -10,13 +10,13 @@ const INSTALLED = '/usr/lib/postgresql';
 const version = existsSync(INSTALLED) ? readdirSync(INSTALLED).sort().at(-1) : undefined;
 const bin = (program: string) => path.join(INSTALLED, version ?? '', 'bin', program);
 
-/** It refuses to run as root, so root runs it as the user that Debian made for it. */
+/** PostgreSQL refuses to run as root, so root runs it as Debian's PostgreSQL user. */
 const isRoot = os.userInfo().uid === 0;
 const ids = isRoot && version !== undefined ? postgresIds() : {};
 
 export const hasPostgres = version !== undefined && existsSync(bin('initdb'));
 
-/** A PostgreSQL server of the test's own, in a directory of its own. */
+/** A private PostgreSQL server for a test, in its own directory. */
 export class PostgresServer implements AsyncDisposable {
   readonly url: string;
   readonly port: number;
@@ -43,7 +43,7 @@ export class PostgresServer implements AsyncDisposable {
     return server;
   }
 
-  /** Of a server that is stopped: another one with all it has. */
+  /** Creates another server with a copy of the data. This server must be stopped. */
   async copy(): Promise<PostgresServer> {
     const directory = await fs.mkdtemp(path.join(os.tmpdir(), 'postgres-'));
     execFileSync('cp', ['-a', path.join(this.#directory, 'data'), directory]);
@@ -51,12 +51,12 @@ export class PostgresServer implements AsyncDisposable {
     return new PostgresServer(await freePort(), directory);
   }
 
-  /** Makes the next run() a standby, which takes no writes until it is promoted. */
+  /** Makes the next run() a standby, which accepts no writes until it is promoted. */
   async standBy(): Promise<void> {
     await fs.writeFile(path.join(this.#directory, 'data/standby.signal'), '');
   }
 
-  /** A file beside the data that only the server may read. */
+  /** Writes a file next to the data that only the server may read. */
   async keep(name: string, text: string): Promise<string> {
     const file = path.join(this.#directory, name);
     await fs.writeFile(file, text, { mode: 0o600 });
@@ -64,7 +64,7 @@ export class PostgresServer implements AsyncDisposable {
     return file;
   }
 
-  /** As its administrator, whatever the defaults of transactions are. */
+  /** Runs a statement as the administrator, regardless of the transaction defaults. */
   async ask(statement: string, url = this.url): Promise<Record<string, string>[]> {
     const client = new Client(url);
     await client.connect();
@@ -86,7 +86,7 @@ export class PostgresServer implements AsyncDisposable {
     });
   }
 
-  /** `SIGQUIT`: it stops at once and recovers from its log when it runs again; its children go with it. */
+  /** With `SIGQUIT`, the server and its children stop immediately, and the next run recovers from the log. */
   async kill(signal: 'SIGQUIT' | 'SIGINT' = 'SIGQUIT'): Promise<void> {
     const process = this.#process;
     if (!process || process.exitCode !== null || process.signalCode !== null) return;

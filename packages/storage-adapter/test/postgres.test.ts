@@ -91,11 +91,11 @@ withPostgres('postgres', () => {
     expect(texts(records)).toEqual(appended);
   });
 
-  describe('that does not go on', () => {
+  describe('that stalls', () => {
     const limits = { connectTimeoutMs: 400, giveUpMs: 800 };
     const all = { from: parseOffset(0), maxRecords: 10, maxBytes: 1e9 };
 
-    it('times out when it is silent, without repeating applied appends', async () => {
+    it('times out when it is unresponsive, without repeating applied appends', async () => {
       const way = await SilentWay.to(server.port);
       const url = server.url.replace(`${server.port}`, `${way.port}`);
       await using storage = await openPostgresStorage({ url, schema: 'silent', ...limits }, { clock: systemClock });
@@ -128,7 +128,7 @@ withPostgres('postgres', () => {
       expect(texts((await storage.read(shard, all)).records)).toEqual(['once']);
     });
 
-    it('does not deny an append it had done, when another one has claimed it meanwhile', async () => {
+    it('does not report an applied append as failed if another writer has claimed the storage meanwhile', async () => {
       const way = await SilentWay.to(server.port);
       const url = server.url.replace(`${server.port}`, `${way.port}`);
       const patient = { ...limits, giveUpMs: 30_000 };
@@ -149,7 +149,7 @@ withPostgres('postgres', () => {
       way.close();
     });
 
-    it('ends lock waits by itself, and holds no connection for them', async () => {
+    it('times out lock waits by itself, and holds no connection for them', async () => {
       await using storage = await openPostgresStorage(
         { url: server.url, schema: 'locked', ...limits },
         { clock: systemClock },
@@ -176,13 +176,13 @@ withPostgres('postgres', () => {
       const append = codeOf(stands.append(shard, [record('never')]));
       await until(async () => way.state === 'silent');
       await goesOn.append(shard, [record('soon')]);
-      way.close(); // until now its connection was there
+      way.close(); // its connection was open until now
       expect(await append).toBe('UNKNOWN_OUTCOME');
       expect(texts((await goesOn.read(shard, all)).records)).toEqual(['soon']);
       await stands.close();
     });
 
-    it('may take its time over the deletion of a shard', async () => {
+    it('may take long to delete a shard', async () => {
       await using storage = await openPostgresStorage(
         { url: server.url, schema: 'large', ...limits },
         { clock: systemClock },
@@ -199,7 +199,7 @@ withPostgres('postgres', () => {
     });
   });
 
-  it('refuses a server that does not sync, and names the setting', async () => {
+  it('rejects a server that does not sync, and names the setting', async () => {
     await server.kill('SIGINT');
     await server.run('fsync=off');
     const error = await open('x').catch((caught: Error & { code: string }) => caught);
@@ -209,7 +209,7 @@ withPostgres('postgres', () => {
     expect((error as Error).message).toContain('fsync is off');
   });
 
-  it('says what is wrong with a database that does not exist', async () => {
+  it('explains a missing database', async () => {
     const url = `${server.url}_of_nobody`;
     expect(await codeOf(openPostgresStorage({ url }, { clock: systemClock }))).toBe('ENGINE_UNFIT');
   });

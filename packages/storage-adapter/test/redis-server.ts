@@ -6,7 +6,7 @@ import { freePort, isInstalled, whenItListens } from './servers.js';
 
 export const hasRedis = isInstalled('redis-server');
 
-/** A Redis server of the test's own, with its files in a directory of its own. */
+/** A private Redis server for a test, in its own directory. */
 export class RedisServer implements AsyncDisposable {
   readonly url: string;
   readonly port: number;
@@ -28,7 +28,7 @@ export class RedisServer implements AsyncDisposable {
     return server;
   }
 
-  /** A Sentinel with this configuration, which it rewrites. */
+  /** Starts a Sentinel with this configuration, which the Sentinel rewrites. */
   static async startSentinel(configuration: string): Promise<RedisServer> {
     const directory = await fs.mkdtemp(path.join(os.tmpdir(), 'sentinel-'));
     const file = path.join(directory, 'sentinel.conf');
@@ -38,7 +38,7 @@ export class RedisServer implements AsyncDisposable {
     return server;
   }
 
-  /** Starts the process; after kill() on what it left. */
+  /** Starts the process. After kill(), it reuses the existing files. */
   async run(): Promise<void> {
     const address = ['--bind', '127.0.0.1', '--port', String(this.port), '--dir', this.#directory, '--save', ''];
     this.#process = spawn('redis-server', [...this.#settings, ...address], { stdio: 'ignore' });
@@ -56,7 +56,7 @@ export class RedisServer implements AsyncDisposable {
       .trim();
   }
 
-  /** Takes connections and does not answer, or goes on. */
+  /** Suspends or resumes the server. A suspended server accepts connections but does not respond. */
   pause(state: 'paused' | 'running'): void {
     this.#process?.kill(state === 'paused' ? 'SIGSTOP' : 'SIGCONT');
   }

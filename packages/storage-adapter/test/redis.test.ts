@@ -34,15 +34,15 @@ withRedis('redis', () => {
     openers: 'many',
   });
 
-  it('says that it is of class bounded-loss', async () => {
+  it('reports the durability class bounded-loss', async () => {
     await using storage = await open('class:');
     expect(storage.capabilities.durability).toBe('bounded-loss');
   });
 
   it.each([
     ['redis://nobody:wrong@127.0.0.1', 'WRONGPASS'],
-    ['redis://127.0.0.1/99', 'DB index is out of range'], // not database 0 in its place
-  ])('refuses %s, and says why', async (url, why) => {
+    ['redis://127.0.0.1/99', 'DB index is out of range'], // no fallback to database 0
+  ])('rejects %s, and gives the reason', async (url, why) => {
     const there = url.replace('127.0.0.1', `127.0.0.1:${server.port}`);
     await expect(openRedisStorage({ url: there }, { clock: systemClock })).rejects.toMatchObject({
       code: 'ENGINE_UNFIT',
@@ -112,7 +112,7 @@ withRedis('redis', () => {
       );
     });
 
-    it('notices the loss although another process has reused the offsets', async () => {
+    it('detects the loss although another process has reused the offsets', async () => {
       await using storage = await open('reused:');
       const shard = await storage.createShard('shard', { cleanup: 'keep' });
       const { fenced } = await claim(storage, { writer: 'broker/1', epoch: 1 });
@@ -171,7 +171,7 @@ withRedis('redis', () => {
       expect((await slower.describeShard(shard)).end).toBe(501);
     });
 
-    it('continues a shard where resumeAt says', async () => {
+    it('continues a shard at resumeAt', async () => {
       const resumeAt = async () => 500;
       await using storage = await openRedisStorage(
         { url: server.url, prefix: 'gap:' },
@@ -218,7 +218,7 @@ withRedis('redis', () => {
     expect(texts(records)).toEqual(appended);
   });
 
-  it('says why there is no connection to a server that has ended', async () => {
+  it('reports why there is no connection to a stopped server', async () => {
     await using own = await RedisServer.start(...SAFE);
     await using storage = await openRedisStorage({ url: own.url }, { clock: systemClock });
     await own.kill();
@@ -261,7 +261,7 @@ withRedis('redis', () => {
     expect((await storage.describeShard(shard)).end).toBe(2);
   });
 
-  it('refuses an append that comes later than its successor', async () => {
+  it('rejects an append that arrives after its successor', async () => {
     using way = await SilentWay.to(server.port);
     const url = `redis://127.0.0.1:${way.port}`;
     await using storage = await openRedisStorage({ url, prefix: 'late:', giveUpMs: 1 }, { clock: systemClock });
@@ -289,7 +289,7 @@ withRedis('redis', () => {
     }
   }
 
-  it('refuses a server whose settings would lose records, and names the setting', async () => {
+  it('rejects a server whose settings would lose records, and names the setting', async () => {
     const cli = (...args: string[]) => execFileSync('redis-cli', ['-u', server.url, 'config', 'set', ...args]);
     const refusal = async () =>
       await open('x:').then(
@@ -311,7 +311,7 @@ withRedis('redis', () => {
     await (await open('x:')).close();
   });
 
-  it('is followed to another server when the name leads there', async () => {
+  it('is followed to another server when its host name resolves there', async () => {
     await using old = await RedisServer.start(...SAFE);
     await using next = await RedisServer.start(...SAFE);
     using way = await SilentWay.to(old.port);
@@ -324,7 +324,7 @@ withRedis('redis', () => {
 
     old.cli('replicaof', '127.0.0.1', `${next.port}`); // it keeps its clients, as the next one has not been promoted yet
     expect(await codeOf(storage.probe(10_000))).toBe('UNAVAILABLE');
-    expect(await codeOf(openMoved())).toBe('UNAVAILABLE'); // a start waits for the master
+    expect(await codeOf(openMoved())).toBe('UNAVAILABLE'); // startup waits for the master
     await until(async () => (await codeOf(storage.describeShard(shard))) === 'resolved'); // by the old one
     const appended = storage.append(shard, [record('after')]);
     next.cli('replicaof', 'no', 'one');
@@ -336,7 +336,7 @@ withRedis('redis', () => {
     await storage.close();
   });
 
-  it('is followed to another server when the old one has lost its machine', async () => {
+  it('is followed to another server when the machine of the old one has failed', async () => {
     await using old = await RedisServer.start(...SAFE);
     await using next = await RedisServer.start(...SAFE);
     using way = await SilentWay.to(old.port);
@@ -345,7 +345,7 @@ withRedis('redis', () => {
     await using storage = await openRedisStorage({ url, connectTimeoutMs: 1_000 }, { clock: systemClock });
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     await successor.createShard(shard, { cleanup: 'keep' });
-    old.pause('paused'); // its connections stay, and nobody answers on them
+    old.pause('paused'); // its connections stay open, but get no response
     way.leadsTo = next.port;
     expect(await codeOf(storage.append(shard, [record('after')]))).toBe('resolved');
     const { records } = await successor.read(shard, { from: parseOffset(0), maxRecords: 10, maxBytes: 1e9 });
@@ -388,7 +388,7 @@ withRedis('redis', () => {
     }
   });
 
-  it('follows Sentinel, and leaves a replaced master that still takes writes', async () => {
+  it('follows Sentinel, and leaves a replaced master that still accepts writes', async () => {
     const replicated = [...SAFE, '--repl-diskless-sync-delay', '0'];
     await using old = await RedisServer.start(...replicated);
     await using next = await RedisServer.start(...replicated, '--replicaof', '127.0.0.1', `${old.port}`);
@@ -432,7 +432,7 @@ withRedis('redis', () => {
   }, 120_000);
 });
 
-describe('a redis that is not there', () => {
+describe('an unreachable Redis', () => {
   it('is UNAVAILABLE, and the error does not reveal the password', async () => {
     const opening = openRedisStorage(
       { url: 'redis://me:secret@127.0.0.1:1', connectTimeoutMs: 500 },

@@ -19,7 +19,7 @@ function once<T>(fits: (question: Question) => boolean, fault: T): (question: Qu
   };
 }
 
-describe('a store that wants Content-MD5 for a list of deletions', () => {
+describe('a store that requires Content-MD5 for batch deletes', () => {
   it('can be claimed at every startup, and deletes objects', async () => {
     await using store = await SmallS3.start();
     for (let start = 1; start <= 3; start++) {
@@ -37,7 +37,7 @@ describe('a store that deletes nothing', () => {
   const isDeletion = ({ method }: Question) => method === 'DELETE';
   const denied = { status: 403, error: 'AccessDenied' };
 
-  it('is refused at the start, with what to check', async () => {
+  it('is rejected at startup, with advice', async () => {
     await using store = await SmallS3.start();
     store.fault = (question) => (isDeletion(question) ? denied : undefined);
     const opening = openS3Storage(store.options, { clock: systemClock });
@@ -48,7 +48,7 @@ describe('a store that deletes nothing', () => {
     objects.close();
   });
 
-  it('is told apart from one that does, and asked again for what it kept', async () => {
+  it('is distinguished from one that does, and failed deletions are retried', async () => {
     await using store = await SmallS3.start();
     const objects = await S3Objects.load(store.options);
     const keys = Array.from({ length: 40 }, (_, i) => `${i}`);
@@ -72,8 +72,8 @@ describe('a store that deletes nothing', () => {
   });
 });
 
-describe('an answer that is lost', () => {
-  it('of the first write leaves the store fit', async () => {
+describe('a lost response', () => {
+  it('to the first write leaves the store usable', async () => {
     await using store = await SmallS3.start();
     store.fault = once(({ method }) => method === 'PUT', 'lost');
     await using storage = await openS3Storage(store.options, { clock: systemClock });
@@ -83,7 +83,7 @@ describe('an answer that is lost', () => {
     ]);
   });
 
-  it('of an append does not store the records twice', async () => {
+  it('to an append does not store the records twice', async () => {
     await using store = await SmallS3.start();
     await using storage = await openS3Storage(store.options, { clock: systemClock });
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
@@ -92,7 +92,7 @@ describe('an answer that is lost', () => {
     expect(texts((await storage.read(shard, all)).records)).toEqual(['a']);
   });
 
-  it('of a deletion leaves nothing behind', async () => {
+  it('to a deletion leaves nothing behind', async () => {
     await using store = await SmallS3.start();
     await using storage = await openS3Storage(store.options, { clock: systemClock });
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
@@ -102,7 +102,7 @@ describe('an answer that is lost', () => {
   });
 });
 
-describe('a store that falls silent', () => {
+describe('a store that stops responding', () => {
   it('is not retried after the timeout', async () => {
     await using store = await SmallS3.start();
     const limits = { silenceMs: 200, giveUpMs: 200 };
@@ -114,13 +114,13 @@ describe('a store that falls silent', () => {
     expect(await codeOf(storage.append(shard, [record('b')]))).toBe('UNKNOWN_OUTCOME');
     expect(store.questions.slice(before)).toHaveLength(1);
     store.fault = once(() => true, { status: 503, error: 'SlowDown' });
-    expect(await storage.describeShard(shard)).toMatchObject({ end: 2 }); // that is repeated
+    expect(await storage.describeShard(shard)).toMatchObject({ end: 2 }); // it is retried
     expect(texts((await storage.read(shard, all)).records)).toEqual(['a', 'b']);
   });
 });
 
-describe('names of groups', () => {
-  it('may be longer than a key, and beside those that were committed before', async () => {
+describe('group names', () => {
+  it('may be longer than a key, and coexist with previously committed ones', async () => {
     await using store = await SmallS3.start();
     await using storage = await openS3Storage(store.options, { clock: systemClock });
     const shards = await Promise.all(
@@ -146,7 +146,7 @@ describe('names of groups', () => {
 });
 
 describe('a store whose clock differs', () => {
-  it.each([-10, 10])('by %i hours keeps what is young by its own clock', async (hours) => {
+  it.each([-10, 10])('by %i hours retains objects that are recent by its own clock', async (hours) => {
     await using store = await SmallS3.start();
     store.aheadMs = hours * 3_600_000;
     const clock = new ManualClock({ wallTimeMs: systemClock.wallTime() });
@@ -159,7 +159,8 @@ describe('a store whose clock differs', () => {
     for (let pass = 0; pass < 100 && kept() === 0; pass++) await clock.advanceAndSettle(1_000);
     await clock.advanceAndSettle(1_000);
     expect(stored()).toBe(3);
-    expect(store.questions.filter(({ answer }) => answer.status === 412)).toHaveLength(1); // of the probe; none is repeated
+    // from the probe; none is retried
+    expect(store.questions.filter(({ answer }) => answer.status === 412)).toHaveLength(1);
     clock.advance(3_600_000);
     for (let pass = 0; pass < 300 && stored() > 1; pass++) await clock.advanceAndSettle(1_000);
     expect(stored()).toBe(1);
@@ -187,7 +188,7 @@ it('a resumed machine appends after the records of other writers, even if most w
   expect(texts((await other.read(shard, { ...all, from: parseOffset(3) })).records)).toEqual(['d', 'e']);
 });
 
-it('does not confirm an append during which the machine was suspended: its key may have been merged away', async () => {
+it('does not confirm an append during which the machine was suspended, because its key may have been merged', async () => {
   await using store = await SmallS3.start();
   const clock = new ManualClock({ wallTimeMs: systemClock.wallTime() });
   await using storage = await openS3Storage({ ...store.options, giveUpMs: 1 }, { clock });
@@ -196,7 +197,7 @@ it('does not confirm an append during which the machine was suspended: its key m
   expect(await codeOf(storage.append(shard, [record('a')]))).toBe('UNKNOWN_OUTCOME');
 });
 
-it('keeps an old object of which a trim has passed only a part', async () => {
+it('keeps an old object that is only partly trimmed', async () => {
   await using store = await SmallS3.start();
   const clock = new ManualClock({ wallTimeMs: systemClock.wallTime() });
   await using storage = await openS3Storage({ ...store.options, retentionEveryMs: 1_000 }, { clock });
@@ -235,13 +236,13 @@ it('continues offsets and timestamps of a fully trimmed shard after a restart wi
   expect(records[0]?.timestampMs).toBeGreaterThanOrEqual(lastTimestampMs);
 });
 
-describe('a bucket of Amazon S3', () => {
+describe('an Amazon S3 bucket', () => {
   const before = { ...process.env };
   afterEach(() => {
     process.env = { ...before };
   });
 
-  /** The regions for which requests are signed, in their order. */
+  /** Returns the regions for which requests are signed, in order. */
   async function regionsAsked(environment: Record<string, string>, region: { region?: string } = {}) {
     await using store = await SmallS3.start();
     const { endpoint, ...options } = store.options;
@@ -256,7 +257,7 @@ describe('a bucket of Amazon S3', () => {
     return [...new Set(store.questions.map((question) => question.region))];
   }
 
-  it('is looked for in the region that is given, else in that of the environment, and then where Amazon says', async () => {
+  it('is looked up in the configured region, otherwise in that of the environment, and then where Amazon redirects', async () => {
     expect(await regionsAsked({ AWS_REGION: 'eu-north-1' })).toEqual(['eu-north-1']);
     expect(await regionsAsked({ AWS_REGION: 'eu-west-1' })).toEqual(['eu-west-1', 'eu-north-1']);
     expect(await regionsAsked({ AWS_REGION: 'eu-west-1' }, { region: 'eu-north-1' })).toEqual(['eu-north-1']);
@@ -288,7 +289,7 @@ it('a bucket with Object Lock gets the required digests', async () => {
   expect(store.questions.filter(({ method, hasDigest }) => method === 'PUT' && !hasDigest)).toHaveLength(1);
 });
 
-it('refuses a directory bucket: it lists in no order', async () => {
+it('rejects a directory bucket, because its listings are unordered', async () => {
   const bucket = 'messages--use1-az4--x-s3';
   expect(await codeOf(openS3Storage({ bucket }, { clock: systemClock }))).toBe('INVALID_ARGUMENT');
 });

@@ -19,7 +19,7 @@ const S3rver = createRequire(import.meta.url)('s3rver') as new (
 ) => {
   run(): Promise<{ readonly port: number }>;
   close(): Promise<void>;
-}; // what its documentation says of it
+}; // as documented
 
 (findMinio('storage in s3') ? describe : describe.skip)('s3', () => {
   let server: MinioServer;
@@ -75,7 +75,7 @@ const S3rver = createRequire(import.meta.url)('s3rver') as new (
     expect(texts((await storage.read(shard, all)).records)).toEqual(appended);
   });
 
-  it('lets two writers share a shard, and each see what the other wrote', async () => {
+  it("lets two writers share a shard and read each other's records", async () => {
     await using one = await open('two/');
     await using two = await open('two/');
     const shard = await one.createShard('shared', { cleanup: 'keep' });
@@ -91,8 +91,8 @@ const S3rver = createRequire(import.meta.url)('s3rver') as new (
     }
   });
 
-  it('merges what compaction leaves, and removes what it merged after an hour', async () => {
-    // Objects are dated by the server: by a clock that is ahead of it they are old at once.
+  it('merges the objects that compaction leaves, and removes the originals after an hour', async () => {
+    // The server sets the object timestamps, so they are immediately old by a clock that is ahead.
     const clock = new ManualClock({ wallTimeMs: systemClock.wallTime() + 7_200_000 });
     const small = { ...options('merge/'), retentionEveryMs: 1_000 };
     const storage = await openS3Storage(small, { clock });
@@ -137,7 +137,7 @@ const S3rver = createRequire(import.meta.url)('s3rver') as new (
     );
   });
 
-  it('refuses a damaged object instead of skipping it', async () => {
+  it('rejects a damaged object instead of skipping it', async () => {
     const storage = await open('damaged/');
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     await storage.append(shard, [record('whole')]);
@@ -154,7 +154,7 @@ const S3rver = createRequire(import.meta.url)('s3rver') as new (
     ['wrong credentials', { credentials: { accessKeyId: 'key', secretAccessKey: 'wrong' } }, 'ENGINE_UNFIT'],
     ['no bucket at all', { bucket: 'No Bucket' }, 'INVALID_ARGUMENT'],
     ['an endpoint where nobody is', { endpoint: 'http://127.0.0.1:1', connectTimeoutMs: 300 }, 'UNAVAILABLE'],
-  ])('refuses %s', async (_, wrong, code) => {
+  ])('rejects %s', async (_, wrong, code) => {
     expect(await codeOf(openS3Storage({ ...options('x/'), ...wrong }, { clock: systemClock }))).toBe(code);
   });
 
@@ -167,7 +167,7 @@ const S3rver = createRequire(import.meta.url)('s3rver') as new (
   });
 });
 
-describe('a store that accepts connections but stays silent', () => {
+describe('a store that accepts connections but never responds', () => {
   it('times out, with an unknown outcome', async () => {
     const silent = net.createServer();
     await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
@@ -183,7 +183,7 @@ describe('a store that accepts connections but stays silent', () => {
 });
 
 describe('a store that ignores If-None-Match', () => {
-  it('is refused: two writers would take the same offsets', async () => {
+  it('is rejected, because two writers would use the same offsets', async () => {
     const directory = await fs.mkdtemp(path.join(os.tmpdir(), 's3rver-'));
     const s3rver = new S3rver({
       port: 0,

@@ -8,12 +8,12 @@ export function isInstalled(program: string): boolean {
   return spawnSync(program, ['--version'], { stdio: 'ignore' }).status === 0;
 }
 
-/** Says in the output why tests are skipped. */
+/** Prints why tests are skipped. */
 export function skipAloud(what: string, reason: string): void {
   process.stderr.write(`skipped: ${what}: ${reason}\n`);
 }
 
-/** A port nobody listens on now. */
+/** Returns a port that is currently free. */
 export async function freePort(): Promise<number> {
   const server = net.createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -54,7 +54,7 @@ export class SilentWay implements Disposable {
   readonly #late = new Map<net.Socket, Buffer[]>();
   leadsTo: number;
   state: 'open' | 'silent' | 'late' = 'open';
-  /** It arrives, and makes the way fall silent. */
+  /** Data that contains this text is delivered, and then the proxy goes silent. */
   lastWord: string | undefined;
 
   private constructor(port: number) {
@@ -71,7 +71,7 @@ export class SilentWay implements Disposable {
           if (this.state === 'late' && to === far) this.#late.set(far, [...(this.#late.get(far) ?? []), bytes]);
           if (this.lastWord !== undefined && bytes.includes(this.lastWord)) this.state = 'silent';
         });
-        from.on('error', () => {}); // the other one is told by 'close'
+        from.on('error', () => {}); // 'close' notifies the other side
         from.on('close', () => {
           if (!this.#late.has(to)) to.destroy();
         });
@@ -94,7 +94,7 @@ export class SilentWay implements Disposable {
     for (const socket of this.#sockets) if (!this.#late.has(socket)) socket.destroy();
   }
 
-  /** Resolves when the server has answered what came late. */
+  /** Delivers the delayed data, and resolves when the server has responded. */
   async deliver(): Promise<void> {
     await Promise.all(
       [...this.#late].map(async ([far, words]) => {

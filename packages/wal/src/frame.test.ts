@@ -30,7 +30,7 @@ function toWrite(given: { kind: number; parts: Uint8Array[]; isSummed: boolean }
 }
 
 describe('the frame format', () => {
-  it('is what the head of frame.ts says', () => {
+  it('matches the header comment of frame.ts', () => {
     const bytes = Buffer.concat(
       new GroupCommitEncoder().encode([{ kind: 3, sequence: 5, parts: [Buffer.from('ab')], length: 2 }], {
         generation: 1,
@@ -43,7 +43,7 @@ describe('the frame format', () => {
     expect(bytes.toString('hex', 0, 4)).toBe('bad8ea52');
   });
 
-  it('gives back every group that was encoded', () => {
+  it('round-trips every group', () => {
     const encoder = new GroupCommitEncoder();
     fc.assert(
       fc.property(frames, place, firstSequence, (given, { generation, position }, first) => {
@@ -63,7 +63,7 @@ describe('the frame format', () => {
     );
   });
 
-  it('writes the same bytes whether a payload is copied or referred to', () => {
+  it('has the same bytes whether a payload is copied or referenced', () => {
     const payload = Buffer.alloc(64 * 1024, 'by reference');
     const others = toWrite([{ kind: 1, parts: [Buffer.from('before')], isSummed: false }], 0);
     const large = {
@@ -83,7 +83,7 @@ describe('the frame format', () => {
     expect(readFrameHeader(bytes, at + frameBytes(payload.length), 9)).toMatchObject({ sequence: 2, kind: 3 });
   });
 
-  it('is never intact in another generation, at another position, or with any bit flipped', () => {
+  it('is never valid in another generation, at another position, or with any bit flipped', () => {
     fc.assert(
       fc.property(frames, place, place, fc.nat(), (given, written, other, chance) => {
         const [frame] = toWrite(given, 1);
@@ -113,20 +113,20 @@ describe('the checkpoint format', () => {
     newest: { number: 9, growBytes: 512, fileBytes: 2 ** 30 },
   };
 
-  it('gives back what was encoded', () => {
+  it('survives a round trip', () => {
     const bytes = encodeCheckpoint(checkpoint);
     expect(parseCheckpoint(bytes, 'checkpoint')).toEqual(checkpoint);
     const newer = { ...checkpoint, newest: undefined };
     expect(parseCheckpoint(encodeCheckpoint(newer), 'checkpoint')).toEqual(newer);
   });
 
-  it('is read by earlier versions, and reads theirs, in the first 48 bytes', () => {
+  it('is compatible with earlier versions in both directions, in the first 48 bytes', () => {
     const bytes = encodeCheckpoint(checkpoint).subarray(0, 48);
     expect(crc32(bytes.subarray(0, 44))).toBe(bytes.readUInt32BE(44));
     expect(parseCheckpoint(bytes, 'checkpoint')).toEqual({ ...checkpoint, newest: undefined });
   });
 
-  it('refuses every flipped bit, every cut, and another version', () => {
+  it('rejects any bit flip, any truncation, and another version', () => {
     const bytes = encodeCheckpoint(checkpoint);
     for (let bit = 0; bit < 48 * 8; bit++) {
       const flipped = Buffer.from(bytes);

@@ -3,7 +3,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '../src/testing/index.js';
 import { LogUnderFaults, step } from './log-under-faults.js';
 
-/** A fixed life that rolls, checkpoints, uses files again, takes a frame larger than a file, and closes. */
+/** A fixed run that rolls, checkpoints, recycles files, appends a frame larger than a file, and closes. */
 async function fixedLife(log: LogUnderFaults): Promise<void> {
   await log.open();
   await log.append(3);
@@ -19,7 +19,7 @@ async function fixedLife(log: LogUnderFaults): Promise<void> {
   await log.close();
 }
 
-/** The life up to the moment the disk halts: what it was refused is no fault. */
+/** Runs until the disk halts. Errors that the halt causes are ignored. */
 async function until(life: (log: LogUnderFaults) => Promise<void>, log: LogUnderFaults): Promise<void> {
   try {
     await life(log);
@@ -36,7 +36,7 @@ async function operationsOf(life: (log: LogUnderFaults) => Promise<void>, seed: 
 
 describe('a crash at any moment', () => {
   for (const how of ['crash', 'kill'] as const) {
-    it(`loses nothing acknowledged and brings nothing back: ${how} after every operation of a life`, async () => {
+    it(`loses nothing acknowledged and resurrects nothing: ${how} after every operation of a run`, async () => {
       const operations = await operationsOf(fixedLife, 'enumerated 1');
       expect(operations).toBeGreaterThan(60);
       for (let at = 0; at <= operations; at++) {
@@ -46,7 +46,7 @@ describe('a crash at any moment', () => {
           disk.haltAfter(at);
           await until(fixedLife, log);
           disk[how]();
-          // The second life begins with a shorter write than the torn one, and is cut as well.
+          // The second run starts with a shorter write than the torn one, and also crashes.
           await log.open();
           await log.append(1, 40);
           await log.append(3, 200);
@@ -61,7 +61,7 @@ describe('a crash at any moment', () => {
     }, 60_000);
   }
 
-  it('keeps its promises over random lives', async () => {
+  it('preserves its guarantees over random runs', async () => {
     for (let seed = 0; seed < 2000; seed++) {
       const prng = createPrng(seed);
       const disk = new SimDisk(prng.fork('disk'));

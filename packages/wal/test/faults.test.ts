@@ -13,7 +13,7 @@ beforeEach(() => {
   clock = new ManualClock();
 });
 
-/** Appended after a checkpoint over 16 frames: they lie in files that are used again, and in new ones. */
+/** Frames appended after a checkpoint that covers 16 frames. They are stored in both recycled and new files. */
 const FRAMES_AGAIN = Array.from({ length: 12 }, (_, n) => 16 + n);
 
 async function open(options: Partial<WalOptions> = {}): Promise<{ wal: Wal; frames: WalFrame[] }> {
@@ -22,12 +22,12 @@ async function open(options: Partial<WalOptions> = {}): Promise<{ wal: Wal; fram
   return { wal, frames };
 }
 
-/** `count` groups of one frame that fills a sector. */
+/** Appends `count` groups, each with one frame that fills a sector. */
 async function appendGroups(wal: Wal, count: number): Promise<void> {
   for (let i = 0; i < count; i++) await wal.appendDurably(1, [Buffer.alloc(488, `${wal.nextSequence} `)]);
 }
 
-/** Of a frame that appendGroups() wrote. */
+/** Returns the location of a frame that appendGroups() wrote. */
 async function placeOf(sequence: number): Promise<{ path: string; at: number }> {
   for (const name of await disk.list('/log')) {
     const at = disk.contentOf(`/log/${name}`)?.indexOf(`${sequence} ${sequence} `) ?? -1;
@@ -52,7 +52,7 @@ function snapshot(): Map<string, string> {
 }
 
 describe('damage', () => {
-  it('refuses a log with a bad frame before a good one of a later write, and names the place', async () => {
+  it('rejects a log with a bad frame before a valid frame of a later write, and names the position', async () => {
     const { wal } = await open();
     await appendGroups(wal, 5);
     disk.kill();
@@ -65,7 +65,7 @@ describe('damage', () => {
   });
 
   // [attack 50]
-  it('refuses a log whose last write is damaged after it was closed', async () => {
+  it('rejects a log whose last write is damaged after it was closed', async () => {
     const { wal } = await open();
     await appendGroups(wal, 3);
     await wal.close();
@@ -73,7 +73,7 @@ describe('damage', () => {
     expect(await codeOf(open())).toBe('CORRUPT');
   });
 
-  it('finds every flipped bit: wrong bytes are never replayed, and nothing before the last write is cut', async () => {
+  it('detects every bit flip: wrong bytes are never replayed, and nothing before the last write is truncated', async () => {
     const prng = createPrng('flips');
     for (let flip = 0; flip < 2000; flip++) {
       disk = new SimDisk(createPrng(flip));
@@ -94,7 +94,7 @@ describe('damage', () => {
   }, 60_000);
 
   it.each(FRAMES_AGAIN)(
-    'finds that the sector of frame %i kept what an earlier use of the file had there',
+    'detects that the sector of frame %i has stale data from an earlier use of the file',
     async (stale) => {
       const { wal } = await open();
       await appendGroups(wal, 16);
@@ -107,31 +107,28 @@ describe('damage', () => {
       await file.write([earlier.subarray(at, at + 512)], at);
       await file.datasync();
       disk.kill();
-      // Behind the last write nothing says that it was whole.
+      // Nothing after the last write proves that it was complete.
       if (stale === FRAMES_AGAIN.at(-1)) expect((await open()).wal.nextSequence).toBe(stale);
       else expect(await codeOf(open())).toBe('CORRUPT');
     },
   );
 
-  it.each([1, 2, 8])(
-    'refuses a log of which the newest file is gone after it was killed, with %i frames',
-    async (frames) => {
-      const { wal } = await open();
-      await appendGroups(wal, frames);
-      disk.kill();
-      const newest = (await disk.list('/log'))
-        .filter((name) => name.endsWith('.wal'))
-        .sort()
-        .at(-1);
-      await disk.remove(`/log/${newest}`);
-      expect(await codeOf(open())).toBe('CORRUPT');
-      const steps = [];
-      for await (const step of salvageLog(disk, '/log')) steps.push(step);
-      expect(steps.at(-1)).toMatchObject({ kind: 'cut', path: `/log/${newest}` });
-    },
-  );
+  it.each([1, 2, 8])('rejects a log whose newest file is missing after a kill, with %i frames', async (frames) => {
+    const { wal } = await open();
+    await appendGroups(wal, frames);
+    disk.kill();
+    const newest = (await disk.list('/log'))
+      .filter((name) => name.endsWith('.wal'))
+      .sort()
+      .at(-1);
+    await disk.remove(`/log/${newest}`);
+    expect(await codeOf(open())).toBe('CORRUPT');
+    const steps = [];
+    for await (const step of salvageLog(disk, '/log')) steps.push(step);
+    expect(steps.at(-1)).toMatchObject({ kind: 'cut', path: `/log/${newest}` });
+  });
 
-  it('misses nothing where the damaged frame was not needed any more', async () => {
+  it('loses nothing if the damaged frame is no longer needed', async () => {
     const { wal } = await open();
     await appendGroups(wal, 3);
     await wal.checkpoint(2);
@@ -144,7 +141,7 @@ describe('damage', () => {
     expect(steps.filter(({ kind }) => kind !== 'frame')).toMatchObject([{ kind: 'damage', frames: 0 }]);
   });
 
-  it('refuses a log that was cut short within a frame after it was killed', async () => {
+  it('rejects a log that was truncated within a frame after a kill', async () => {
     const { wal } = await open({ growBytes: 4096 });
     await appendGroups(wal, 7);
     disk.kill();
@@ -158,7 +155,7 @@ describe('damage', () => {
     expect(steps.at(-1)).toMatchObject({ kind: 'cut', path: '/log/0000000001.wal' });
   });
 
-  it('refuses a damaged, a missing and a foreign checkpoint, and a missing file', async () => {
+  it('rejects a damaged, missing or foreign checkpoint, and a missing file', async () => {
     const { wal } = await open();
     await appendGroups(wal, 20);
     await wal.close();
@@ -176,7 +173,7 @@ describe('damage', () => {
     await again.close();
   });
 
-  it('removes what a torn write left in a file that was begun', async () => {
+  it('removes the remains of a torn write from a new file', async () => {
     const { wal } = await open();
     await appendGroups(wal, 8); // fills the first file
     const third = [1, 2, 3].map(() => codeOf(wal.appendDurably(1, [Buffer.alloc(488, 'torn')])));
@@ -197,8 +194,8 @@ describe('damage', () => {
   });
 });
 
-describe('a disk that refuses', () => {
-  it('never acknowledges anything after a failed sync, and makes the last write durable when opened anew', async () => {
+describe('a failing disk', () => {
+  it('acknowledges nothing after a failed sync, and makes the last write durable when it is reopened', async () => {
     const log = new LogUnderFaults(disk, createPrng('sync'));
     await log.open();
     await log.append(3);
@@ -213,8 +210,7 @@ describe('a disk that refuses', () => {
     expect(await codeOf(wal?.checkpoint(3) ?? Promise.resolve())).toBe('FAILED');
     await wal?.close();
     disk.kill();
-    // The page cache shows the bytes of the failed sync. Once replayed they are promised, so they must be on the
-    // medium.
+    // The page cache still has the bytes of the failed sync. Once they are replayed, they must be durable.
     await log.open();
     expect(log.wal?.nextSequence).toBe(7);
     disk.crash();
@@ -222,7 +218,7 @@ describe('a disk that refuses', () => {
     expect(log.wal?.nextSequence).toBe(7);
   });
 
-  it('treats a failed sync as final also when it says that the disk is full', async () => {
+  it('treats a failed sync as fatal even if it reports a full disk', async () => {
     const { wal } = await open();
     disk.failNext('datasync', { code: 'ENOSPC', pages: 'dropped' });
     expect(await codeOf(wal.appendDurably(1, [Buffer.from('a')]))).toBe('FAILED');
@@ -233,7 +229,7 @@ describe('a disk that refuses', () => {
     expect(await codeOf(second.appendDurably(1, [Buffer.from('a')]))).toBe('FAILED');
   });
 
-  it('refuses appends on a full disk, cuts what was begun, and goes on with the same sequence', async () => {
+  it('rejects appends on a full disk, truncates the partial write, and continues with the same sequence', async () => {
     const { wal } = await open();
     await appendGroups(wal, 2);
     disk.capacityBytes = disk.usedBytes + 700; // the next growth of the file does not fit
@@ -244,7 +240,7 @@ describe('a disk that refuses', () => {
 
     disk.capacityBytes = 1_000_000;
     clock.advance(1000);
-    expect(() => wal.append(1, [], () => {})).toThrow(WalError); // looks for space
+    expect(() => wal.append(1, [], () => {})).toThrow(WalError); // checks for space
     await clock.advanceAndSettle(0);
     expect(await wal.appendDurably(1, [Buffer.from('after')])).toBe(2);
     disk.crash();
@@ -252,7 +248,7 @@ describe('a disk that refuses', () => {
     expect(frames.map(({ payload }) => payload.toString('latin1', 0, 5))).toEqual(['0 0 0', '1 1 1', 'after']);
   });
 
-  it('does not replay a frame that was refused on a full disk after a power loss', async () => {
+  it('does not replay, after a power loss, a frame that was rejected on a full disk', async () => {
     for (let seed = 0; seed < 20; seed++) {
       disk = new SimDisk(createPrng(seed));
       const { wal } = await open();
@@ -261,7 +257,8 @@ describe('a disk that refuses', () => {
       disk.before = async ({ kind, path }) => {
         if (kind !== 'truncate') return;
         disk.before = undefined;
-        await (await disk.open(path, 'read-write')).datasync(); // the kernel writes the frame back before it is cut off
+        // the kernel writes the frame back before it is truncated
+        await (await disk.open(path, 'read-write')).datasync();
       };
       expect(await codeOf(wal.appendDurably(1, [Buffer.alloc(488, 'x')]))).toBe('DISK_FULL');
       disk.crash();
@@ -270,7 +267,7 @@ describe('a disk that refuses', () => {
     }
   });
 
-  it('keeps its promises while the disk fills at random places', async () => {
+  it('preserves its guarantees while the disk fills up at random points', async () => {
     for (let seed = 0; seed < 300; seed++) {
       disk = new SimDisk(createPrng(seed));
       const log = new LogUnderFaults(disk, createPrng(seed));
@@ -291,7 +288,7 @@ describe('a disk that refuses', () => {
     }
   }, 60_000);
 
-  it('fails when the write that did not fit cannot be cut off', async () => {
+  it('fails if a write that did not fit cannot be truncated', async () => {
     const { wal } = await open();
     await appendGroups(wal, 2);
     disk.failNext('write', { code: 'ENOSPC', writtenBytes: 600 });
@@ -302,7 +299,7 @@ describe('a disk that refuses', () => {
     expect(again.nextSequence).toBe(2);
   });
 
-  it('fails after a write that arrived in part for any other reason', async () => {
+  it('fails after a partial write with any other cause', async () => {
     const { wal } = await open();
     await appendGroups(wal, 2);
     disk.failNext('write', { code: 'EIO', writtenBytes: 600 });
@@ -310,7 +307,7 @@ describe('a disk that refuses', () => {
     expect(await codeOf(wal.appendDurably(1, [Buffer.alloc(1000)]))).toBe('FAILED');
   });
 
-  it('names what is missing when others have all file descriptors', async () => {
+  it('names the cause when file descriptors are exhausted', async () => {
     const { wal } = await open();
     disk.failNext('open', { code: 'EMFILE' });
     const outcomes = await Promise.allSettled(
@@ -322,7 +319,7 @@ describe('a disk that refuses', () => {
     });
   });
 
-  it('goes on when there is no space for a checkpoint', async () => {
+  it('continues if there is no space for a checkpoint', async () => {
     const { wal } = await open();
     await appendGroups(wal, 6);
     disk.failNext('write', { code: 'ENOSPC', writtenBytes: 10 });
@@ -335,7 +332,7 @@ describe('a disk that refuses', () => {
   });
 
   it.each(['open', 'remove'] as const)(
-    'sets the files free later that it could not %s at a checkpoint',
+    'later releases the files that it could not %s at a checkpoint',
     async (kind) => {
       const { wal } = await open();
       await appendGroups(wal, 30);
@@ -349,13 +346,13 @@ describe('a disk that refuses', () => {
       expect(await codeOf(wal.checkpoint(30))).toBe('DISK_FULL');
       await appendGroups(wal, 1);
       await wal.checkpoint(31);
-      expect(await logFiles()).toHaveLength(2); // the one that is written, and the one that is kept to be used again
+      expect(await logFiles()).toHaveLength(2); // the current file, and one kept for recycling
     },
   );
 });
 
 describe('the contract of append', () => {
-  it('has one write in flight, and what gathers meanwhile is one group', async () => {
+  it('has one write in flight, and batches the appends that arrive meanwhile into one group', async () => {
     const { wal } = await open();
     await wal.appendDurably(1, [Buffer.from('the file is there')]);
     const operations: string[] = [];
@@ -384,7 +381,7 @@ describe('the contract of append', () => {
     expect(operations).toEqual(['write', 'datasync', 'write', 'datasync']);
   });
 
-  it('calls back in order, later, each once, whatever a callback does', async () => {
+  it('calls each callback once, asynchronously and in order, whatever a callback does', async () => {
     const { wal } = await open();
     const calls: number[] = [];
     await new Promise<void>((resolve) => {
@@ -400,7 +397,7 @@ describe('the contract of append', () => {
     expect(wal.durableSequence).toBe(6);
   });
 
-  it('refuses more than the pending bound, but takes one frame of any legal size', async () => {
+  it('rejects appends beyond the pending limit, but accepts one frame of any valid size', async () => {
     const { wal } = await open({ pendingBytesMax: 4096 });
     const large = wal.appendDurably(1, [Buffer.alloc(16_384)]);
     expect(() => wal.append(1, [Buffer.alloc(8)], () => {})).toThrow(expect.objectContaining({ code: 'OVERLOADED' }));
@@ -409,7 +406,7 @@ describe('the contract of append', () => {
     expect(await codeOf(wal.appendDurably(1, [Buffer.alloc(16_385)]))).toBe('PAYLOAD_TOO_LARGE');
   });
 
-  it('makes durable at close what it accepted, and refuses afterwards', async () => {
+  it('makes accepted appends durable on close, and rejects later ones', async () => {
     const { wal } = await open();
     const accepted = [1, 2, 3].map(() => wal.appendDurably(1, [Buffer.from('z')]));
     const closed = wal.close();
@@ -422,7 +419,7 @@ describe('the contract of append', () => {
     expect(frames).toHaveLength(3);
   });
 
-  it('refuses a checkpoint beyond what is durable, and options out of range', async () => {
+  it('rejects a checkpoint beyond the durable end, and options out of range', async () => {
     const { wal } = await open();
     await appendGroups(wal, 2);
     expect(await codeOf(wal.checkpoint(3))).toBe('INVALID_ARGUMENT');
@@ -433,11 +430,11 @@ describe('the contract of append', () => {
     expect(await codeOf(open())).toBe('DIRECTORY_IN_USE');
   });
 
-  it('reads a file that is used again once, whatever its old payloads look like', async () => {
+  it('reads a recycled file once, whatever its old payloads contain', async () => {
     const MiB = 1024 * 1024;
     const large = { fileBytes: 4 * MiB, growBytes: MiB, groupBytesMax: 2 * MiB, payloadBytesMax: 4 * MiB };
     const { wal } = await open(large);
-    const headers = Buffer.alloc(4 * MiB - FRAME_HEADER_BYTES); // everywhere one of a frame of 3 MiB, in a file to come
+    const headers = Buffer.alloc(4 * MiB - FRAME_HEADER_BYTES); // repeated headers of a 3 MiB frame, for a future file
     for (let at = 0; at + 16 <= headers.length; at += 16) {
       headers.writeUInt32BE(3 * MiB, at + 4);
       headers.writeUInt32BE(2 + ((at / 16) % 4), at + 8);
@@ -452,7 +449,7 @@ describe('the contract of append', () => {
     expect((await open(large)).wal.nextSequence).toBe(5);
   });
 
-  it('rejects with what replay threw, and can be opened again', async () => {
+  it('rejects with the error that replay threw, and can be reopened', async () => {
     const { wal } = await open();
     await appendGroups(wal, 1);
     await wal.close();
@@ -467,7 +464,7 @@ describe('the contract of append', () => {
 });
 
 describe('a power loss during a repair', () => {
-  it('leaves a log with a missing file refused or replaced, and never hides the loss', async () => {
+  it('leaves a log with a missing file rejected or replaced, and never hides the loss', async () => {
     const outcomes = new Set<string>();
     for (let operations = 0, isDone = false; !isDone; operations++) {
       for (let seed = 0; seed < 8; seed++) {

@@ -1,4 +1,4 @@
-// A log on a simulated disk with a record of what it promised, checked whenever it is opened.
+// A log on a simulated disk. Each open checks the log against the frames that it has acknowledged.
 
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -41,7 +41,7 @@ export class LogUnderFaults {
     return this.#acknowledged;
   }
 
-  /** Opens the log and checks what came back against what was promised. */
+  /** Opens the log, and checks the replayed frames against the acknowledged ones. */
   async open(): Promise<void> {
     const frames: WalFrame[] = [];
     this.wal = await Wal.open(this.#options, { disk: this.disk, clock: this.clock }, (frame) => frames.push(frame));
@@ -57,12 +57,12 @@ export class LogUnderFaults {
       check(frame.kind === frame.sequence % 256, `frame ${frame.sequence} is of kind ${frame.kind}`);
     });
     for (const sequence of this.#appended.keys()) if (sequence >= next) this.#appended.delete(sequence);
-    this.#acknowledged = next; // what was replayed is promised from now on
+    this.#acknowledged = next; // replayed frames must be durable from now on
     this.#checkpointDone = first;
     this.#checkpointAsked = first;
   }
 
-  /** Appends some frames at once; resolves when each is settled. Refusals are kept, not thrown. */
+  /** Appends several frames concurrently, and resolves when all are settled. Errors are recorded, not thrown. */
   async append(count: number, bytesMax = 900): Promise<void> {
     await Promise.all(Array.from({ length: count }, () => this.#appendOne(this.#size(bytesMax))));
   }
@@ -85,8 +85,8 @@ export class LogUnderFaults {
   }
 
   /**
-   * Mostly one sector with its header: then any subset of the frames of a write survives a crash, and the frames of
-   * the next life stand at the same places.
+   * Usually returns a size that fills one sector with its header. Any subset of a write's frames can then survive a
+   * crash, and the frames of the next run have the same positions.
    */
   #size(bytesMax: number): number {
     return this.#prng.chance(this.#oddSizes) ? this.#prng.between(0, bytesMax) : SECTOR_BYTES - FRAME_HEADER_BYTES;
@@ -119,7 +119,7 @@ export class LogUnderFaults {
   }
 }
 
-/** One random step of a life. */
+/** Runs one random step. */
 export async function step(log: LogUnderFaults, prng: Prng): Promise<void> {
   const choice = prng.between(0, 9);
   if (choice < 6) await log.append(prng.between(1, 6));

@@ -23,7 +23,7 @@ async function open(options: Partial<WalOptions> = {}): Promise<{ wal: Wal; fram
 }
 
 describe('a log in a real directory', () => {
-  it('gives back what was appended, in order, after it was closed', async () => {
+  it('returns the appended frames in order after it was closed', async () => {
     const { wal } = await open();
     const sequences = await Promise.all(
       Array.from({ length: 1000 }, (_, i) =>
@@ -43,7 +43,7 @@ describe('a log in a real directory', () => {
     await again.close();
   });
 
-  it('takes a payload of 64 MiB, larger than its file', async () => {
+  it('accepts a payload of 64 MiB, larger than its file', async () => {
     const { wal } = await open();
     const large = Buffer.alloc(64 * 1024 * 1024, 'large');
     await wal.appendDurably(1, [Buffer.from('before')]);
@@ -56,7 +56,7 @@ describe('a log in a real directory', () => {
     await again.close();
   }, 60_000);
 
-  it('rolls, checkpoints and uses files again', async () => {
+  it('rolls, checkpoints and recycles files', async () => {
     const { wal } = await open({ fileBytes: 4096, growBytes: 512, groupBytesMax: 1024 });
     for (let i = 0; i < 300; i++) {
       await wal.appendDurably(0, [Buffer.alloc(100, i)]);

@@ -9,7 +9,7 @@ it('a ReadIndex response confirms no read that arrived after its request', () =>
   const [first, later] = [newCall(), newCall()];
   barriers.enqueue(first);
   const asked = barriers.nextRequest()?.id ?? Number.NaN;
-  for (let i = 0; i < 4; i++) barriers.tick(); // nobody answers
+  for (let i = 0; i < 4; i++) barriers.tick(); // no response
   barriers.enqueue(later);
   const again = barriers.nextRequest()?.id ?? Number.NaN;
   barriers.handleResponse({ requestId: asked, index: 1 }, 1); // late

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { Call } from './pending-call.js';
 import { ReadBarriers } from './read-barriers.js';
 
-/** One read that was sent, and its id. */
+/** Sends one read, and returns its id. */
 function asked(startedMs: number) {
   const barriers = new ReadBarriers(10, startedMs);
   const call = new Call<void>({}, { nowMs: 0, timeoutMs: 1_000 });
@@ -30,7 +30,7 @@ it('a deferred read blocks no other read, and becomes immediate if no heartbeat 
   barriers.enqueue(urgent);
   const { id = Number.NaN, pace } = barriers.nextRequest() ?? {};
   expect(pace).toBe('at once');
-  barriers.handleResponse({ requestId: id, index: undefined }, 1); // nobody leads
+  barriers.handleResponse({ requestId: id, index: undefined }, 1); // no leader
   for (let i = 0; i < 4; i++) barriers.tick();
   const again = barriers.nextRequest();
   expect(again?.pace).toBe('at once');

@@ -29,7 +29,7 @@ describe('createMemoryMeta', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  it('refuses every call while it is unreachable', async () => {
+  it('rejects every call while it is unreachable', async () => {
     const meta = createMemoryMeta({ clock: new ManualClock() });
     meta.setReachability('unreachable');
     await expect(meta.get('a')).rejects.toMatchObject({ code: 'UNAVAILABLE', next: 'later' });

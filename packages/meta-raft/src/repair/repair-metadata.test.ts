@@ -12,7 +12,7 @@ import { repairMetadata } from './repair-metadata.js';
 jest.setTimeout(120_000); // a busy machine
 
 const OPTIONS = { nodeId: 1, clusterName: 'test', diskReserveBytes: 0 };
-/** How often it is tried. */
+/** The number of attempts. */
 const TRIES = 12;
 
 let root: string;
@@ -51,7 +51,7 @@ async function valuesOf({ client }: MetaService): Promise<ReadonlyMap<string, st
 
 const DAMAGES = ['eight flipped bytes', 'a file cut short', 'a missing file'] as const;
 
-/** Damages a file where something was written. */
+/** Damages the written part of a file. */
 async function damage(file: string, how: (typeof DAMAGES)[number], prng: Prng): Promise<number> {
   const bytes = await fs.readFile(file);
   const written = bytes.findLastIndex((byte) => byte !== 0) + 1;

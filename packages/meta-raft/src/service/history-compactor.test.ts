@@ -34,7 +34,7 @@ class LoneGroup {
       if (result.kind === 'compacted') this.compactions.push(this.state.versions.compactedRevision);
       return result;
     },
-  } as unknown as Replication<CommandResult>; // what the compactor uses of it
+  } as unknown as Replication<CommandResult>; // the compactor uses nothing else
 
   readonly onApplied = (listener: () => void) => {
     this.#applied.add(listener);
@@ -84,7 +84,7 @@ describe('HistoryCompactor', () => {
     group.lead({ role: 'leader', term: 2 });
     group.put(50);
     await clock.advanceAndSettle(60_000);
-    expect(group.compactions).toEqual([101]); // what was there ten minutes ago, and nothing younger
+    expect(group.compactions).toEqual([101]); // the revision of ten minutes ago, and nothing newer
     await clock.advanceAndSettle(600_000);
     expect(group.state.versions.compactedRevision).toBe(151);
     compactor.close();

@@ -29,7 +29,7 @@ it('a stall resets only the leases that may have missed a renewal', async () => 
   expect(expired).toHaveLength(1);
   quorum = 'answers';
   await clock.advanceAndSettle(100);
-  expect(standstills).toEqual([4_500, 1]); // first asked at 2500, answered at 7000
+  expect(standstills).toEqual([4_500, 1]); // requested at 2500, answered at 7000
   expect(deadlines.remainingMs('short')).toBe(4_000);
   await clock.advanceAndSettle(60_000);
   expect(expired.slice(1)).toEqual(['short at 11000', 'long at 30000']);

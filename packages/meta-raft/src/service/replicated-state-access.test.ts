@@ -31,7 +31,7 @@ describe('a follower', () => {
   const clock = new ManualClock();
   let machine: MetaStateMachine;
   let access: ReplicatedStateAccess;
-  /** As Raft tells them. */
+  /** As reported by Raft. */
   let leader: number;
   let isFull: boolean;
   let tellLeadership: (leadership: Leadership) => void;

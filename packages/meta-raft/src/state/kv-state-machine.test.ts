@@ -99,7 +99,7 @@ describe('codecs', () => {
 });
 
 describe('MetaState', () => {
-  it('does what a plain model does, for every mix of commands', () => {
+  it('matches a reference model for any mix of commands', () => {
     fc.assert(
       fc.property(
         fc.array(fc.oneof(commandBody, transaction), { maxLength: 60 }),
@@ -145,7 +145,7 @@ describe('MetaState', () => {
     expect(at.state.versions.current(keyFromText('a'))?.value.toString()).toBe('unchanged');
   });
 
-  it('removes the keys of a lease with it, in one revision, and only of the lease that was meant', () => {
+  it('removes the keys of a lease with it, in one revision, and no keys of another lease', () => {
     const at = new Applier();
     at.apply({ kind: 'grant-lease', id: '5', ttlMs: 1000 });
     at.apply(transact(put('a', '1', '5'), put('b', '1', '5'), put('c', '1', '5')));
@@ -239,7 +239,7 @@ describe('watch (the validators of etcd)', () => {
               if (!one.watcher || i % one.spec.pace !== 0) continue;
               drain(one.watcher, one.seen, 3);
               if (!one.spec.reopens) continue;
-              const { nextRevision } = one.watcher; // Resumable: where one ended, the next begins
+              const { nextRevision } = one.watcher; // Resumable: each watch starts where the previous one ended.
               one.watcher.close();
               one.watcher = hub.open(one.spec.range, nextRevision, () => {});
             }
@@ -261,7 +261,7 @@ describe('watch (the validators of etcd)', () => {
     );
   });
 
-  it('is woken by changes of its keys, and by no others', () => {
+  it('is woken only by changes to its keys', () => {
     const at = new Applier();
     const hub = new WatchHub(() => at.state.versions);
     const woken: string[] = [];
@@ -271,14 +271,14 @@ describe('watch (the validators of etcd)', () => {
       at.apply(transact(put(key)));
       hub.changed();
     }
-    expect(woken).toEqual(['a', 'a', 'a', 'b']); // a has not taken its change yet
+    expect(woken).toEqual(['a', 'a', 'a', 'b']); // a has not consumed its change yet
     const seen: string[] = [];
     drain(ofA, seen, 10);
     expect(seen).toEqual(['3 0 "a1" v']);
     expect(ofA.nextRevision).toBe(6);
   });
 
-  it('from the compacted revision itself is complete, from below it is refused, and never skips', () => {
+  it('is complete from the compacted revision, is rejected below it, and never skips', () => {
     const at = new Applier();
     const hub = new WatchHub(() => at.state.versions);
     at.apply(transact(put('a'), put('b')));
@@ -341,7 +341,7 @@ function plainAnswer(answer: {
   return { kvs, count: answer.count, more: answer.more };
 }
 
-/** A real command with one byte changed: near misses find more than noise. */
+/** Generates a real command with one byte changed, because near misses find more bugs than noise. */
 function mutated(): fc.Arbitrary<Uint8Array> {
   return fc.tuple(commandBody, fc.nat(200), fc.nat(255)).map(([body, at, byte]) => {
     const bytes = Buffer.from(payload(body));
@@ -350,7 +350,7 @@ function mutated(): fc.Arbitrary<Uint8Array> {
   });
 }
 
-/** With versions of the state as what they are made of. */
+/** Converts the key versions of the state to plain objects. */
 function plain(value: unknown): unknown {
   if (value instanceof MemoryVersion) {
     const { key, modRevision, sub, createRevision, version, lease, crc } = value;

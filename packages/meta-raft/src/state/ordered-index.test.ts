@@ -5,7 +5,7 @@ import { OrderedIndex } from './ordered-index.js';
 
 const ALL = { key: '' as KeyBytes, end: UNBOUNDED };
 
-it('holds what a Map does, in the order of its keys', () => {
+it('behaves like a Map, in key order', () => {
   const prng = createPrng('ordered-index');
   const index = new OrderedIndex<number>();
   const expected = new Map<KeyBytes, number>();

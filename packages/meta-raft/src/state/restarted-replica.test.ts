@@ -53,7 +53,7 @@ it('a restarted replica expires the same clients as one that kept running', () =
   expect(restarted.apply('z-idle', 1)).toEqual(steady.apply('z-idle', 1));
 });
 
-it('a late duplicate of a settled request is refused after a restart as well', () => {
+it('a late duplicate of a settled request is also rejected after a restart', () => {
   const replica = new Replica();
   replica.apply('c', 1);
   replica.apply('c', 2, { settledBelow: 2 });

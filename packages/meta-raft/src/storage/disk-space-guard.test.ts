@@ -27,7 +27,7 @@ it('releases its ballast on a full disk, and reports low space until it is recre
   const [disk, clock] = [new SimDisk(createPrng('disk')), new ManualClock()];
   disk.capacityBytes = 16 * MiB;
   const guard = await startGuard(disk, clock);
-  expect(await disk.exists(BALLAST)).toBe(false); // a start does not wait for it
+  expect(await disk.exists(BALLAST)).toBe(false); // startup does not wait for it
   await clock.advanceAndSettle(500);
   expect(await disk.exists(BALLAST)).toBe(true);
 

@@ -254,7 +254,7 @@ describe('MetaStateMachine', () => {
     }
   });
 
-  it('refuses a database that lost or changed a record', async () => {
+  it('rejects a database that lost or changed a record', async () => {
     for (const damage of ['lose', 'flip', 'add', 'header'] as const) {
       const db = await openMemoryDatabase();
       const machine = await MetaStateMachine.open(db, clock);
@@ -317,7 +317,7 @@ describe('MetaStateMachine', () => {
     });
     await machine.apply({ entries: entries([{ kind: 'compact', revision: 7 }], 8), membership });
     await machine.flush();
-    // The newest of each key: what was compacted before it was written never was.
+    // Only the newest version of each key: versions that were compacted before the flush are never written.
     expect((await keys()).filter((key) => key.includes('/v/')).length).toBe(2);
     expect(visible((await MetaStateMachine.open(db, clock)).state)).toEqual(visible(machine.state));
   });

@@ -50,7 +50,7 @@ function afterWrite(log: ModelLog, { reset, entries, hardState }: LogWrite): Mod
   };
 }
 
-/** A log that nothing was ever written to is no log. */
+/** A log that was never written counts as absent. */
 function text(logs: ReadonlyMap<number, ModelLog>): string {
   const known = [...logs].filter(([, log]) => JSON.stringify(log) !== JSON.stringify(EMPTY));
   const plain = known.map(([group, { base, hardState, entries }]) => [
@@ -105,7 +105,7 @@ describe('log frames', () => {
     );
   });
 
-  it('with content that a later version added are refused, not skipped', () => {
+  it('with content from a later version are rejected, not skipped', () => {
     const parts = [1, 2].map((group): LogPart => {
       return { group, reset: undefined, base: undefined, entries: [entry(1, 1, 3)], hardState: undefined };
     });
@@ -296,7 +296,7 @@ describe('RaftLogStore', () => {
     await store.compact(1, { index: 4, term: 1 });
     await written(store, [part(1, [entry(9, 1)])]);
     await written(store, [part(1, [entry(21, 2)], { reset: { index: 20, term: 2 } })]);
-    // Entries 5 to 8 are not needed any more, so the log now begins with the base frame that counts on them.
+    // Entries 5 to 8 are no longer needed, so the log now starts with the base frame that refers to them.
     await store.compact(2, { index: 1, term: 1 });
     await store.close();
     const logs = recovered(await open(disk));

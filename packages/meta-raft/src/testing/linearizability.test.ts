@@ -139,7 +139,7 @@ describe('hand-written histories', () => {
 });
 
 describe('randomly generated histories', () => {
-  it('agrees with trying every order, whatever the outputs are', () => {
+  it('agrees with a brute-force search, for any outputs', () => {
     const seen = { linearizable: 0, violated: 0 };
     fc.assert(
       fc.property(fc.integer(), (seed) => {

@@ -53,13 +53,13 @@ describe('the write oracle', () => {
     expect(judge(early, {})).toEqual(['phantom']);
   });
 
-  it('finds what was applied twice', () => {
+  it('finds writes that were applied twice', () => {
     const twice = [...seen('a', 4), ...seen('a', 5)];
     expect(judge((history) => put(history, 'a', 'unknown'), { sightings: twice })).toEqual(['repeated']);
     expect(judge((history) => put(history, 'a', 4), { atTheEnd: [kv('k', 'a', 5)] })).toEqual(['repeated']);
   });
 
-  it('finds what was lost', () => {
+  it('finds lost writes', () => {
     expect(judge((history) => put(history, 'a', 4), {})).toEqual(['lost']);
     const two = (history: RegisterHistory) => {
       put(history, 'a', 4);

@@ -15,7 +15,7 @@ function scene() {
   const log = { warn: (fields: unknown) => void warnings.push(fields) };
   const nodesSeenFrom = (client: MetaClient = meta) =>
     new UnreachableNodes({ meta: client, clock, log, removed: () => removed });
-  /** A node that serves, until its connection is closed or it is stopped. */
+  /** Starts a node that serves until its connection is closed or it is stopped. */
   const run = async (nodeId: number) => {
     const connection = meta.connect();
     const nodes = nodesSeenFrom(connection);
@@ -30,7 +30,7 @@ function scene() {
   return { clock, meta, removed, warnings, nodesSeenFrom, run };
 }
 
-it('a node that died is silent since then for every other one, until it serves again', async () => {
+it('a dead node is unreachable for all peers from the time of its death until it serves again', async () => {
   const { clock, meta, nodesSeenFrom, run } = scene();
   const [first, second] = [nodesSeenFrom(), nodesSeenFrom()];
   const node = await run(3);
@@ -50,7 +50,7 @@ it('a node that died is silent since then for every other one, until it serves a
   expect(await first.refresh()).toEqual([]);
 });
 
-it('a node that was cut off and is back is not silent, and falls silent anew', async () => {
+it('a node that returns from a partition is reachable, and can become unreachable again', async () => {
   const { clock, meta, nodesSeenFrom, run } = scene();
   const nodes = nodesSeenFrom();
   const node = await run(3);
@@ -58,7 +58,7 @@ it('a node that was cut off and is back is not silent, and falls silent anew', a
   const record = kvs[0]?.value ?? Buffer.alloc(0);
   await meta.delete({ prefix: 'nodes/' });
   expect(await nodes.list()).toHaveLength(1);
-  await meta.put('nodes/3', record); // it registers again, and says nothing else
+  await meta.put('nodes/3', record); // it registers again, without any other update
   expect(await nodes.list()).toEqual([]);
   await node.kill();
   await clock.advanceAndSettle(60_000);
@@ -68,7 +68,7 @@ it('a node that was cut off and is back is not silent, and falls silent anew', a
   ]);
 });
 
-it('nobody misses a node that was stopped, removed from the metadata, or forgotten', async () => {
+it('a node that was stopped, removed from the metadata, or forgotten is not reported', async () => {
   const { clock, meta, removed, nodesSeenFrom, run } = scene();
   const nodes = nodesSeenFrom();
   const [stopped, ...killed] = [await run(2), await run(3), await run(4)];
@@ -79,13 +79,13 @@ it('nobody misses a node that was stopped, removed from the metadata, or forgott
   removed.push(3);
   expect((await nodes.list()).map(({ node }) => node)).toEqual([4]);
   removed.pop();
-  expect((await nodes.list()).map(({ node }) => node)).toEqual([4]); // it is gone for nodes that do not know, too
+  expect((await nodes.list()).map(({ node }) => node)).toEqual([4]); // it is also gone for nodes that did not see this
   expect(await forgetNode(meta, 4)).toBe(true);
   expect(await nodes.list()).toEqual([]);
   expect(await forgetNode(meta, 4)).toBe(false);
 });
 
-it('the list is bounded: who is silent for longest goes, and the log says so', async () => {
+it('the list is bounded: the node that has been unreachable the longest is evicted, with a log message', async () => {
   const { clock, nodesSeenFrom, warnings } = scene();
   const nodes = nodesSeenFrom();
   await nodes.expect({ node_id: 7, roles: ['broker'] });

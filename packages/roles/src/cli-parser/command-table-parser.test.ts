@@ -42,7 +42,7 @@ const PROGRAM: Program<unknown> = {
 
 const read = async (line: string) => (await parseCommand(PROGRAM, line.split(' ').filter(Boolean)))?.();
 
-it('The help of a narrow terminal breaks no command that people copy', async () => {
+it('The help does not wrap copyable commands on a narrow terminal', async () => {
   const typed = `start --set a.setting.with.a.long.name=${'x'.repeat(60)} --fast`;
   const written: unknown[] = [];
   const write = jest.spyOn(process.stdout, 'write').mockImplementation((text) => written.push(text) > 0);
@@ -55,7 +55,7 @@ it('The help of a narrow terminal breaks no command that people copy', async () 
   expect(written.join('').split('\n')).toEqual(expect.arrayContaining(['  # starts', `  tool ${typed}`]));
 });
 
-it('completes commands for a shell, and runs none of them', async () => {
+it('completes commands for a shell without running them', async () => {
   const written: unknown[] = [];
   const write = jest.spyOn(process.stdout, 'write').mockImplementation((text) => written.push(text) > 0);
   try {
@@ -67,7 +67,7 @@ it('completes commands for a shell, and runs none of them', async () => {
 });
 
 describe('a command line', () => {
-  it('is read into flags and arguments, wherever the flags stand', async () => {
+  it('is parsed into flags and arguments, wherever the flags are', async () => {
     expect(await read('start --set a=1 --set b=2 -d x --fast')).toMatchObject({
       set: ['a=1', 'b=2'],
       dataPath: 'x',
@@ -80,7 +80,7 @@ describe('a command line', () => {
     expect(await read('users list')).toBe('listed');
   });
 
-  it('runs list for a group alone, and asks what to do where the group has no list', async () => {
+  it('runs list for a group without a subcommand, and asks for one if the group has no list', async () => {
     for (const line of ['users', 'users --set users', '--set users users']) expect(await read(line)).toBe('listed');
     const program = { ...PROGRAM, commands: PROGRAM.commands.slice(0, 2) };
     await expect(parseCommand(program, ['users'])).rejects.toThrow('missing subcommand for users: add.');
@@ -109,7 +109,7 @@ describe('a command line', () => {
     ['users list boss', '<role> must be reader or writer, not "boss". See tool users list --help'],
     ['users list reader two', 'unexpected argument "two": users list [role]. See tool users list --help'],
     ['users add ann reader --level high', '--level must be a number'],
-  ])('that is "%s" is refused in words that help', async (line, message) => {
+  ])('"%s" is rejected with a helpful message', async (line, message) => {
     await expect(read(line)).rejects.toMatchObject({ code: 'USAGE', message });
   });
 });

@@ -3,7 +3,7 @@ import type { Ban } from '@robustmq/mqtt-broker/access';
 import { formatBan } from './ban-commands.js';
 import { printList } from './print-list.js';
 
-it('a ban whose end has passed by the clock of this machine is listed all the same, and says so', () => {
+it('a ban that has expired by the local clock is still listed, with a remark', () => {
   const untilMs = Date.UTC(2026, 0, 1);
   const ban = { kind: 'client', value: 'press-4', untilMs, reason: 'spam' } as const;
   const until = 'client press-4 is banned until 2026-01-01T00:00:00.000Z';
@@ -12,7 +12,7 @@ it('a ban whose end has passed by the clock of this machine is listed all the sa
   expect(formatBan({ ...ban, untilMs: undefined }, untilMs)).toBe('client press-4 is banned permanently: spam');
 });
 
-it('bans are listed as JSON for programs, also when there are none, and in a line each for people', () => {
+it('bans are listed as JSON, even if there are none, or as text with one line each', () => {
   const ban = { kind: 'client', value: 'press-4', untilMs: undefined, reason: 'spam' } as const;
   const printed = (bans: readonly Ban[], json: boolean) => {
     const lines: string[] = [];

@@ -17,7 +17,7 @@ it('names the dead letters of a removed bridge whose queue is empty', () => {
   expect(row?.say).toMatch(/^cloud {2}not configured {2}it has 3 dead letters: `bridges deliver cloud/);
 });
 
-it('names bridges that no node has, as on a node that is cut off', () => {
+it('names bridges that no node runs, as on a partitioned node', () => {
   const erp = { name: 'erp', state: 'connected', behindMs: 0, refused: 0 } as const;
   expect(allBridges({ answers: [], bridges: [{ node: 1, bridges: [erp] }] }, ['cloud', 'erp'])).toEqual([
     { name: 'cloud', say: 'cloud  not running on any reachable node; see `brokers list`' },

@@ -5,7 +5,7 @@ import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import type { ClusterClients } from '../node/cluster-fan-out.js';
 import { formatKickResult, kick } from './client-commands.js';
 
-it('who disconnects a client hears whether it was connected, and where', () => {
+it('disconnecting a client reports whether and where it was connected', () => {
   const press = { clientId: 'press-4', address: '10.0.0.4:5123', mqtt: '5.0', node: 2, username: undefined };
   const other = { ...press, clientId: 'press-40' };
   expect(formatKickResult('press-4', { total: 2, clients: [other, press], missing: [] })).toBe(
@@ -17,7 +17,7 @@ it('who disconnects a client hears whether it was connected, and where', () => {
   expect(formatKickResult('press-4', undefined)).toBe(unknown);
 });
 
-it('a client is disconnected also when no node says who is connected, and they are asked once the metadata answers', async () => {
+it('a client is disconnected even if no node lists its clients, and the nodes are queried once the metadata responds', async () => {
   const meta = createMemoryMeta({ clock: systemClock });
   const range = meta.range.bind(meta);
   let hasAnswered = false;
@@ -36,7 +36,7 @@ it('a client is disconnected also when no node says who is connected, and they a
   expect(await new BanStore(meta, systemClock).list()).toMatchObject([{ kind: 'client', value: 'press-4' }]);
 });
 
-it('a client that the ban does not reach is not said to be gone', async () => {
+it('a client that the ban does not reach is not reported as disconnected', async () => {
   const press = { clientId: 'press-4', address: '10.0.0.4:5123', mqtt: '5.0', username: undefined };
   const found = (...clients: (typeof press)[]) => ({ total: clients.length, clients, missing: [] });
   const clock = new ManualClock();
@@ -59,10 +59,10 @@ it('a client that the ban does not reach is not said to be gone', async () => {
   expect(await kicked([found()], meta)).toBe('press-4 is already banned');
   const gone = 'press-4 from 10.0.0.4:5123 is disconnected';
   expect(await kicked([found(press), found(press), found()])).toBe(gone);
-  expect(await kicked([found(press), found({ ...press, address: '10.0.0.4:5124' })])).toBe(gone); // it came back
+  expect(await kicked([found(press), found({ ...press, address: '10.0.0.4:5124' })])).toBe(gone); // it reconnected
 });
 
-it('a client is not said to be gone by nodes that do not answer', async () => {
+it('a client is not reported as disconnected if nodes do not respond', async () => {
   const press = { clientId: 'press-4', address: '10.0.0.4:5123', mqtt: '5.0', username: undefined, node: 2 };
   const missing = [{ node: 2, reason: 'no response within 2000 ms' }];
   const [there, silent] = [
@@ -90,7 +90,7 @@ it('a client is not said to be gone by nodes that do not answer', async () => {
   expect(await kicked(there, () => ofOther)).toBe('press-4 from 10.0.0.4:5123 on node 2 is disconnected');
 });
 
-it('a ban that seems to be over by the clock of this machine is not cut short while it keeps the client away', async () => {
+it('a ban that has expired by the local clock is not shortened while it still blocks the client', async () => {
   const nodes = new ManualClock();
   const meta = createMemoryMeta({ clock: nodes });
   const ban = { kind: 'client', value: 'press-4', untilMs: nodes.wallTime() + 60_000, reason: 'spam' } as const;

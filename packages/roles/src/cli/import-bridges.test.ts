@@ -5,7 +5,7 @@ import { expect, it } from '@jest/globals';
 import { loadConfig } from '@robustmq/node-runtime';
 import { importBridges } from './import-bridges.js';
 
-it('prints settings that the server takes, from all files of a mosquitto.conf', async () => {
+it('prints valid settings from all files of a mosquitto.conf', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'robustmq-import-'));
   try {
     const included = join(directory, 'conf.d');

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { describeNode, formatDrainResult } from './journal-commands.js';
 
-it('does not have anybody wait for files on a disk that does not work', () => {
+it('does not advise waiting for files on a failed disk', () => {
   const drained = {
     node: 2,
     mode: 'drains',
@@ -19,7 +19,7 @@ it('does not have anybody wait for files on a disk that does not work', () => {
   );
 });
 
-it('says what comes of draining a node, also of one that is gone', () => {
+it('reports the effect of draining a node, even an offline one', () => {
   const node = {
     mode: 'serves',
     standing: 'live',
@@ -44,7 +44,7 @@ it('says what comes of draining a node, also of one that is gone', () => {
   expect(formatDrainResult(6, [drained])).toContain('the drain starts when one joins');
 });
 
-it('says of a node that the others can do without what to do next', () => {
+it('names the next step for a node that is no longer needed', () => {
   const spare = {
     node: 2,
     mode: 'drains',

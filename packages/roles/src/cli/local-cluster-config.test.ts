@@ -15,6 +15,6 @@ it('gives each node of a machine its own ports and directory', () => {
   expect(config.meta.peers.get(3)).toEqual({ host: '127.0.0.1', port: 1248 });
 });
 
-it.each(['3', '4/3', '0/3', 'a/b'])('refuses %s', (typed) => {
+it.each(['3', '4/3', '0/3', 'a/b'])('rejects %s', (typed) => {
   expect(() => localNode(typed)).toThrow('use --local 1/3 for node 1 of 3');
 });

@@ -22,7 +22,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dataPath, { recursive: true }));
 
-it('takes from the directory what neither a flag nor a file says', () => {
+it('reads from the directory the values that no flag or file sets', () => {
   expect(identity()).toBe('2 of 2024');
   expect(identity({ set: ['node_id=1'] })).toBe('1 of 2024');
   write('node.toml', '');
@@ -39,7 +39,7 @@ it('does not let a flipped digit rename the node', () => {
   expect(identity()).toBe('1 of robustmq');
 });
 
-it('asks for the configuration of a node that has no metadata of its own', () => {
+it('asks for the configuration of a node that has no local metadata', () => {
   rmSync(join(dataPath, 'meta'), { recursive: true });
   expect(identity).toThrow(/belongs to node 2.*--config/);
 });

@@ -4,14 +4,14 @@ import { aboveAverage, balanceClients } from './rebalance-clients.js';
 
 const broker = (node: number, clients: number, state = 'serves') => ({ node, clients, state });
 
-it('sends away what a node has above the average of those that take clients', () => {
+it('disconnects the clients that a node has above the average of the accepting nodes', () => {
   expect(aboveAverage([broker(1, 10), broker(2, 5), broker(3, 0)])).toEqual(new Map([[1, 5]]));
-  expect(aboveAverage([broker(1, 3), broker(2, 4), broker(3, 4)])).toEqual(new Map()); // no better is possible
+  expect(aboveAverage([broker(1, 3), broker(2, 4), broker(3, 4)])).toEqual(new Map()); // the best possible result
   expect(aboveAverage([broker(1, 9), broker(2, 1, 'standing by: drained'), broker(3, 1)])).toEqual(new Map([[1, 4]]));
   expect(aboveAverage([])).toEqual(new Map());
 });
 
-/** Clients that take `next` after the node that sent them away, a second later. Returns what is printed. */
+/** Rebalances clients that reconnect to `next` a second after they are disconnected. Returns the output. */
 async function balanced(clients: readonly number[], next: (from: number) => number | undefined) {
   const clock = new ManualClock();
   const now = [...clients];
@@ -36,7 +36,7 @@ async function balanced(clients: readonly number[], next: (from: number) => numb
   return lines;
 }
 
-it('comes out even where all clients take the next address of one list', async () => {
+it('converges if all clients use the next address of the same list', async () => {
   expect(await balanced([0, 19, 18], (from) => (from % 3) + 1)).toEqual([
     'node 2 moves 6 clients to its peers',
     'node 3 moves 5 clients to its peers',
@@ -45,7 +45,7 @@ it('comes out even where all clients take the next address of one list', async (
   ]);
 });
 
-it('goes on where the clients of one node have all gone to another one that now has too many', async () => {
+it('continues if the clients of one node have all moved to another node and overloaded it', async () => {
   expect(await balanced([6, 0, 10], (from) => (from % 3) + 1)).toEqual([
     'node 3 moves 4 clients to its peers',
     'node 1 moves 4 clients to its peers',
@@ -53,7 +53,7 @@ it('goes on where the clients of one node have all gone to another one that now 
   ]);
 });
 
-it('says so where clients come back to the node that sent them away, and leaves them there', async () => {
+it('reports clients that return to the node that disconnected them, and leaves them there', async () => {
   expect(await balanced([12, 0, 0], (from) => from)).toEqual([
     'node 1 moves 8 clients to its peers',
     'clients now: node 1 12, node 2 0, node 3 0',
@@ -61,7 +61,7 @@ it('says so where clients come back to the node that sent them away, and leaves 
   ]);
 });
 
-it('waits no longer for clients that do not come back', async () => {
+it('stops waiting for clients that do not reconnect', async () => {
   expect(await balanced([2, 0], () => undefined)).toEqual([
     'node 1 moves 1 client to its peers',
     'clients now: node 1 1, node 2 0',

@@ -6,7 +6,7 @@ import { cachedProbe } from './cached-probe.js';
 const GOOD: CheckResult = { ok: true };
 const BAD: CheckResult = { ok: false, reason: 'the metadata cannot be reached' };
 
-it('who asks often is answered at once, with what was seen last; who comes later waits for a new look', async () => {
+it('a frequent caller gets the cached result immediately, and a later caller waits for a new probe', async () => {
   const clock = new ManualClock();
   const looks: ((result: CheckResult) => void)[] = [];
   const check = cachedProbe(() => new Promise((resolve) => looks.push(resolve)), clock);

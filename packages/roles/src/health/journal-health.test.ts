@@ -8,7 +8,7 @@ const failed = { kind: 'failed', cause: new Error('EIO: i/o error') } as const;
 const check = (...disks: ReturnType<typeof disk>[]) => checkJournal({ disks, lostRanges: 0, waitingShards: 0 });
 
 describe('the health of a journal', () => {
-  it('names the disk whose shards take nothing, and is not ready while there are any', () => {
+  it('names the disk whose shards accept no writes, and is not ready while there are such shards', () => {
     expect(check(disk('/a', writable, 3), disk('/b', writable, 2))).toEqual({ ok: true });
     const named = 'the journal in /b has failed: EIO: i/o error';
     expect(check(disk('/a', writable, 3), disk('/b', failed, 2))).toEqual({
@@ -21,7 +21,7 @@ describe('the health of a journal', () => {
     });
   });
 
-  it('is not ready without a disk that takes anything, whatever is written there', () => {
+  it('is not ready without a writable disk, regardless of its shards', () => {
     expect(check(disk('/a', { kind: 'read-only', reason: 'it is full. Free 3 MiB' }, 0))).toEqual({
       ok: false,
       reason: 'the journal in /a rejects appends: it is full. Free 3 MiB',
@@ -29,7 +29,7 @@ describe('the health of a journal', () => {
     });
   });
 
-  it('tells of a loss and stays ready', () => {
+  it('reports data loss and stays ready', () => {
     const damaged = { disks: [disk('/a', writable, 1)], lostRanges: 2, waitingShards: 0 };
     expect(checkJournal(damaged)).toMatchObject({ ok: true, detail: expect.stringContaining('DATA_LOSS: 2') });
     const waits = checkJournal({ ...damaged, lostRanges: 0, waitingShards: 6 });

@@ -29,7 +29,7 @@ it.each([
   expect(await writes.check('always')).toEqual({ ok: true });
 });
 
-it('reports stalled writes to its own metadata, which it does not probe while all is well', async () => {
+it('reports stalled writes to local metadata, which it does not probe while it is healthy', async () => {
   const { clock, transact, writes } = fixture('embedded');
   expect(await writes.check('after a failure')).toEqual({ ok: true });
   expect(transact).not.toHaveBeenCalled();

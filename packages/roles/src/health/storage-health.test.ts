@@ -65,7 +65,7 @@ it('does not report a shard that always has writes in flight and completes them'
   }
 });
 
-it('reports a refusal with advice until the backend accepts writes again', async () => {
+it('reports a rejected write with advice until the backend accepts writes again', async () => {
   const { clock, health, append } = fixture('postgres');
   await append('a')(new StorageError('RECORD_TOO_LARGE', 'this concerns one record'));
   expect(await health.check()).toEqual({ ok: true });
@@ -82,7 +82,7 @@ it('reports a refusal with advice until the backend accepts writes again', async
   expect(await health.check()).toEqual({ ok: true });
 });
 
-it('is not ready after LevelDB refuses a write, and does not need another write to become ready', async () => {
+it('is not ready after LevelDB rejects a write, and does not need another write to become ready', async () => {
   const { clock, health, append } = fixture('level');
   await append('a')(new StorageError('DISK_FULL', 'no space left. Free some'));
   expect(await health.check()).toEqual({ ok: false, serves: 'reads', reason: expect.stringMatching(/Free some$/) });

@@ -27,7 +27,7 @@ function proxy() {
 const times = <T>(count: number, make: (i: number) => Promise<T>) =>
   Promise.all(Array.from({ length: count }, (_, i) => make(i)));
 
-it('checks ten of sixty guesses that come at once, and locks out no other name and no link', async () => {
+it('checks ten of sixty concurrent guesses, and locks out neither other names nor login links', async () => {
   const { clock, checked, attempt, login } = proxy();
   await times(60, (i) => login('scraper', `guess ${i}`));
   expect(checked).toHaveLength(10);
@@ -37,14 +37,14 @@ it('checks ten of sixty guesses that come at once, and locks out no other name a
   expect(await login('scraper', 'right')).toBe('in');
 });
 
-it('checks a password once that comes with many requests at once, and never counts a right one', async () => {
+it('checks a password once for many concurrent requests, and never counts a correct one', async () => {
   const { checked, login } = proxy();
   expect(new Set(await times(40, () => login('ann', 'right')))).toEqual(new Set(['in']));
   expect(checked).toHaveLength(1);
   for (let i = 0; i < 200; i++) expect(await login(`user ${i % 150}`, 'right')).toBe('in');
 });
 
-it('limits guesses over many names, and still lets in links and users who came from there before', async () => {
+it('limits guesses across many names, but still admits login links and users known at that address', async () => {
   const { checked, attempt, login } = proxy();
   await login('ann', 'right');
   await times(300, (i) => login(`name ${i}`, 'guess'));
@@ -52,7 +52,7 @@ it('limits guesses over many names, and still lets in links and users who came f
   expect([await login('ann', 'right'), await attempt({ code: 'right' })]).toEqual(['in', 'in']);
 });
 
-it('counts an attempt that found the hash queue full, and none that the server could not check', async () => {
+it('counts an attempt that found the hash queue full, but not one that the server could not check', async () => {
   const { login } = proxy();
   for (let i = 0; i < 10; i++) {
     await login('ann', 'right', new ApiFailure('NOT_READY', 'no metadata'));

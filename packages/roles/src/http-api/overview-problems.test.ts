@@ -7,10 +7,10 @@ const BROKER = ['broker', 'journal'];
 const there = (node: number, roles: string[]) => ({ node, roles, isReady: true, state: 'ready', version: '1.0.0' });
 const silent = (node: number, roles: string[]) => ({ node, roles, isReady: false, state: 'silent' });
 
-/** What follows from silent nodes, by the first problem. */
+/** Returns the consequence of unreachable nodes, from the first problem. */
 const follows = (...nodes: NodeRow[]) => problemsOf(nodes, [])[0]?.more;
 
-it('says whether the cluster goes on by the nodes that have the metadata', () => {
+it('judges the availability of the cluster by its metadata nodes', () => {
   const goesOn = 'The other nodes serve its clients.';
   const three = [there(1, META), there(2, META), there(3, META)];
   expect(follows(...three, there(4, BROKER), silent(5, BROKER))).toBe(goesOn);
@@ -22,7 +22,7 @@ it('says whether the cluster goes on by the nodes that have the metadata', () =>
   );
 });
 
-it('shows failing writes once for all nodes that share the cause, with what to do', () => {
+it('shows failing writes once for all nodes with the same cause, with a remedy', () => {
   const reports = [1, 2].map((node) => {
     const text = `writes have stalled for ${node + 5} s. Start the standby`;
     return { node, problems: [text], remarks: [text] };
@@ -32,7 +32,7 @@ it('shows failing writes once for all nodes that share the cause, with what to d
   ]);
 });
 
-it('says why a node is not ready, and what to do', () => {
+it('reports why a node is not ready, with a remedy', () => {
   const node = { ...there(1, BROKER), isReady: false, state: 'not ready: registration: late; storage: it is full' };
   const [problem, ...others] = problemsOf([node], [{ node: 1, problems: ['it is full. Free 3 MiB', 'late'] }]);
   expect([problem?.say, problem?.todo[0], others]).toEqual([

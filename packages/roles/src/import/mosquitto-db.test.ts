@@ -127,11 +127,11 @@ describe('mosquitto.db', () => {
     [concat(fileParts({ ...AMD64, format: 4 })), /Mosquitto 1.5 or older. Start Mosquitto 2/],
     [concat(fileParts({ ...AMD64, format: 7 })), /has format 7/],
     [concat([...fileParts(AMD64), Buffer.alloc(4096)]), /damaged at byte \d+: an unexpected record of type 0/],
-  ])('refuses another kind of file (%#)', (file, message) => {
+  ])('rejects another kind of file (%#)', (file, message) => {
     expect(() => read(file)).toThrow(message);
   });
 
-  it('refuses every cut within a record, and points out messages that a cut between records has orphaned', () => {
+  it('rejects any truncation within a record, and reports messages orphaned by a truncation between records', () => {
     const parts = fileParts(AMD64);
     const boundaries = parts.map((_, count) => concat(parts.slice(0, count)).length).slice(2);
     const file = concat(parts);

@@ -6,13 +6,13 @@ import { promoteLiveObjects, promoteNewClients } from './gc-tuning.js';
 const usedBy = (name: string) =>
   getHeapSpaceStatistics().find(({ space_name }) => space_name === name)?.space_used_size ?? 0;
 
-it('what lives is old afterwards', () => {
+it('live objects are promoted to the old generation', () => {
   const made = Array.from({ length: 20_000 }, (_, number) => ({ number }));
   promoteLiveObjects();
   expect(usedBy('new_space')).toBeLessThan(made.length * 4);
 });
 
-it('what clients leave is old when some hundred more have come', () => {
+it('objects that clients leave are promoted after a few hundred more clients have connected', () => {
   const clock = new ManualClock();
   let clients = 0;
   const made: { client: number }[] = [];
@@ -28,7 +28,7 @@ it('what clients leave is old when some hundred more have come', () => {
   expect(usedBy('new_space')).toBeGreaterThan(made.length * 16);
   come(80);
   come(100);
-  come(100); // what has lived through two collections is old
+  come(100); // objects that survive two collections are promoted
   expect(usedBy('new_space')).toBeLessThan(made.length * 16);
   stop.abort();
   clock.advance(100);

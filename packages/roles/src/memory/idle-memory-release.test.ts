@@ -3,7 +3,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { releaseIdleMemory } from './idle-memory-release.js';
 
-it('while little is allocated, the young generation is collected until it is small, and the old one grows in small steps', () => {
+it('at a low allocation rate, the young generation is collected until it is small, and the old one grows in small steps', () => {
   const clock = new ManualClock();
   const stop = new AbortController();
   let used = 0;
@@ -38,13 +38,13 @@ it('while little is allocated, the young generation is collected until it is sma
   expect(allocate(MiB)).toEqual([2, 'small steps']);
   resident = 2 * MiB;
   expect(allocate(MiB)).toEqual([2, 'small steps']);
-  heapUsed = 1000 * MiB; // a burst would wait until all of it is marked
+  heapUsed = 1000 * MiB; // a burst would wait for the whole marking phase
   expect(allocate(MiB)).toEqual([2, 'large steps']);
   heapUsed = 100 * MiB;
   expect(allocate(MiB)).toEqual([2, 'small steps']);
   collected(); // by returnMemory() itself
   expect(grows).toBe('small steps');
-  used = -MiB; // V8 has collected, because a burst has begun
+  used = -MiB; // V8 has collected, because a burst has started
   collected();
   expect(grows).toBe('large steps');
   stop.abort();

@@ -4,7 +4,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { cachedReplicaCounter } from './actual-replica-count.js';
 
-it('answers without the number of copies when the metadata says nothing for 800 ms', async () => {
+it('responds without the replica count if the metadata does not respond within 800 ms', async () => {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
   meta.range = (_selector, { signal = AbortSignal.abort() } = {}) =>

@@ -6,10 +6,10 @@ import type { Config } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { ClusterFanOut } from './cluster-fan-out.js';
 
-it('a node that has not heard the metadata yet does not answer for the others', async () => {
+it('a node that has not read the metadata yet does not answer for its peers', async () => {
   const address = { host: '127.0.0.1', port: 1228 };
   const meta = { peers: new Map([1, 2, 3].map((id) => [id, address])) };
-  const config = { node_id: 2, grpc: {}, meta } as unknown as Config; // what is read of it
+  const config = { node_id: 2, grpc: {}, meta } as unknown as Config; // no other member is read
   const own = {
     broker: () => Promise.reject(new Error('nobody asks')),
     clients: () => ({ total: 0, clients: [] }),
@@ -26,7 +26,7 @@ it('a node that has not heard the metadata yet does not answer for the others', 
   });
 });
 
-it('a node that has fallen silent is named while it may still have clients, and one that has ended is not', async () => {
+it('an unresponsive node is named while it may still have clients, but a stopped node is not', async () => {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
   const [mute, closed] = [createServer((socket) => socket.destroy()), createServer()];
@@ -38,7 +38,7 @@ it('a node that has fallen silent is named while it may still have clients, and 
     await meta.put(`nodes/${record.nodeId}`, Buffer.from(JSON.stringify({ ...record, addresses })));
   }
   closed.close();
-  const config = { node_id: 1, grpc: {}, meta: { peers: new Map() } } as unknown as Config; // what is read of it
+  const config = { node_id: 1, grpc: {}, meta: { peers: new Map() } } as unknown as Config; // no other member is read
   const own = {
     broker: () => Promise.reject(new Error('nobody asks')),
     clients: () => ({ total: 0, clients: [] }),
@@ -51,7 +51,7 @@ it('a node that has fallen silent is named while it may still have clients, and 
   await clock.advanceAndSettle(1);
   expect(await whoIsMissing()).toEqual([2, 3]);
 
-  await meta.delete({ prefix: 'nodes/' }); // as when their leases run out
+  await meta.delete({ prefix: 'nodes/' }); // as if their leases had expired
   await clock.advanceAndSettle(14_000);
   expect(await whoIsMissing()).toEqual([2]);
   await clock.advanceAndSettle(7_000);
@@ -61,11 +61,11 @@ it('a node that has fallen silent is named while it may still have clients, and 
   mute.close();
 });
 
-it('waits for unavailable metadata in the first question only', async () => {
+it('waits for unavailable metadata only in the first request', async () => {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
   const range = jest.spyOn(meta, 'range').mockRejectedValueOnce(new Error('no leader'));
-  const config = { node_id: 1, grpc: {}, meta: { peers: new Map() } } as unknown as Config; // what is read of it
+  const config = { node_id: 1, grpc: {}, meta: { peers: new Map() } } as unknown as Config; // no other member is read
   const unasked = () => Promise.reject(new Error('nobody asks'));
   const own = { broker: unasked, clients: () => ({ total: 7, clients: [] }), ask: unasked };
   const all = new ClusterFanOut({ config, tls: undefined, clock }, own, meta);

@@ -11,7 +11,7 @@ const READY: ServerStatus = {
 const NOW_MS = new Date(2026, 11, 22, 2, 18).getTime();
 const first = (change: Partial<ServerStatus>) => formatStatus({ ...READY, ...change }, NOW_MS)[0];
 
-it('says how a ready server is in seven lines', () => {
+it('describes a ready server in seven lines', () => {
   expect(formatStatus(READY, NOW_MS)).toEqual([
     'ready',
     '  Server     robust-server 1.2.3, node 1 of c, process 7',
@@ -40,7 +40,7 @@ it('shows the last backup, and reports a failed or overdue one as a problem', ()
   ]);
 });
 
-it('begins with what a server does that is not', () => {
+it('starts with the current activity of a server that is not ready', () => {
   const waits = { status: 'standing by', waitsFor: 'node 3 is the broker', checks: {} } as const;
   const unready = { status: 'not ready', checks: { metadata: { ok: false, reason: 'no leader' } } } as const;
   const stopping = { status: 'not ready', checks: { process: { ok: false, reason: 'it is stopping' } } } as const;
@@ -59,7 +59,7 @@ it('begins with what a server does that is not', () => {
   expect(formatStatus({ ...READY, health: unready }, NOW_MS)).toContain('  metadata: no leader');
 });
 
-it('says in the first line why writes fail and what to do, whether the node is ready or not', () => {
+it('gives the cause and remedy of failing writes in the first line, whether or not the node is ready', () => {
   const checks = {
     registration: { ok: false, reason: 'no heartbeat' },
     metadata: { ok: false, reason: 'no quorum. Start nodes 1 and 2' },
@@ -79,15 +79,15 @@ it('says in the first line why writes fail and what to do, whether the node is r
   );
 });
 
-it('says ready during the last step of a start', () => {
+it('reports ready during the last startup step', () => {
   expect(first({ activity: 'starting ready' })).toBe('ready');
 });
 
-it('breaks no line for a terminal that says it has 0 columns', () => {
+it('wraps no line for a terminal that reports 0 columns', () => {
   expect(formatStatus(READY, NOW_MS, 0)).toEqual(formatStatus(READY, NOW_MS));
 });
 
-it('says in the first line who is silent, since when, and what to do', () => {
+it('names in the first line the unreachable nodes, the start of the outage, and a remedy', () => {
   const silent = (node: number, ...since: [day: number, hour: number]) => {
     const [day, hour] = since;
     return { node, since: new Date(2026, 11, day, hour, 14).toISOString() };
@@ -102,7 +102,7 @@ it('says in the first line who is silent, since when, and what to do', () => {
   );
 });
 
-it('counts the processes of the server, and says which was replaced last', () => {
+it('counts the server processes, and names the one that was replaced last', () => {
   const listener = { state: 'listens', clients: 5, cpuSeconds: 1, restarts: 0, lastEnd: undefined } as const;
   const one = { ...listener, name: 'listener process 1' };
   const atMs = new Date(2026, 11, 22, 2, 14).getTime();

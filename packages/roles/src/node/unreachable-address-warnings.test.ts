@@ -24,12 +24,12 @@ it.each([
     [at(1, '10.0.0.1:1228'), at(2, '10.0.0.2:1228')],
     undefined,
   ],
-])('of %s a node says once what is wrong, where anything is', (_, set, nodes, wanted) => {
+])('a node warns once about %s, if there is a problem', (_, set, nodes, wanted) => {
   const logged: string[] = [];
   const { config } = loadConfig({ set: ['node_id=1', ...set] });
   const address = new AddressConflicts(config, (text) => logged.push(text));
   address.check(nodes);
-  address.check(nodes.slice(0, 1)); // the other one was a process that has ended
+  address.check(nodes.slice(0, 1)); // the other process has exited
   for (let poll = 0; poll < 2; poll++) address.check(nodes);
   expect(logged).toEqual([]);
   for (let poll = 0; poll < 5; poll++) address.check(nodes);

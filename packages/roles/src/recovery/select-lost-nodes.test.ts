@@ -7,23 +7,23 @@ const survey = (answering: readonly number[], silent: readonly number[]): Survey
   addresses: new Map([[2, 'host:1228']]),
 });
 
-it('gives up all that do not answer, when they are named', () => {
+it('declares all unresponsive nodes lost if they are named', () => {
   expect(findLostNodes(survey([], [2, 3]), undefined)).toEqual([2, 3]);
   expect(findLostNodes(survey([2], [3, 4, 5]), [3, 4, 5])).toEqual([3, 4, 5]);
 });
 
-it('gives up nobody while a majority is there, nobody who answers, and nobody who was not meant', () => {
+it('declares no node lost while there is a quorum, and never a responsive or unnamed node', () => {
   expect(() => findLostNodes(survey([2], [3]), [3])).toThrow('which is a quorum');
   expect(() => findLostNodes(survey([2], [3, 4, 5]), [2, 3, 4, 5])).toThrow('node 2 is reachable at host:1228');
   expect(() => findLostNodes(survey([], [2, 3]), [3])).toThrow('unreachable nodes are 2,3');
 });
 
-it('gives up nobody where another node that is left went on already', () => {
+it('declares no node lost if another survivor has already recovered', () => {
   const second = { ...survey([2], [3, 4, 5]), goneOn: [2] };
   expect(() => findLostNodes(second, [3, 4, 5])).toThrow('node 2 at host:1228 has already recovered without this node');
 });
 
-it('says of a node that does not run to start it', () => {
+it('advises starting a node that is not running', () => {
   const down = (answering: readonly number[], silent: readonly number[]) => ({
     ...survey(answering, silent),
     runs: false,

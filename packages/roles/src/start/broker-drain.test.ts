@@ -6,11 +6,12 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import type { Node } from '../node/node.js';
 import { BrokerDrain } from './broker-drain.js';
 
-it('a drained node takes clients again when no other node does any more', async () => {
+it('a drained node accepts clients again when no other node does', async () => {
   const clock = new ManualClock();
   const health = new Health({ checks: [], clock });
   const cluster = { drain_delay_seconds: 5, drain_seconds: 10 };
-  const node = { config: { node_id: 1, mqtt: { cluster } }, clock, log: nullLogger, health } as unknown as Node; // what it reads
+  // it reads nothing else
+  const node = { config: { node_id: 1, mqtt: { cluster } }, clock, log: nullLogger, health } as unknown as Node;
   const fake = { othersTakeClients: true, served: 0, drain: async () => {}, close: async () => {} };
   const serve = async () => {
     fake.served++;
@@ -39,13 +40,13 @@ it('a drained node takes clients again when no other node does any more', async 
   await shared[Symbol.asyncDispose]();
 });
 
-describe('The clients of a node go to the others', () => {
+describe('The clients of a node move to its peers', () => {
   const setUp = (stopSignal: AbortSignal, set: readonly string[] = []) => {
     const clock = new ManualClock();
     const health = new Health({ checks: [], clock });
     const { config } = loadConfig({ set });
     const context = { stopSignal, shutdownRequested: async () => ({ kind: 'signal', signal: 'SIGTERM' }) };
-    const node = { config, clock, log: nullLogger, health, context } as unknown as Node; // what it reads
+    const node = { config, clock, log: nullLogger, health, context } as unknown as Node; // it reads nothing else
     const done: unknown[] = [];
     const broker = {
       othersTakeClients: true,
@@ -56,7 +57,7 @@ describe('The clients of a node go to the others', () => {
     return { done, shared: new BrokerDrain(node, broker as unknown as RunningBroker) };
   };
 
-  it('when it is drained: load balancers hear of it before its ports close', async () => {
+  it('when it is drained, and load balancers are notified before its ports close', async () => {
     const { done, shared } = setUp(new AbortController().signal);
     await shared.follow({ kind: 'drain' });
     expect(done).toEqual([['drain', true, { delayMs: 5_000, overMs: 10_000 }]]);
@@ -66,7 +67,7 @@ describe('The clients of a node go to the others', () => {
   it.each([
     [[], { delayMs: 5_000, overMs: 10_000 }],
     [['shutdown.deadline_ms=10000'], { delayMs: 2_500, overMs: 5_000 }],
-  ])('before it stops, within the time that a stop may take: %j', async (set, times) => {
+  ])('before it stops, within the shutdown timeout: %j', async (set, times) => {
     const { done, shared } = setUp(AbortSignal.abort(), set);
     await shared[Symbol.asyncDispose]();
     expect(done).toEqual([['drain', false, times], 'close']);

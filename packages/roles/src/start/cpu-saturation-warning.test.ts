@@ -4,7 +4,7 @@ import { watchCpuSaturation } from './cpu-saturation-warning.js';
 
 const SECOND_MS = 1000;
 
-it('says once that the core has been busy for a minute, and nothing of a burst', () => {
+it('warns once when the core has been busy for a minute, and ignores a burst', () => {
   const clock = new ManualClock();
   let usedMs = 0;
   let logged = 0;

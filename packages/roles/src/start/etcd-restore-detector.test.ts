@@ -14,14 +14,14 @@ async function write(meta: MetaClient, times: number): Promise<void> {
 it.each([
   ['lower', 0],
   ['higher', 100],
-])('notices a restore after which the revision is %s, and records the loss', async (_, writes) => {
+])('detects a restore after which the revision is %s, and records the loss', async (_, writes) => {
   const clock = new ManualClock();
   let etcd = createMemoryMeta({ clock });
   const meta = {
     range: (...given) => etcd.range(...given),
     put: (...given) => etcd.put(...given),
     transact: (...given) => etcd.transact(...given),
-  } as MetaClient; // all that it calls
+  } as MetaClient; // it calls nothing else
   const pass = async (seconds: number) => {
     for (let i = 0; i < seconds; i++) await clock.advanceAndSettle(1_000);
   };
@@ -43,7 +43,7 @@ it.each([
   await watch.close();
 });
 
-it('notices a restore right after its own marker, and records the loss although the first attempt fails', async () => {
+it('detects a restore right after its own marker, and records the loss although the first attempt fails', async () => {
   const clock = new ManualClock();
   let etcd = createMemoryMeta({ clock });
   const restored = createMemoryMeta({ clock });
@@ -58,7 +58,7 @@ it('notices a restore right after its own marker, and records the loss although 
       }),
     transact: (...given) =>
       given[0] !== WRITE_PROBE && failures-- > 0 ? Promise.reject(new Error('no leader')) : etcd.transact(...given),
-  } as MetaClient; // all that it calls
+  } as MetaClient; // it calls nothing else
   const watch = new EtcdRestoreDetector({ meta, clock, logger: nullLogger });
   const { next } = watch;
   for (let second = 0; second < 5; second++) await clock.advanceAndSettle(1_000);
@@ -67,7 +67,7 @@ it('notices a restore right after its own marker, and records the loss although 
   expect(await new LossStore(restored, clock).list()).toMatchObject([{ kind: 'metadata' }]);
 });
 
-it('does not take a stale read for a restore', async () => {
+it('does not mistake a stale read for a restore', async () => {
   const clock = new ManualClock();
   const etcd = createMemoryMeta({ clock });
   const stale = await etcd.range({ key: 'key' });

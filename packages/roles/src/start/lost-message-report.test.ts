@@ -4,7 +4,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { LostRecords } from './lost-message-report.js';
 
-it('tells at once what is lost, also while the metadata does not answer', async () => {
+it('reports lost messages immediately, even while the metadata is unresponsive', async () => {
   const clock = new ManualClock();
   const value = Buffer.from(JSON.stringify({ shard: 's', from: 1, to: 5, end: 'known', atMs: 0 }));
   let response: Promise<unknown> = Promise.resolve({ kvs: [{ key: 'journal/lost/1/1', value }] });

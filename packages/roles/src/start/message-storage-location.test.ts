@@ -21,28 +21,28 @@ const journal = (node: number, more: Partial<JournalNodeHoldings> = {}): Journal
 const decide = (nodes: JournalNodeHoldings[], brokers: number[] = []) =>
   mustStoreMessages(4, { nodes, brokers: new Set(brokers) });
 
-it('a broker keeps messages where nobody else does, also beside brokers that do so for the same reason', () => {
+it('a broker stores messages if no other node does, even beside brokers that do so for the same reason', () => {
   expect(decide([])).toBe(true);
   expect(decide([journal(5)], [5])).toBe(true);
 });
 
-it('a broker keeps nothing beside nodes whose role it is, also while those are gone', () => {
+it('a broker stores no messages if there are journal nodes, even while they are offline', () => {
   expect(decide([journal(1)])).toBe(false);
   expect(decide([journal(1, { standing: 'gone' }), journal(5)], [5])).toBe(false);
 });
 
-it('a broker takes over when an operator drains all nodes whose role it is', () => {
+it('a broker takes over storage when an operator drains all journal nodes', () => {
   expect(decide([journal(1, { mode: 'drains' }), journal(2, { mode: 'drains' })])).toBe(true);
   expect(decide([journal(1, { mode: 'drains' }), journal(2)])).toBe(false);
 });
 
-it('a broker that has messages goes on until the others have them', () => {
+it('a broker that has messages keeps storing them until its peers have them', () => {
   expect(decide([journal(1), journal(4)], [4])).toBe(true);
   expect(decide([journal(1), journal(4, { mode: 'drains' })], [4])).toBe(true);
   expect(decide([journal(1), journal(4, { mode: 'drains', segments: 0, shards: 0 })], [4])).toBe(false);
 });
 
-it('a node that becomes meta-only before it was drained says so', async () => {
+it('a node that becomes meta-only before it was drained reports that', async () => {
   const meta = createMemoryMeta();
   const put = (key: string, value: object) => meta.put(key, Buffer.from(JSON.stringify(value)));
   const logged: string[] = [];

@@ -18,7 +18,7 @@ async function takenPort(): Promise<number> {
 
 const found = new RuntimeError('PORT_IN_USE', 'the port is in use');
 
-it('All ports that are taken are named at once, with a command that gives each a free one', async () => {
+it('All ports in use are reported together, with a command that sets a free port for each', async () => {
   const [grpc, tcp] = [await takenPort(), await takenPort()];
   const set = [
     `grpc.bind=127.0.0.1:${grpc}`,
@@ -49,7 +49,7 @@ it('All ports that are taken are named at once, with a command that gives each a
   }
 });
 
-it('A single port gets a replacement that is free, and ports of this process are not named', async () => {
+it('A single port gets a free replacement, and ports of this process are not reported', async () => {
   const [own, http] = [await takenPort(), await takenPort()];
   const set = [`grpc.bind=127.0.0.1:${own}`, `http.bind=127.0.0.1:${http}`];
   const { config } = loadConfig({ set: [...set, 'mqtt.listeners.tcp.bind=off', 'mqtt.listeners.ws.bind=off'] });

@@ -15,7 +15,7 @@ function cluster() {
   const meta = createMemoryMeta({ clock });
   const store = new LossStore(meta, clock);
   const start = () => StorageOffsets.read('redis', { meta, clock, logger: nullLogger });
-  /** A broker that has seen this end, and shuts down. */
+  /** Runs a broker that sees this log end, and then shuts down. */
   const run = async (end: number, rollbacks: readonly Rollback[] = [], of = shard) => {
     const offsets = await start();
     offsets.follow({ confirmedEnds: new Map([[of, end]]), rollbacks });
@@ -25,7 +25,7 @@ function cluster() {
   return { clock, meta, store, start, run, resumeAt };
 }
 
-it('leaves a storage alone that has everything', async () => {
+it('does not modify a complete storage', async () => {
   const { store, run, resumeAt } = cluster();
   await run(110);
   expect([await resumeAt(110), await resumeAt(120), await store.list()]).toEqual([0, 0, []]);
@@ -56,7 +56,7 @@ it('records one loss for a rollback that several brokers report, and another for
   expect(await store.list()).toMatchObject([{ from: resumed + 2, to: resumed + 5 }]);
 });
 
-it('takes no checkpoint of another broker for a loss that is newer than the end it has read', async () => {
+it("does not treat another broker's checkpoint as a loss if it is newer than the log end that was read", async () => {
   const { store, start, run } = cluster();
   const starting = await start();
   await run(110);
@@ -107,7 +107,7 @@ it('records what an older backup lacks in addition, when it is restored right af
   expect(await store.list()).toMatchObject([{ from: 20, to: 50 }]);
 });
 
-it('says that deleted retained messages are back', async () => {
+it('reports that deleted retained messages have reappeared', async () => {
   const { store, run } = cluster();
   const retained = parseShardId('mqtt/default/retained');
   await run(5, [{ shard: retained, from: 2, to: 5 }], retained);

@@ -31,7 +31,7 @@ describe('ProducerTable', () => {
 
   it('evicts the least recently seen producer, but never the pinned one', () => {
     const table = new ProducerTable(3, 'pinned');
-    for (const id of ['pinned', 'a', 'b', 'a', 'c']) table.admit(batch(0, 1, id), 1, 0); // the repetition changes nothing
+    for (const id of ['pinned', 'a', 'b', 'a', 'c']) table.admit(batch(0, 1, id), 1, 0); // the retry changes nothing
     expect([...table.entries()].map(([id]) => id)).toEqual(['pinned', 'b', 'c']);
     expect([table.size, table.get('a')]).toEqual([3, undefined]);
   });
@@ -45,7 +45,7 @@ describe('ProducerTable', () => {
     expect(table.admit(batch(0), 2, 90)).toEqual({ kind: 'repeated', firstOffset: 10 });
   });
 
-  it('decides the same after it was loaded from the entries of another', () => {
+  it('behaves identically after it is loaded from the entries of another table', () => {
     const attempt = fc.record({
       id: fc.constantFrom('a', 'b', 'c', 'd'),
       epoch: fc.nat({ max: 2 }),

@@ -15,14 +15,14 @@ it('reports only increasing log ends, and the first and last listener of a shard
     stopTwo();
   });
   for (const end of [0, 5, 5, 4, 6]) ends.grew(a, end);
-  ends.grew(b, 9); // nobody listens
+  ends.grew(b, 9); // no listener
   expect([ends.shards, ends.has(a), ends.has(b)]).toEqual([[a], true, false]);
   expect([ends.toldOf(a), ends.toldOf(b)]).toEqual([6, 0]);
   stopOne();
   expect(seen).toEqual(['a begins', 'one 5', 'two 5', 'one 6', 'a ends']);
 
   const stopLater = ends.listen(a, (end) => seen.push(`later ${end}`));
-  stopOne(); // once more: no concern of the later one
+  stopOne(); // a second call does not affect the later listener
   ends.grew(a, 6);
   stopLater();
   expect(seen.slice(5)).toEqual(['a begins', 'later 6', 'a ends']);

@@ -10,7 +10,7 @@ import type { AppendOutcome, ExternalEngine, GroupedAppend } from './backend-int
 
 const queueOf = (appendGroup: ExternalEngine['appendGroup'], clock: ManualClock) =>
   new EngineAppends(parseShardId('shard'), {
-    engine: { name: 'engine', appendGroup } as unknown as ExternalEngine, // all that a queue asks of it
+    engine: { name: 'engine', appendGroup } as unknown as ExternalEngine, // the queue uses nothing else
     clock,
     writer: 'writer',
     giveUpMs: 1_000,

@@ -18,7 +18,7 @@ it.each([
   ['a name for a database of Redis', 'redis://127.0.0.1/robustmq', /"robustmq": Redis databases are numbered/],
   ['several hosts', 'postgres://u:p@a,b/db', /names several hosts/],
   ['several hosts with ports', 'postgres://u:p@a:5432,b:5432/db', /names several hosts/],
-])('%s is refused, and the text says how to write it', (_, url, wanted) => {
+])('%s is rejected, and the message shows the correct form', (_, url, wanted) => {
   expect(tried(url)).toMatchObject({ code: 'INVALID_ARGUMENT', message: expect.stringMatching(wanted) });
 });
 
@@ -31,6 +31,6 @@ it.each([
   'postgres:///db',
   'redis://:p%23ss@cache.example.net:6379/0',
   'rediss://cache.example.net',
-])('%s is taken', (url) => {
+])('%s is accepted', (url) => {
   expect(tried(url)).toBe(url);
 });

@@ -10,7 +10,7 @@ import { LevelShardStorage } from './level-shard-storage.js';
 
 /** The faults for the next LevelDB calls, in order. */
 let faults: { call: 'batch' | 'open' | 'clear'; message: string; written?: 'whole'; skip?: number }[] = [];
-/** Awaited by each batch after LevelDB has taken it. */
+/** Awaited by each batch after LevelDB has accepted it. */
 let hold: Promise<void> | undefined;
 
 /** The options of each batch. */
@@ -58,7 +58,7 @@ class FailingLevel extends LooseLevel {
   }
 }
 
-it('the messages are closed to other accounts of the machine', async () => {
+it('other accounts on the machine cannot access the messages', async () => {
   const within = path.join(directory, 'messages');
   const storage = await LevelShardStorage.open({ directory: within }, { clock: new ManualClock() });
   await storage.close();
@@ -82,7 +82,7 @@ let clock: ManualClock;
 let storage: LevelShardStorage;
 
 const open = async () => {
-  // The real class, all its types back.
+  // Cast back to the real class.
   storage = await LevelShardStorage.open({ directory }, { clock, level: FailingLevel as unknown as typeof Level });
 };
 
@@ -120,7 +120,7 @@ afterEach(async () => {
   await fs.rm(directory, { recursive: true, force: true });
 });
 
-describe('LevelDB that fails', () => {
+describe('a failing LevelDB', () => {
   it('fails the appends of one batch if nothing was written', async () => {
     const shard = await storage.createShard('s', { cleanup: 'keep' });
     await storage.append(shard, [record('a')]);
@@ -183,7 +183,7 @@ describe('LevelDB that fails', () => {
     expect(await storage.committedOffsets('g')).toEqual([]);
   });
 
-  it('does not cost a group its generation when the call is repeated', async () => {
+  it('does not lose the generation of a group when the call is retried', async () => {
     const shard = await storage.createShard('s', { cleanup: 'keep' });
     faults.push({ call: 'batch', message: FULL });
     expect(await codeOf(storage.commitOffsets('g', [], { generation: 2 }))).toBe('DISK_FULL');
@@ -194,7 +194,7 @@ describe('LevelDB that fails', () => {
     expect(await codeOf(late)).toBe('GENERATION_FENCED');
   });
 
-  it('does not forget a generation that comes while the group is being deleted', async () => {
+  it('does not lose a generation that arrives while the group is being deleted', async () => {
     await storage.commitOffsets('g', [], { generation: 2 });
     let release = () => {};
     hold = new Promise((resolve) => {
@@ -215,7 +215,7 @@ describe('LevelDB that fails', () => {
     expect(await codeOf(storage.append(shard, [record('b')]))).toBe('DISK_FULL');
     expect(await codeOf(storage.append(shard, [record('c')]))).toBe('DISK_FULL');
     clock.advance(1000);
-    // The refused record turns out to be there: its offset is not given out twice.
+    // The rejected record was written after all, so its offset is not reused.
     expect(await storage.append(shard, [record('d')])).toEqual({ firstOffset: 2, lastOffset: 2 });
     expect(texts((await storage.read(shard, everything)).records)).toEqual(['a', 'b', 'd']);
   });
@@ -247,7 +247,7 @@ describe('LevelDB that fails', () => {
     expect(await keysLeft()).toBe('NV');
   });
 
-  it('leaves nothing to be read below logStart, and sweeps it later', async () => {
+  it('leaves nothing readable below logStart, and sweeps it later', async () => {
     const shard = await storage.createShard('s', { cleanup: 'keep' });
     await storage.append(shard, [record('a', { key: 'k', tags: ['t'] }), record('b')]);
     faults.push({ call: 'batch', message: 'IO error: interrupted', skip: 1 }); // the sweep, after logStart moved
@@ -270,7 +270,7 @@ describe('LevelDB that fails', () => {
     expect(await storage.describeShard(shard)).toMatchObject({ logStart: 600, end: 1400 });
   });
 
-  it('sweeps records again that a loss of power brought back after they were deleted and counted', async () => {
+  it('sweeps records again that a power loss restored after they were deleted and counted', async () => {
     const shard = await storage.createShard('s', { cleanup: 'keep' });
     await storage.append(shard, [record('a long one'), record('b')]);
     await storage.close();
@@ -333,7 +333,7 @@ describe('the directory', () => {
     expect(await keysLeft()).toBe('HKNRSTTV');
   });
 
-  it('is refused when it is of another format', async () => {
+  it('is rejected if it has another format', async () => {
     await storage.close();
     const level = new Level<Buffer, Buffer>(directory, { keyEncoding: 'buffer', valueEncoding: 'buffer' });
     await level.put(Buffer.from('V'), Buffer.from([0, 0, 0, 9]));
@@ -341,7 +341,7 @@ describe('the directory', () => {
     await expect(open()).rejects.toMatchObject({ code: 'FAILED', message: expect.stringMatching(/version 9/) });
   });
 
-  it('refuses more than the pending bound', async () => {
+  it('rejects appends beyond the pending limit', async () => {
     await storage.close();
     storage = await LevelShardStorage.open({ directory, pendingBytesMax: 4096 }, { clock });
     const shard = await storage.createShard('s', { cleanup: 'keep' });

@@ -28,7 +28,7 @@ describe('the keys of the level driver', () => {
     expect(tagKey(1, 'ab', 3).toString('hex')).toBe('54000000010002616200000000000000' + '03');
   });
 
-  it('are in the order of shards, then offsets, and give the offset back', () => {
+  it('sort by shard, then by offset, and decode to the offset', () => {
     fc.assert(
       fc.property(shard, shard, offset, offset, (s1, s2, o1, o2) => {
         const expected = Math.sign(s1 === s2 ? o1 - o2 : s1 - s2);
@@ -39,7 +39,7 @@ describe('the keys of the level driver', () => {
     );
   });
 
-  it('of a tag, a group or a shard lie in its range, and no others do', () => {
+  it('of a tag, a group or a shard are the only keys in its range', () => {
     fc.assert(
       fc.property(shard, shard, text, text, offset, (s1, s2, a, b, o) => {
         const range = tagRange(s1, a, 0, Number.MAX_SAFE_INTEGER);
@@ -57,7 +57,7 @@ describe('the keys of the level driver', () => {
 });
 
 describe('the values of the level driver', () => {
-  it('give back what was encoded', () => {
+  it('survive a round trip', () => {
     const tags = fc.array(text, { maxLength: 4 });
     const record = fc.record({
       key: fc.option(text, { nil: undefined }),
@@ -86,7 +86,7 @@ describe('the values of the level driver', () => {
     );
   });
 
-  it('give back configurations and producers', () => {
+  it('round-trip configurations and producers', () => {
     for (const config of [
       { cleanup: 'keep' },
       { cleanup: 'compact' },

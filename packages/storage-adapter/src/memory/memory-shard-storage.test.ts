@@ -14,7 +14,7 @@ describeShardStorage('memory', {
 
 const shared = new Map<string, MemoryShards>();
 
-describeShardStorage('memory that several share', {
+describeShardStorage('shared memory storage', {
   open: async (directory, clock) => {
     const shards = shared.get(directory) ?? new MemoryShards();
     shared.set(directory, shards);
@@ -37,6 +37,6 @@ it('a record that survives compaction does not pin the memory of deleted records
     return new Set(records.map(({ payload }) => payload.buffer));
   };
   expect([...(await held('compact'))].map(({ byteLength }) => byteLength)).toEqual([1, 1]);
-  expect([...(await held('keep'))].map(({ byteLength }) => byteLength)).toEqual([65_536]); // theirs alone
+  expect([...(await held('keep'))].map(({ byteLength }) => byteLength)).toEqual([65_536]); // not shared
   await storage.close();
 });

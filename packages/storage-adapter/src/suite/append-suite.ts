@@ -6,7 +6,7 @@ import { codeOf, offset, record, type SuiteContext, texts } from './suite-contex
 /** Tests appending, reading and log end notifications. */
 export function appendSuite(context: SuiteContext): void {
   describe('append and read', () => {
-    it('gives offsets from 0 on and returns what was appended', async () => {
+    it('assigns offsets from 0, and returns the appended records', async () => {
       const shard = await context.shard();
       const all = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
       const first = await context.storage.append(shard, [
@@ -23,7 +23,7 @@ export function appendSuite(context: SuiteContext): void {
       expect(texts(c ? [c] : [])).toEqual(['c']);
     });
 
-    it('keeps a record when the caller uses its buffer again', async () => {
+    it('preserves a record when the caller reuses its buffer', async () => {
       const shard = await context.shard();
       const payload = Buffer.from('before');
       await context.storage.append(shard, [{ payload }]);
@@ -46,7 +46,7 @@ export function appendSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard, { maxRecords: 1 }))).toEqual(['aaaa', 'bbbb', 'cccc', 'dddd']);
     });
 
-    it('refuses offsets beyond the end, and reads that ask for nothing', async () => {
+    it('rejects offsets beyond the log end, and empty reads', async () => {
       const shard = await context.shard();
       await context.append(shard, 'a');
       const read = (from: number, maxRecords: number, maxBytes: number) =>
@@ -91,7 +91,7 @@ export function appendSuite(context: SuiteContext): void {
   });
 
   describe('concurrent appends', () => {
-    it('keep batches whole and resolve in the order of offsets', async () => {
+    it('keep batches contiguous, and resolve in offset order', async () => {
       const shards = await Promise.all([0, 1, 2].map((i) => context.shard(`s${i}`)));
       const prng = createPrng('concurrent');
       const resolved = new Map<ShardId, number[]>(shards.map((shard) => [shard, []]));

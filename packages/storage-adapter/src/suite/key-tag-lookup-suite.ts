@@ -28,7 +28,7 @@ export function findSuite(context: SuiteContext): void {
     });
 
     if (context.options.clock === 'given') {
-      it('takes the time from the clock it was given', async () => {
+      it('uses the injected clock for timestamps', async () => {
         const shard = await context.shard();
         const before = context.clock.wallTime();
         await context.append(shard, 'a');

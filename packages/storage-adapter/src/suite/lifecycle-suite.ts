@@ -39,7 +39,7 @@ export function lifecycleSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard))).toEqual(['a']);
     });
 
-    it('may be relaxed where the driver can, and are kept strictly where it cannot', async () => {
+    it('may be relaxed if the driver supports it, and are strict otherwise', async () => {
       const relaxed: ShardConfig = { cleanup: 'keep', durability: { kind: 'relaxed', ms: 50, bytes: 1000 } };
       const { capabilities } = context.storage;
       const kept: ShardConfig = capabilities.relaxedShards === true ? relaxed : { cleanup: 'keep' };
@@ -68,13 +68,13 @@ export function lifecycleSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard)).at(-1)).toBe('e');
     });
 
-    it('are kept in memory only where the driver promises it', async () => {
+    it('can be in memory only if the driver declares that capability', async () => {
       const { durability, memoryShards } = context.storage.capabilities;
       const shard = context.shard('fleeting', { cleanup: 'keep', durability: { kind: 'memory' } });
       expect(await codeOf(shard)).toBe(durability === 'memory' || memoryShards === true ? 'resolved' : 'NOT_SUPPORTED');
     });
 
-    it('begin empty when they are created again', async () => {
+    it('are empty when they are recreated', async () => {
       const shard = await context.shard();
       await context.storage.append(shard, [record('old', { key: 'k', tags: ['t'] })], {
         producer: { id: 'p', epoch: 5, sequence: 9 },
@@ -128,7 +128,7 @@ export function lifecycleSuite(context: SuiteContext): void {
   });
 
   describe('group offsets', () => {
-    it('are what was committed last, per group and shard', async () => {
+    it('are the last committed values, per group and shard', async () => {
       const [one, two] = [await context.shard('one'), await context.shard('two')];
       const { storage } = context;
       expect(await storage.committedOffsets('nobody')).toEqual([]);
@@ -150,7 +150,7 @@ export function lifecycleSuite(context: SuiteContext): void {
       expect(await storage.committedOffsets('g/h')).toEqual([{ shard: one, offset: 1 }]);
     });
 
-    it('are read for many groups as for each', async () => {
+    it('are the same in a bulk read as in individual reads', async () => {
       const shards = [await context.shard('one'), await context.shard('two')];
       const { storage } = context;
       expect(await storage.committedOffsetsOf([])).toEqual([]);
@@ -178,7 +178,7 @@ export function lifecycleSuite(context: SuiteContext): void {
     });
   });
 
-  it('names no generation of a group where the driver cannot compare it', async () => {
+  it('reports no group generation if the driver cannot compare generations', async () => {
     const outcome = await codeOf(context.storage.commitOffsets('g', [], { generation: 1 }));
     expect(outcome).toBe(context.storage.capabilities.groupGenerations ? 'resolved' : 'NOT_SUPPORTED');
   });
@@ -244,7 +244,7 @@ export function lifecycleSuite(context: SuiteContext): void {
   });
 
   describe('close', () => {
-    it('finishes what was accepted and refuses what comes after', async () => {
+    it('completes accepted operations, and rejects later ones', async () => {
       const shard = await context.shard();
       const accepted = Promise.all(['a', 'b', 'c'].map((text) => context.append(shard, text)));
       const closing = context.storage.close();
@@ -259,7 +259,7 @@ export function lifecycleSuite(context: SuiteContext): void {
 
   const persistent = context.options.persistent ? describe : describe.skip;
   persistent('opening again', () => {
-    it('finds records, shards, groups and producers as they were', async () => {
+    it('recovers records, shards, groups and producers unchanged', async () => {
       const config: ShardConfig = { cleanup: 'delete', retentionBytes: 1_000_000 };
       const shard = await context.shard('kept', config);
       const empty = await context.shard('trimmed');
@@ -330,7 +330,7 @@ export function lifecycleSuite(context: SuiteContext): void {
       expect((await context.readAll(kept)).length).toBe(3);
     });
 
-    it('applies a retention that was changed to what is there', async () => {
+    it('applies a changed retention to existing records', async () => {
       const shard = await context.shard('changed', { cleanup: 'delete' });
       await context.append(shard, 'old', 'older than its neighbour');
       context.clock.advance(700_000);

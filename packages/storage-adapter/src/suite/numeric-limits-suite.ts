@@ -33,7 +33,7 @@ const GROUP_LENGTHS = [3_824, 3_825, 4_050, 4_076, 4_077];
 
 /** Tests each value's full range, and that all drivers reject out-of-range values with the same code. */
 export function rangeSuite(context: SuiteContext): void {
-  describe('the whole range', () => {
+  describe('the full value range', () => {
     it('of a producer: its epoch, its sequence and its id', async () => {
       if (!context.storage.capabilities.idempotentAppend) return;
       const shard = await context.shard();
@@ -103,7 +103,7 @@ export function rangeSuite(context: SuiteContext): void {
         expect(await codeOf(context.storage.append(shard, [record('x', parts)]))).toBe('INVALID_ARGUMENT');
     });
 
-    it('of a tag beside others that begin like it', async () => {
+    it('of a tag among others with the same prefix', async () => {
       if (!context.storage.capabilities.readByTag) return;
       const shard = await context.shard();
       const tags = Array.from({ length: 600 }, (_, i) => `a\0${i}`);
@@ -155,7 +155,7 @@ export function rangeSuite(context: SuiteContext): void {
       }
     });
 
-    it('of times that are looked for', async () => {
+    it('of timestamps in lookups', async () => {
       const shard = await context.shard();
       await context.append(shard, 'a');
       const at = (await context.readAll(shard))[0]?.timestampMs ?? 0;
@@ -172,7 +172,7 @@ export function rangeSuite(context: SuiteContext): void {
       expect(await codeOf(context.storage.offsetAtTime(shard, Number.NaN))).toBe('INVALID_ARGUMENT');
     });
 
-    it('of offsets, and of how much is read', async () => {
+    it('of offsets and read limits', async () => {
       const shard = await context.shard();
       await context.append(shard, 'a', 'b', 'c');
       const read = (from: number, maxRecords: number, maxBytes: number) =>

@@ -34,7 +34,7 @@ export function producerSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard))).toEqual(['once']);
     });
 
-    it('may have five batches to repeat', async () => {
+    it('may retry their last five batches', async () => {
       if (unlessSupported()) return;
       const shard = await context.shard();
       for (let i = 0; i < 9; i++) await context.storage.append(shard, [record(String(i))], producer(1, i));
@@ -45,7 +45,7 @@ export function producerSuite(context: SuiteContext): void {
       expect((await context.readAll(shard)).length).toBe(9);
     });
 
-    it('are refused when they skip a sequence, or come with an epoch that was replaced', async () => {
+    it('are rejected if they skip a sequence or use a replaced epoch', async () => {
       if (unlessSupported()) return;
       const shard = await context.shard();
       const append = (epoch: number, sequence: number) =>
@@ -60,7 +60,7 @@ export function producerSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard))).toEqual(['1/0', '1/1', '2/0', '2/1']);
     });
 
-    it('are refused when they repeat a sequence with another number of records', async () => {
+    it('are rejected if they repeat a sequence with a different record count', async () => {
       if (unlessSupported()) return;
       const shard = await context.shard();
       const { storage } = context;

@@ -10,7 +10,7 @@ import { nodeDisk } from './node-disk.js';
 it.each([
   ['one that is made', undefined],
   ['one of zeros, as earlier versions made it,', Buffer.alloc(2_500_000)],
-])('%s takes up room also where the file system compresses', async (_, before) => {
+])('%s occupies space even on a compressing file system', async (_, before) => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'ballast-'));
   const file = path.join(directory, 'ballast');
   const bytes = 2_500_000;

@@ -19,7 +19,7 @@ afterEach(() => {
   fs.rmSync(directory, { recursive: true, force: true });
 });
 
-it('free space is counted in blocks, however much the file system likes to be asked for at once', () => {
+it('free space is counted in blocks, regardless of the preferred I/O size', () => {
   const ofContainer = { type: 0x65735546, bavail: 1_000, bsize: 1_048_576 };
   expect(availableBytes({ ...ofContainer, frsize: 4_096 })).toBe(4_096_000);
   expect(availableBytes(ofContainer)).toBe(4_096_000); // Node 20 to 25
@@ -27,7 +27,7 @@ it('free space is counted in blocks, however much the file system likes to be as
 });
 
 describe('files', () => {
-  it('reads what was written in parts, and fewer bytes at the end', async () => {
+  it('reads data that was written in parts, and fewer bytes at the end of the file', async () => {
     const file = await disk.open(path.join(directory, 'a'), 'read-write');
     const parts = Array.from({ length: 3000 }, (_, i) => Buffer.from([i & 0xff, i >> 8])); // more than one writev takes
     await file.write([Buffer.alloc(0), ...parts], 10);
@@ -41,7 +41,7 @@ describe('files', () => {
     await file.close();
   });
 
-  it('writes through what it has room for, as a write with its sync would', async () => {
+  it('writes through within allocated space, with the effect of a write and a sync', async () => {
     const file = await disk.open(path.join(directory, 'a'), 'read-write');
     await file.write([Buffer.alloc(9000)], 0);
     await file.datasync();
@@ -57,7 +57,7 @@ describe('files', () => {
     await file.close();
   });
 
-  it('writes through again after it could not', async () => {
+  it('resumes writing through after a failure', async () => {
     const [name, away] = [path.join(directory, 'a'), path.join(directory, 'away')];
     const file = await disk.open(name, 'read-write');
     if (file.writeThrough) {
@@ -70,7 +70,7 @@ describe('files', () => {
     await file.close();
   });
 
-  it('writes everything, however little the system takes at a time', async () => {
+  it('writes everything despite short writes', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 20 }),
@@ -91,11 +91,11 @@ describe('files', () => {
     );
   });
 
-  it('takes a write that does not advance for a full disk', async () => {
+  it('treats a write without progress as a full disk', async () => {
     await expect(writeFully([Buffer.from('a')], 0, async () => 0)).rejects.toMatchObject({ code: 'ENOSPC' });
   });
 
-  it('makes directories, lists, renames and removes', async () => {
+  it('creates directories, lists, renames and removes', async () => {
     const deep = path.join(directory, 'x/y/z');
     expect(await disk.list(deep)).toEqual([]);
     await disk.makeDirectory(deep);
@@ -114,8 +114,8 @@ describe('files', () => {
   });
 });
 
-describe('the lock of a directory', () => {
-  /** A process that holds the directory by its own file and lives on. */
+describe('the directory lock', () => {
+  /** Starts a live process that holds the directory with its own lock file. */
   async function holder(told: { start?: string; boot?: string } = {}): Promise<ChildProcess> {
     const script = `
       const fs = require('node:fs');
@@ -133,7 +133,7 @@ describe('the lock of a directory', () => {
     return child;
   }
 
-  it('is taken once, also within one process, and again after it was released', async () => {
+  it('is exclusive, even within one process, and can be acquired again after release', async () => {
     expect(await directoryHolder(directory)).toBeUndefined();
     const lock = await disk.lock(directory);
     expect(await directoryHolder(directory)).toBe(process.pid);
@@ -145,13 +145,13 @@ describe('the lock of a directory', () => {
     expect(await directoryHolder(directory)).toBeUndefined();
     await lock.release();
     const again = await disk.lock(directory);
-    await lock.release(); // of the first life: must not free the second
+    await lock.release(); // from the first acquisition; must not release the second
     await expect(disk.lock(directory)).rejects.toMatchObject({ code: 'DIRECTORY_IN_USE' });
     await again.release();
     expect(fs.readdirSync(directory)).toEqual([]);
   });
 
-  it('names a holder that lives, and takes over after it was killed', async () => {
+  it('names a live holder, and is taken over after the holder is killed', async () => {
     const child = await holder();
     await expect(disk.lock(directory)).rejects.toMatchObject({
       code: 'DIRECTORY_IN_USE',
@@ -165,7 +165,7 @@ describe('the lock of a directory', () => {
     await lock.release();
   });
 
-  it('does not take another process with the pid of the holder for the holder', async () => {
+  it('does not mistake another process with the same pid for the holder', async () => {
     if (process.platform !== 'linux') return; // start times and boot ids come from /proc
     await holder({ start: '"1"' });
     await (await disk.lock(directory)).release();
@@ -174,7 +174,7 @@ describe('the lock of a directory', () => {
     expect(fs.readdirSync(directory)).toEqual([]);
   });
 
-  it('is seen where the pid of its holder means nothing, as in another container, and below a long path', async () => {
+  it('is detected from another pid namespace, as in a container, and under a long path', async () => {
     const deep = path.join(directory, 'd'.repeat(120));
     fs.mkdirSync(deep);
     for (const place of [directory, deep]) {
@@ -191,12 +191,12 @@ describe('the lock of a directory', () => {
       expect([await directoryHolder(place), await isHeldElsewhere(place)]).toEqual([undefined, true]);
       await lock.release();
       expect(await isHeldElsewhere(place)).toBe(false);
-      await (await disk.lock(place)).release(); // the socket is there, and nobody listens
+      await (await disk.lock(place)).release(); // the socket file exists, but has no listener
       expect(fs.readdirSync(place).filter((one) => one.startsWith('LOCK-'))).toEqual([]);
     }
   });
 
-  it('goes to one of those who want it after a holder died', async () => {
+  it('goes to one contender after its holder dies', async () => {
     const child = await holder();
     child.kill('SIGKILL');
     await once(child, 'exit');
@@ -204,7 +204,7 @@ describe('the lock of a directory', () => {
     expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', ...Array(19).fill('rejected')]);
   });
 
-  it('never has two holders, however those who want it meet', async () => {
+  it('never has two holders, in any interleaving', async () => {
     for (let round = 0; round < 50; round++) {
       const outcomes = await Promise.allSettled(Array.from({ length: 4 }, () => contendForDirectory(directory)));
       const winners = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []));

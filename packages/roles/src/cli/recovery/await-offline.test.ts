@@ -19,7 +19,7 @@ it('does not wait for a node that responds', async () => {
   expect([await outcome, printed]).toEqual(['online', []]);
 });
 
-it('waits until the registration of a dead node has expired, and says so once', async () => {
+it('waits until the registration of a dead node has expired, and reports that once', async () => {
   const { clock, meta, outcome, printed } = await registeredNode(false);
   await clock.advanceAndSettle(9_000);
   await meta.delete({ key: 'nodes/3' });
@@ -27,7 +27,7 @@ it('waits until the registration of a dead node has expired, and says so once', 
   expect([await outcome, printed]).toEqual(['offline', [expect.stringContaining('node 3 does not respond')]]);
 });
 
-it('takes a node that stays registered for online, although it cannot be reached from here', async () => {
+it('treats a registered node as online, even if it is unreachable from here', async () => {
   const { clock, outcome } = await registeredNode(false);
   await clock.advanceAndSettle(31_000);
   expect(await outcome).toBe('online');
