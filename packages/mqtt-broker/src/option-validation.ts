@@ -128,6 +128,7 @@ const ACL: KindsOf<AclOptions> = {
   rules: TEXTS,
   default: oneOf('allow', 'deny', 'deny-with-rules'),
   subscriptions: oneOf('part', 'whole'),
+  shareRules: TEXTS,
   http: OBJECT,
 };
 

@@ -33,6 +33,7 @@ interface Scenario {
   readonly subjects: readonly Subject[];
   readonly topics: readonly string[];
   readonly filters: readonly string[];
+  readonly sharedFilters: readonly string[];
 }
 
 /** The names and topic levels of a scenario. Only plain ones are translated exactly. */
@@ -105,6 +106,7 @@ function aclScenario(prng: Prng, words: Vocabulary): Scenario {
     subjects: subjectsOf(words),
     topics: topicsOf(words),
     filters: ['#', '$app/#', '+/+', 'a/#'],
+    sharedFilters: ['$share/a/#', '$share/a/a'],
   };
 }
 
@@ -117,10 +119,23 @@ function dynamicScenario(prng: Prng, words: Vocabulary): Scenario {
     const topic = randomFilter(prng, words.isPlain ? words.levels : [...words.levels, '%u', '%c']);
     return { acltype, topic, allow: prng.chance(0.7) || (words.isPlain && acltype.startsWith('sub')), ...priority() };
   };
+  const shareAcl = () => ({
+    acltype: prng.pick(['subscribePattern', 'subscribePattern', 'subscribeLiteral']),
+    topic: `$share/${prng.pick(['a', 'ann', '+'])}/${randomFilter(prng, words.levels)}`,
+    allow: prng.chance(0.7),
+    ...priority(),
+  });
   const roles = ['r2', 'r1', 'r3'].map((rolename) => ({
     rolename,
     ...(IS_2_1 && { allowwildcardsubs: words.isPlain || prng.chance(0.8) }),
-    acls: [...new Map(some(prng, 9, acl).map((one) => [words.isPlain ? one.acltype + one.topic : one, one])).values()],
+    acls: [
+      ...new Map(
+        [...some(prng, 9, acl), ...some(prng, 3, shareAcl)].map((one) => [
+          words.isPlain ? one.acltype + one.topic : one,
+          one,
+        ]),
+      ).values(),
+    ],
   }));
   const ownRoles = (): object[] => subset(['r2', 'r1', 'r3'], 'rolename');
   const everything = ['#', '$app/#'].map((topic) => ({ acltype: 'publishClientSend', topic, allow: true }));
@@ -150,7 +165,8 @@ function dynamicScenario(prng: Prng, words: Vocabulary): Scenario {
     anonymousGroup: prng.pick(['g1', 'none']),
   };
   const topics = topicsOf(words);
-  const filters = roles.flatMap(({ acls }) => acls.map(({ topic }) => topic));
+  const filters = roles.flatMap(({ acls }) => acls.map(({ topic }) => topic.replace(/^\$share\/[^/]+\//, '')));
+  const plainFilters = [...new Set([...filters, ...topics])].filter((filter) => !filter.startsWith('$SYS'));
   const withFiles = words.isPlain ? '' : prng.pick(['', 'password_file DIR/passwords\n', 'acl_file DIR/acl\n']);
   return {
     conf: `allow_anonymous true\n${withFiles}plugin ${PLUGIN}\nplugin_opt_config_file DIR/dynamic.json\n`,
@@ -161,7 +177,8 @@ function dynamicScenario(prng: Prng, words: Vocabulary): Scenario {
     },
     subjects: subjectsOf(words),
     topics,
-    filters: [...new Set([...filters, ...topics])].filter((filter) => !filter.startsWith('$SYS')),
+    filters: plainFilters,
+    sharedFilters: ['a', 'ann'].flatMap((group) => plainFilters.map((filter) => `$share/${group}/${filter}`)),
   };
 }
 
@@ -171,8 +188,8 @@ interface Server {
   settle(client: TestClient): Promise<unknown>;
 }
 
-/** Returns what each client can do: `connects`, `publishes TOPIC` and `receives TOPIC`. */
-async function observe(server: Server, { subjects, topics, filters }: Scenario): Promise<string[]> {
+/** Returns what each client can do: `connects`, `publishes TOPIC`, `receives TOPIC` and `joins FILTER`. */
+async function observe(server: Server, { subjects, topics, filters, sharedFilters }: Scenario): Promise<string[]> {
   const login = async ({ username, clientId }: Subject): Promise<TestClient | undefined> => {
     const client = server.open();
     const { reasonCode } = await client.connect({ clientId, ...(username && { username, password: PASSWORD }) });
@@ -199,6 +216,8 @@ async function observe(server: Server, { subjects, topics, filters }: Scenario):
     await server.settle(client);
     for (const packet of client.take())
       if (packet.type === 'publish') facts.add(`${name} receives ${packet.topicName}`);
+    const { reasonCodes } = await client.subscribe(sharedFilters);
+    for (const [i, code] of reasonCodes.entries()) if (code < 0x80) facts.add(`${name} joins ${sharedFilters[i]}`);
     client.link.cut();
   }
   return [...facts];
@@ -266,9 +285,44 @@ async function afterImport(fixture: ImportFixture, scenario: Scenario): Promise<
       expect(after.filter((fact) => !before.includes(fact))).toEqual([]);
       // A client can publish only its own bridge state, and no rule covers all $ topics as the plugin's defaults do.
       const exception = generate === aclScenario ? '$SYS' : '$';
-      const isExpected = (fact: string): boolean => words.isPlain && !fact.includes(exception);
+      const isExpected = (fact: string): boolean =>
+        words.isPlain && !fact.includes(exception) && !fact.includes(' joins ');
       expect(before.filter((fact) => isExpected(fact) && !after.includes(fact))).toEqual([]);
     },
     60_000,
   );
 });
+
+(version === undefined ? it.skip : it)(
+  'lets a user join only the share groups that dynamic security allows',
+  async () => {
+    const acls = ['jobs/#', '$share/workers/jobs/#'].map((topic) => ({
+      acltype: 'subscribePattern',
+      topic,
+      allow: true,
+    }));
+    const file = {
+      defaultACLAccess: { publishClientReceive: true },
+      clients: ['ann', 'bob', 'source'].map((username) => ({
+        username,
+        ...HASH_FIELDS,
+        roles: [{ rolename: username }],
+      })),
+      roles: [
+        { rolename: 'ann', acls },
+        { rolename: 'bob', acls: acls.slice(0, 1) },
+      ],
+    };
+    const scenario: Scenario = {
+      conf: `plugin ${PLUGIN}\nplugin_opt_config_file DIR/dynamic.json\n`,
+      files: { 'dynamic.json': JSON.stringify(file) },
+      subjects: ['ann', 'bob'].map((username) => ({ username, clientId: username })),
+      topics: [],
+      filters: ['jobs/#'],
+      sharedFilters: ['$share/workers/jobs/1', '$share/others/jobs/1', '$queue/jobs/1'],
+    };
+    using fixture = new ImportFixture({ ...scenario.files, 'mosquitto.conf': `listener 1883\n${scenario.conf}` });
+    const expected = ['ann connects', 'ann joins $share/workers/jobs/1', 'bob connects'];
+    expect([await afterImport(fixture, scenario), await inMosquitto(fixture, scenario)]).toEqual([expected, expected]);
+  },
+);

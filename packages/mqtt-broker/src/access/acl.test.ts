@@ -114,6 +114,19 @@ describe('Acl', () => {
     ]);
   });
 
+  it('allows a shared subscription only if the share rules allow it too', () => {
+    const shareRules = ['allow subscribe user=ann workers/#'];
+    const rules = new Acl([parseAclRule('allow subscribe jobs/#')], { shareRules }).with([]);
+    const ask = (username: string, group: string, filter: string) =>
+      rules.maySubscribe(client('c', username), filter, { topicFilter: `$share/${group}/${filter}` });
+    expect(ask('ann', 'workers', 'jobs/1')).toBe('allow');
+    expect([ask('bob', 'workers', 'jobs/1'), ask('ann', 'g', 'jobs/1'), ask('ann', 'workers', 'x')]).not.toContain(
+      'allow',
+    );
+    const denied = { action: 'subscribe', topic: '$share/workers/jobs/1' } as const;
+    expect(new DenialCause(rules).of(client('c', 'bob'), denied)).toContain('mqtt.acl.share_rules');
+  });
+
   it('parses quoted names with spaces, and distinguishes them from topics with spaces', () => {
     const room = client('living room', 'living room');
     for (const rule of [

@@ -5,6 +5,7 @@
 //     part is allowed, the subscription is granted and each message is checked by topic: a client that may read
 //     `plant/#` and subscribes to `#` receives `plant/#`. A shared subscription must be allowed in full, because a
 //     message that one member may not read would have to wait for another member.
+//   - If there are share rules, they must also allow a shared subscription, as `<group>/<filter>`.
 //   - First-level wildcards do not match topics that start with `$` [MQTT-4.7.2-1], so `allow all #` does not allow
 //     them. However, `deny all #` denies them, except for `$SYS`.
 //   - An unparsable rule acts as `deny all #` at its position, so that a typo never grants access.
@@ -13,7 +14,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import { covers, overlaps } from '../protocol/topic-filter.js';
-import { type AclRule, appliesToUser, type PlainNames, plainNamesOf } from './acl-rule.js';
+import { type AclRule, appliesToUser, type PlainNames, parseConfiguredRule, plainNamesOf } from './acl-rule.js';
 import { RuleIndex } from './acl-rule-index.js';
 import type { AclOptions } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
@@ -27,6 +28,8 @@ const CACHED_NAME_CHARACTERS_MAX = 1024;
 
 /** A rule resolved for one client: its verdict and its topic filter. */
 type ClientRule = readonly [Verdict, topicFilter: string];
+
+const SHARE = '$share/';
 
 type Action = 'publish' | 'subscribe';
 
@@ -45,6 +48,7 @@ interface VerdictCache {
 export class Acl implements Authorizer {
   readonly #default: Required<AclOptions>['default'];
   readonly #grants: 'part' | 'whole';
+  #shareRules: Acl | undefined;
   #first: readonly AclRule[];
   #others: readonly AclRule[] = [];
   #rules: Readonly<Record<Action, RuleIndex>>;
@@ -55,8 +59,9 @@ export class Acl implements Authorizer {
   /** `first` holds the configured rules, which are evaluated before the rules passed to set(). */
   constructor(
     first: readonly AclRule[],
-    { default: byDefault = 'deny-with-rules', subscriptions = 'part' }: Pick<AclOptions, 'default' | 'subscriptions'>,
+    { default: byDefault = 'deny-with-rules', subscriptions = 'part', shareRules }: Omit<AclOptions, 'rules' | 'http'>,
   ) {
+    this.#shareRules = shareRules && new Acl(shareRules.map(parseConfiguredRule), { default: 'deny' });
     this.#first = first;
     this.#rules = byAction(first);
     this.#count = first.length;
@@ -67,6 +72,7 @@ export class Acl implements Authorizer {
   /** Returns a copy with the same configured rules and different stored rules, to preview a change. */
   with(rules: readonly AclRule[]): Acl {
     const other = new Acl(this.#first, { default: this.#default, subscriptions: this.#grants });
+    other.#shareRules = this.#shareRules;
     other.set(rules);
     return other;
   }
@@ -115,10 +121,17 @@ export class Acl implements Authorizer {
     request?: Pick<SubscriptionRequest, 'topicFilter'>,
   ): Verdict {
     const verdict = this.#mayReadAll(client, topicFilter);
-    if (verdict === 'allow' || request === undefined || request.topicFilter.startsWith('$share/')) return verdict;
+    if (request?.topicFilter.startsWith(SHARE)) return this.mayShare(client, request.topicFilter) ? verdict : 'deny';
+    if (verdict === 'allow' || request === undefined) return verdict;
     if (this.#grants === 'whole' || !hasWildcard(topicFilter) || !this.#mayReadPart(client, topicFilter)) return 'deny';
     this.#cacheOf(client).readsPart = true;
     return 'allow';
+  }
+
+  /** Returns false if `topicFilter`, with its prefix, is a shared subscription that the share rules do not allow. */
+  mayShare(client: ClientIdentity, topicFilter: string): boolean {
+    if (this.#shareRules === undefined || !topicFilter.startsWith(SHARE)) return true;
+    return this.#shareRules.maySubscribe(client, topicFilter.slice(SHARE.length)) === 'allow';
   }
 
   /** Returns up to 64 topics to which the client has tried to publish since the last rule change. */

@@ -58,6 +58,11 @@ export interface AclOptions {
    * `whole` rejects the subscription. A partly readable shared subscription is always rejected.
    */
   readonly subscriptions?: 'part' | 'whole';
+  /**
+   * If set, these rules must also allow a shared subscription. They match `<group>/<filter>`, as in
+   * `allow subscribe user=ann workers/jobs/#`. Default: a client may share any filter that it may read.
+   */
+  readonly shareRules?: readonly string[] | undefined;
   /** An external HTTP service that must also approve each request that the rules allow. Default: none. */
   readonly http?: HttpAuthorizerOptions | undefined;
 }

@@ -3,12 +3,13 @@
 
 import type { Acl } from './acl.js';
 import { type ClientIdentity, reservedTopicsAuthorizer } from './authorizer.js';
+import { withoutPrefix } from './fail-closed-authorizer.js';
 import { claimedInLog } from './redact-username.js';
 import { isReserved } from './reserved-topics.js';
 
 export interface DeniedRequest {
   readonly action: 'publish' | 'subscribe';
-  /** The topic name, or the filter without its prefix. */
+  /** The topic name, or the filter with its prefix. */
   readonly topic: string;
 }
 
@@ -19,11 +20,14 @@ export class DenialCause {
     this.#acl = acl;
   }
 
-  of(client: ClientIdentity, { action, topic }: DeniedRequest): string {
+  of(client: ClientIdentity, { action, topic: requested }: DeniedRequest): string {
+    const topic = withoutPrefix(requested);
     const isOurs = action === 'publish' && isReserved(topic);
     if (isOurs && reservedTopicsAuthorizer.mayPublish(client, topic, NO_PACKET) === 'deny')
       return `topics below ${topic.split('/', 1)[0]} are reserved for the broker`;
     const why = this.#acl?.whyDenied(client, action, topic);
+    if (why === undefined && action === 'subscribe' && this.#acl?.mayShare(client, requested) === false)
+      return 'mqtt.acl.share_rules does not allow this group and filter';
     if (why === undefined) return 'a hook, an application authorizer or the HTTP authorizer denies it';
     const { clientId, peer, version, claimedName: username } = client;
     const isForName =

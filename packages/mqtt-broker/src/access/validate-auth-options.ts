@@ -1,8 +1,8 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type AclRule, parseConfiguredRule } from './acl-rule.js';
 import { ruleWarnings } from './acl-rule-warnings.js';
 import type { AuthOptions } from './auth-options.js';
@@ -25,6 +25,7 @@ export async function checkAuth(
   const rules: AclRule[] = [];
   const checks: (() => unknown)[] = [
     ...(acl?.rules ?? []).map((rule) => () => rules.push(parseConfiguredRule(rule))),
+    ...(acl?.shareRules ?? []).map((rule) => () => parseConfiguredRule(rule)),
     ...Object.entries(users).map(
       ([name, hash]) =>
         () =>

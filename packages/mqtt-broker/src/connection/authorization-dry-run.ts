@@ -1,7 +1,6 @@
 // Dry-runs the authorization of a PUBLISH or SUBSCRIBE, so that operators can see why it would be rejected.
 
 import type { ClientIdentity, Decision } from '../access/authorizer.js';
-import { withoutPrefix } from '../access/fail-closed-authorizer.js';
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import type { ConnectionDeps } from './connection-deps.js';
 
@@ -49,6 +48,6 @@ export async function dryRunRequest(
   const decision = await (action === 'publish'
     ? permission.mayPublish(client, { ...PACKET, topicName: final })
     : permission.maySubscribe(client, request));
-  const why = decision === 'deny' ? denialCause.of(client, { action, topic: withoutPrefix(final) }) : undefined;
+  const why = decision === 'deny' ? denialCause.of(client, { action, topic: final }) : undefined;
   return { decision, topic: final, why };
 }

@@ -139,6 +139,6 @@ export function reportDenied(
   client: SessionPort,
   { action, topic }: DeniedRequest,
 ): void {
-  const why = () => deps.denialCause.of(client, { action, topic: withoutPrefix(topic) });
+  const why = () => deps.denialCause.of(client, { action, topic });
   reportRefused(deps, client, { action, topic, why });
 }

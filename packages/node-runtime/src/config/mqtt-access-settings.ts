@@ -114,6 +114,10 @@ export const acl = z
       z.enum(['part', 'whole']).prefault('part'),
       'How to handle a filter, such as #, that the client may only partly read. part: accept the subscription and deliver only the permitted messages. whole: reject it, which is always the case for shared subscriptions.',
     ),
+    share_rules: setting(
+      z.array(z.string()).optional(),
+      'If set, these rules must also allow a shared subscription. They match <group>/<filter>, as in allow subscribe user=ann workers/jobs/#. If unset, a client may share any filter that it may read.',
+    ),
     http: httpAuthorizer,
   })
   .prefault({});

@@ -36,7 +36,12 @@ export function accessRules(permissions: readonly Permission[], report: Report):
     ...permissions.filter(({ topic }) => !topic.startsWith('$')),
     DENY_STATE,
   ];
-  return withoutShadowed(ordered.flatMap((one) => ruleFor(one, report) ?? [])).map(({ line }) => line);
+  return ruleLines(ordered, report);
+}
+
+/** Returns the text of each rule that can apply, in the given order. */
+export function ruleLines(permissions: readonly Permission[], report: Report): string[] {
+  return withoutShadowed(permissions.flatMap((one) => ruleFor(one, report) ?? [])).map(({ line }) => line);
 }
 
 export function isTopicFilter(topic: string): boolean {

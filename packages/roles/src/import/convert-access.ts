@@ -1,7 +1,7 @@
 // Writes the authentication settings, the users and the access rules of the selected listeners.
 
 import type { MosquittoLine } from '@robustmq/bridges';
-import { accessRules, type Permission } from './access-rules.js';
+import { accessRules, type Permission, ruleLines } from './access-rules.js';
 import { translateAclFile } from './acl-file.js';
 import { OPTIONS_SINCE_2_1 } from './conf-options.js';
 import type { Conversion } from './conversion.js';
@@ -30,24 +30,28 @@ export function convertAccess(selection: Selection, lines: readonly MosquittoLin
     (passwordFile && files.use(passwordFile, (path) => readPasswordFile(readText(path), path, report))) ?? [];
   const dynamic = dynamicSecurity && files.use(dynamicSecurity, (path) => parseDynamicSecurity(readText(path), path));
   const isVersion21 = showsVersion21(lines, listed, dynamic);
+  const canApply = ({ username }: Permission): boolean => username !== '' || anonymous !== 'nowhere';
   const writeRules = (permissions: readonly Permission[]): void =>
-    convertRules(
-      permissions.filter(({ username }) => username !== '' || anonymous !== 'nowhere'),
-      conversion,
-    );
+    convertRules(permissions.filter(canApply), conversion);
 
   if (dynamic !== undefined) {
     // The plugin is asked first, so its clients override those of the password file, even if they are disabled.
-    const { users, clientIds, permissions, subscriptions } = translateDynamicSecurity(dynamic, isVersion21, report);
+    const { users, clientIds, permissions, shares, subscriptions } = translateDynamicSecurity(
+      dynamic,
+      isVersion21,
+      report,
+    );
     const known = new Set(dynamic.clients.map(({ username }) => username));
     const others = listed.filter(({ username }) => !known.has(username));
     convertUsers([...(logins?.dynamicSecurity ? users : []), ...others], conversion);
     writeRules(permissions);
     settings.set('mqtt.acl.subscriptions', subscriptions);
+    settings.set('mqtt.acl.share_rules', ruleLines(shares.filter(canApply), report));
     for (const [username, clientId] of clientIds) settings.table('mqtt.auth.client_ids').values.set(username, clientId);
+    report.add('differs', 'roles and groups become rules per user', dynamicSecurity);
     report.add(
       'differs',
-      'roles and groups become rules per user; a user who may read a filter may also share it with $share',
+      'a shared subscription needs access to its plain filter, and a rule in mqtt.acl.share_rules; only $share/ entries and the subscribe default become such rules, # does not',
       dynamicSecurity,
     );
     if (aclFile !== undefined) report.add('skipped', 'acl_file: only the rules of dynamic security apply', aclFile);

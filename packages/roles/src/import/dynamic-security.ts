@@ -2,7 +2,8 @@
 //
 // The first match decides: the client's roles, then the roles of its groups, then the default. Mosquitto checks
 // reading twice, the filter at SUBSCRIBE and the topic at delivery. RobustMQ has one list of rules for both, so a topic
-// is readable only if both checks allow it.
+// is readable only if both checks allow it. The check at SUBSCRIBE sees the prefix of a shared subscription, so it also
+// yields the share rules.
 
 import { CLIENT_ID, isTopicFilter, type Permission, USERNAME } from './access-rules.js';
 import type { DynamicSecurity } from './dynamic-security-file.js';
@@ -18,6 +19,8 @@ interface Checks {
   readonly send: readonly Entry[];
   readonly receive: readonly Entry[];
   readonly subscribe: readonly Entry[];
+  /** The entries of the subscribe check that match shared subscriptions, as `<group>/<filter>`. */
+  readonly share: readonly Entry[];
   readonly allowsWildcards: boolean;
 }
 
@@ -26,6 +29,8 @@ interface DynamicAccess {
   /** The client id that a user is restricted to, by user name. */
   readonly clientIds: ReadonlyMap<string, string>;
   readonly permissions: readonly Permission[];
+  /** The permissions for shared subscriptions, as `<group>/<filter>`. */
+  readonly shares: readonly Permission[];
   /** `whole` if Mosquitto never delivered only a part of a subscription. */
   readonly subscriptions: 'whole' | 'part';
 }
@@ -59,6 +64,15 @@ export function translateDynamicSecurity(file: DynamicSecurity, isVersion21: boo
   const permissions = subjects.flatMap(({ roles: own, username }) =>
     permissionsOf(own, file.defaultaclaccess, report).map((one) => ({ ...one, username })),
   );
+  const anyGroup = file.defaultaclaccess?.subscribe ? ALLOW_ALL.filter(({ topic }) => topic === '#') : [];
+  const shares = subjects.flatMap(({ roles: own, username }) => {
+    const checks = own.map((role) => ({ ...role, subscribe: role.share }));
+    return subscribeEntries(checks, anyGroup, report).map((one) => ({
+      ...one,
+      action: 'subscribe' as const,
+      username,
+    }));
+  });
   if (permissions.some(({ permission, topic }) => permission === 'allow' && /^[+#]/.test(topic)))
     report.add('differs', 'wildcards and defaults of dynamic security do not allow every topic that starts with $');
   const isWhole =
@@ -68,6 +82,7 @@ export function translateDynamicSecurity(file: DynamicSecurity, isVersion21: boo
     users: clients.flatMap((client) => userOf(client, file.sourceOf('username', client.username), report)),
     clientIds: new Map(clients.flatMap(({ username, clientid }) => (clientid ? [[username, clientid]] : []))),
     permissions,
+    shares,
     subscriptions: isWhole ? 'whole' : 'part',
   };
 }
@@ -122,17 +137,40 @@ function checksOf(role: Role, context: RoleContext): Checks {
   const literals = entries('subscribeliteral');
   const denied = new Set(literals.filter(({ permission }) => permission === 'deny').map(({ topic }) => topic));
   const allowed = literals.filter(({ permission, topic }) => permission === 'allow' && !denied.has(topic));
+  const ofLiterals = [
+    ...literals.filter(({ permission, topic }) => permission === 'deny' && !hasWildcard(topic)),
+    ...allowed,
+    ...literals.filter(({ permission, topic }) => permission === 'deny' && hasWildcard(topic)),
+  ];
+  const patterns = entries('subscribepattern');
+  const isPlain = ({ topic }: Entry): boolean => !topic.startsWith('$share/');
   return {
     send: entries('publishclientsend'),
     receive: entries('publishclientreceive'),
-    subscribe: [
-      ...literals.filter(({ permission, topic }) => permission === 'deny' && !hasWildcard(topic)),
-      ...allowed,
-      ...literals.filter(({ permission, topic }) => permission === 'deny' && hasWildcard(topic)),
-      ...entries('subscribepattern').flatMap((entry) => [entry, ...dollarDenials(entry, context)]),
+    subscribe: [...ofLiterals, ...patterns.flatMap((entry) => [entry, ...dollarDenials(entry, context)])].filter(
+      isPlain,
+    ),
+    share: [
+      ...ofLiterals.flatMap((entry) => shareEntryOf(entry, 'literal', context)),
+      ...patterns
+        .flatMap((entry) => [entry, ...dollarDenials(entry, { ...context, dollarLevels: ['$share'] })])
+        .flatMap((entry) => shareEntryOf(entry, 'pattern', context)),
     ],
     allowsWildcards: role.allowwildcardsubs !== false,
   };
+}
+
+/** Returns the entry without `$share/`, if it has that prefix and a share rule would not allow more. */
+function shareEntryOf(entry: Entry, kind: 'literal' | 'pattern', { report }: RoleContext): Entry[] {
+  const [, topic] = /^\$share\/(.+)$/s.exec(entry.topic) ?? [];
+  if (topic === undefined) return [];
+  // No allow matches a group that starts with $, so it needs no denial either.
+  const isReserved = topic.startsWith('$');
+  if (entry.permission === 'deny') return isReserved ? [] : [{ ...entry, topic }];
+  if (!isReserved && (kind === 'pattern' || !hasWildcard(topic))) return [{ ...entry, topic }];
+  const cause = isReserved ? 'a group that starts with $' : 'a subscribeLiteral with wildcards';
+  report.add('skipped', `${cause} allows no shared subscription: add it to mqtt.acl.share_rules`, entry.source);
+  return [];
 }
 
 /** In Mosquitto 2.0, a first-level wildcard in a subscribePattern also matches filters that start with $. */
@@ -153,21 +191,20 @@ function entryOf({ acltype, allow, topic }: Role['acls'][number], role: string, 
     return [];
   }
   const isSubscription = acltype.startsWith('subscribe');
-  const unshared = isSubscription && !allow ? topic.replace(/^\$share\/(?:[^/#]*\/)?/, '') : topic;
-  if (!isTopicFilter(unshared)) {
+  if (!isTopicFilter(topic)) {
     note(allow ? 'skipped' : 'differs', `${topic} is not a valid filter${allow ? '' : ', so it denies every topic'}`);
-    return allow ? [] : ['$SYS/#', '#'].map((all) => ({ permission: 'deny', topic: all, source }));
+    const everything = ['$SYS/#', '#', ...(isSubscription ? ['$share/#'] : [])];
+    return allow ? [] : everything.map((all) => ({ permission: 'deny', topic: all, source }));
   }
-  if (isSubscription && !allow && (hasWildcard(topic) || unshared !== topic))
+  if (isSubscription && !allow && hasWildcard(topic))
     note('differs', `the denied subscription ${topic} denies its topics under every filter`);
   const hasPlaceholders = isVersion21 && acltype !== 'subscribeliteral';
-  const filled = unshared.replace(/(?<=^|\/)%([cu])(?=\/|$)/g, (_, key) => (key === 'c' ? CLIENT_ID : USERNAME));
+  const filled = topic.replace(/(?<=^|\/)%([cu])(?=\/|$)/g, (_, key) => (key === 'c' ? CLIENT_ID : USERNAME));
   const permission = allow ? 'allow' : 'deny';
-  if (hasPlaceholders || filled === unshared)
-    return [{ permission, topic: hasPlaceholders ? filled : unshared, source }];
+  if (hasPlaceholders || filled === topic) return [{ permission, topic: hasPlaceholders ? filled : topic, source }];
   if (!isVersion21) note('differs', `${topic} is taken literally, as in Mosquitto 2.0`);
   // The file may be from 2.1 after all, so a denial covers both readings.
-  return (allow ? [unshared] : [unshared, filled]).map((one) => ({ permission, topic: one, source }));
+  return (allow ? [topic] : [topic, filled]).map((one) => ({ permission, topic: one, source }));
 }
 
 const hasWildcard = (topic: string): boolean => /[+#]/.test(topic);

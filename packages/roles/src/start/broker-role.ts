@@ -320,9 +320,13 @@ const adviceOf = (node: Pick<Node, 'app' | 'loaded'>) => ({
   allowAnonymous: 'restart the server with --set mqtt.auth.anonymous=everywhere added',
 });
 
-function aclOf({ http, ...acl }: Config['mqtt']['acl']): NonNullable<NonNullable<BrokerOptions['auth']>['acl']> {
+function aclOf({
+  http,
+  share_rules: shareRules,
+  ...acl
+}: Config['mqtt']['acl']): NonNullable<NonNullable<BrokerOptions['auth']>['acl']> {
   const { url, timeout_ms: timeoutMs, cache_ms: cacheMs, max_at_once: atOnceMax } = http;
-  return { ...acl, http: url === undefined ? undefined : { url, timeoutMs, cacheMs, atOnceMax } };
+  return { ...acl, shareRules, http: url === undefined ? undefined : { url, timeoutMs, cacheMs, atOnceMax } };
 }
 
 function listenersOf({ mqtt }: Config): ListenerOptions[] {
