@@ -6,6 +6,7 @@ import { hostname } from 'node:os';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { readPasswordFile } from '@robustmq/mqtt-broker/access';
 import { type Config, formatAddress } from '@robustmq/node-runtime';
+import { usedDirectoryAdvice } from '../src/import/import-command.js';
 import { HASH, HASH_FIELDS, ImportFixture, passwordFile } from './import-fixture.js';
 
 const FILES = {
@@ -287,6 +288,10 @@ describe('input files', () => {
     expect(output.match(/mosquitto.conf:\d: \w+:/g)).toEqual(['mosquitto.conf:4: max_qos:', 'mosquitto.conf:6: frob:']);
   });
 
+  it.each(['max_qos 1', 'retain_available false'])('reports that %s is not enforced', async (line) => {
+    expect((await imported(line)).output).toContain(`${line.split(' ')[0]}: not enforced`);
+  });
+
   it('imports a bridge with its password and client id, and disables an invalid one', async () => {
     const bridge = `connection Cloud\naddress example.com\nremote_username u\nremote_password "it's" \\ hunter2\ntopic a/# out 1`;
     const { config, output } = await imported(`${bridge}\nconnection broken\ntopic b out 1`);
@@ -319,6 +324,12 @@ describe('output files', () => {
   it('rejects a data directory that a node has used', async () => {
     using fixture = fixtureOf(USERS, { 'new/meta/state': '' });
     await expect(fixture.run()).rejects.toThrow(/new is not empty/);
+  });
+
+  it('names the commands that free the data directory of the Debian package', () => {
+    expect(usedDirectoryAdvice('/var/lib/robustmq')).toMatch(
+      /: systemctl stop robustmq && mv -T \/var\/lib\/robustmq \S+ && install -d .* -o robustmq .*\/var\/lib\/robustmq$/,
+    );
   });
 
   it('writes nothing if mosquitto.db is damaged', async () => {

@@ -154,7 +154,21 @@ function* obstaclesTo({ pidFile }: Converted, dataPath: string): Generator<strin
   // Even without mosquitto.db, stored users and rules would extend the imported ones.
   const meta = join(dataPath, 'meta');
   if (existsSync(meta) && readdirSync(meta).some((name) => !name.startsWith('LOCK')))
-    yield `${dataPath} is not empty: stop its server and empty it before the import, or use another --data-path`;
+    yield `${dataPath} is not empty: ${usedDirectoryAdvice(dataPath)}`;
+}
+
+const PACKAGE_DATA_PATH = '/var/lib/robustmq';
+
+/** The Debian package starts its service at installation if port 1883 is free, which initializes the directory. */
+export function usedDirectoryAdvice(dataPath: string): string {
+  if (resolve(dataPath) !== PACKAGE_DATA_PATH)
+    return 'stop its server and empty it before the import, or use another --data-path';
+  const commands = [
+    'systemctl stop robustmq',
+    `mv -T ${PACKAGE_DATA_PATH} ${PACKAGE_DATA_PATH}.before-import`,
+    `install -d -m 750 -o robustmq -g robustmq ${PACKAGE_DATA_PATH}`,
+  ];
+  return `the service has already run. To set its data aside, run this and repeat the import: ${commands.join(' && ')}`;
 }
 
 function isRunning(pidFile: string | undefined): boolean {
