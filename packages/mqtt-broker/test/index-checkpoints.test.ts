@@ -3,8 +3,10 @@
 // After a restart or failover, a session reads its own messages and the log after the last checkpoint, and misses none.
 
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage, type ShardId } from '@robustmq/storage-adapter';
+import { CheckpointStore } from '../src/log/checkpoint-store.js';
 import { topicMatches } from '../src/protocol/topic-filter.js';
 import { Cluster, type Life } from './cluster-fixture.js';
 import { durable, settle, useEngine } from './engine-fixture.js';
@@ -86,6 +88,16 @@ describe('A standalone broker', () => {
     expect(await received('valve')).toEqual(['a', 'b', 'after the checkpoint']);
     expect(recordsRead).toBeLessThan(FEW);
     expect(await received('recorder')).toHaveLength(2 * BULK);
+  });
+
+  it('deletes its checkpoints an hour after they are disabled', async () => {
+    await queueBacklog();
+    const remove = jest.spyOn(CheckpointStore.prototype, 'remove');
+    await restart(WITHOUT_CHECKPOINTS);
+    await pass();
+    expect(remove).not.toHaveBeenCalled();
+    await pass(3_600_000);
+    expect(remove.mock.calls).toEqual([[0]]);
   });
 
   it('writes a checkpoint at a graceful shutdown', async () => {
@@ -216,6 +228,20 @@ describe('A standalone broker', () => {
       const all = new Set([...acknowledged, ...(await received(clientId))]);
       expect([...owed.values()].flat().filter((payload) => !all.has(payload))).toEqual([]);
     }
+  });
+});
+
+describe('The checkpoint store', () => {
+  it('does not accumulate partial checkpoints', async () => {
+    const storage = new MemoryShardStorage({ clock: new ManualClock() });
+    const store = new CheckpointStore(storage, 'default', []);
+    const append = storage.append.bind(storage);
+    // The first append has the header and a chunk.
+    storage.append = (id, records) => (records.length > 1 ? append(id, records) : Promise.reject(new Error('full')));
+    for (let attempt = 0; attempt < 3; attempt++)
+      await expect(store.write(0, { ends: [], body: Buffer.alloc(2 ** 20 + 1) })).rejects.toThrow('full');
+    const { logStart, end } = await storage.describeShard(CHECKPOINTS);
+    expect(end - logStart).toBe(2);
   });
 });
 

@@ -47,6 +47,8 @@ export class CheckpointStore {
   /** The shard of this broker, once a write has succeeded. */
   #own: ShardId | undefined;
   #untrimmedBytes = 0;
+  /** Whether the last write may have left a partial checkpoint. */
+  #hasFailed = false;
 
   constructor(storage: ShardStorage, tenant: string, messageShards: readonly ShardId[]) {
     this.#storage = storage;
@@ -79,10 +81,14 @@ export class CheckpointStore {
     const known = this.#own;
     this.#own = undefined; // a failure may mean that the shard was deleted
     const id = known ?? (await storage.createShard(this.#idOf(epoch), { cleanup: 'keep' }));
+    // Only a prefix can be trimmed, so this discards the last complete checkpoint too.
+    if (this.#hasFailed) await storage.trim(id, (await storage.describeShard(id)).end);
+    this.#hasFailed = true;
     const head = record(HEADER, Buffer.from(JSON.stringify(header)));
     const chunkAt = (at: number) => record(CHUNK, body.subarray(at, at + CHUNK_BYTES));
     const { firstOffset } = await storage.append(id, [head, chunkAt(0)]);
     for (let at = CHUNK_BYTES; at < body.length; at += CHUNK_BYTES) await storage.append(id, [chunkAt(at)]);
+    this.#hasFailed = false;
     this.#untrimmedBytes += head.payload.length + body.length;
     if (known === undefined || this.#untrimmedBytes >= TRIM_BYTES) {
       await storage.trim(id, firstOffset);

@@ -46,6 +46,7 @@ export interface LoadedCheckpoint {
 export interface ResumePoint {
   /** By message shard, the offset from which the session relies on the offline index. */
   readonly positions: readonly number[];
+  readonly committed: readonly number[];
   /** The ranges below `positions` that the session may still need. */
   readonly unread: readonly UnreadRange[];
   /** Undefined if no checkpoint lists the session. */
@@ -64,11 +65,14 @@ const RECORD_OVERHEAD_BYTES = 256;
 const UNSEEN_RECORD_BYTES = 4096;
 /** A graceful shutdown waits this long for the last checkpoint. */
 const CLOSE_MS = 2000;
+/** With checkpoints disabled, the old ones are deleted after this time, so that a brief trial does not cost a scan. */
+const DISABLED_GRACE_MS = 3_600_000;
 
 export class IndexCheckpoints {
   readonly #deps: IndexCheckpointsDeps;
   readonly #store: CheckpointStore;
   readonly #failures: LimitedLog;
+  readonly #startedAtMs: number;
   /** The checkpoints from which share groups may be restored. */
   #forGroups: readonly LoadedCheckpoint[] = [];
   /** The log's size at the last checkpoint, or at startup. */
@@ -86,6 +90,7 @@ export class IndexCheckpoints {
     this.#store = new CheckpointStore(deps.storage, deps.options.tenant, deps.shards.ids);
     this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
     this.#baseline = deps.messages.logSize();
+    this.#startedAtMs = deps.clock.now();
   }
 
   /** Returns the checkpoint of a stopped broker, if it has a usable one. Never rejects. */
@@ -109,17 +114,19 @@ export class IndexCheckpoints {
    * once all sessions and share groups are restored. Never rejects.
    */
   async cleanUp(): Promise<void> {
-    const { options, cluster, logger } = this.#deps;
+    const { options, cluster, logger, clock } = this.#deps;
     const { others } = cluster;
     this.#forGroups = [];
     const running = String(others.listed.map(({ epoch }) => epoch));
-    if (options.indexCheckpointBytes === 0 || running === this.#cleanedFor) return;
+    const isDisabled = options.indexCheckpointBytes === 0;
+    if (running === this.#cleanedFor || (isDisabled && clock.now() < this.#startedAtMs + DISABLED_GRACE_MS)) return;
     // A joining broker may adopt the sessions of a standalone broker.
     if (!others.isSettled || others.listed.some(({ state }) => state === 'joining')) return;
     this.#cleanedFor = running;
     try {
       for (const epoch of await this.#store.epochs())
-        if (!others.isListed(epoch) && !others.isRemembered(epoch)) await this.#store.remove(epoch);
+        if ((isDisabled && epoch === others.epoch) || (!others.isListed(epoch) && !others.isRemembered(epoch)))
+          await this.#store.remove(epoch);
     } catch (error) {
       this.#cleanedFor = undefined;
       logger.debug({ error: errorMessage(error) }, 'failed to delete old index checkpoints; retrying');
@@ -146,14 +153,18 @@ export class IndexCheckpoints {
   resumePoint(
     checkpoint: LoadedCheckpoint | undefined,
     { clientId, record }: StoredSession,
-    cursors: readonly number[],
+    committed: readonly number[],
   ): ResumePoint {
-    const unread = this.#usable(checkpoint)?.rangesOf('session', nameOf(clientId, record), cursors);
-    if (unread === undefined || cursors.length === 0) return { positions: cursors, unread: [], checkpoint: undefined };
-    if (unread.length === 0) return { positions: cursors, unread, checkpoint }; // no second array per session
-    const positions = [...cursors];
+    const listed = this.#usable(checkpoint)?.rangesOf('session', nameOf(clientId, record), committed);
+    const isListed = listed !== undefined && committed.length > 0;
+    const unread = isListed ? listed : [];
+    const point = { positions: committed, committed, unread, checkpoint: isListed ? checkpoint : undefined };
+    if (unread.length === 0 && record.imported === undefined) return point; // no second array per session
+    const positions = [...committed];
     for (const { shard, to } of unread) positions[shard] = to;
-    return { positions, unread, checkpoint };
+    // The record lists the imported messages, so they need no scan.
+    if (record.imported !== undefined) positions[0] = Math.max(positions[0] ?? 0, record.imported.end);
+    return { ...point, positions };
   }
 
   /** Adds the backlog of a restored session to the offline index. Its subscriptions must be active. */

@@ -15,6 +15,8 @@ import { consumerOf, SessionContext, type SessionFactoryDeps } from './session-c
 export interface RestoredPositions {
   /** The cursor in each message shard. */
   readonly positions: readonly number[];
+  /** The committed cursors, which may be below `positions`. Default: `positions`. */
+  readonly committed?: readonly number[];
   readonly recovered: RecoveredSession | undefined;
   /** Ranges below the cursors that the previous broker had not delivered to the session. */
   readonly unread?: readonly UnreadRange[];
@@ -67,7 +69,10 @@ export class SessionFactory {
     return consumerOf(this.#deps.options.tenant, clientId);
   }
 
-  #make(clientId: string, { lifetime, stored, positions, unread = [], recovered }: Origin): Session {
+  #make(
+    clientId: string,
+    { lifetime, stored, positions, committed = positions, unread = [], recovered }: Origin,
+  ): Session {
     const writer =
       stored === undefined
         ? this.#newWriter
@@ -79,7 +84,7 @@ export class SessionFactory {
     const found = { positions, unread, deliveries };
     const imported = stored?.record.imported;
     const from = {
-      ...(imported === undefined ? found : withImportedQueue(found, imported)),
+      ...(imported === undefined ? found : withImportedQueue(found, imported, committed[0] ?? 0)),
       done: recovered?.done ?? [],
     };
     return new Session({

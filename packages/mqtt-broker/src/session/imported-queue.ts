@@ -66,9 +66,16 @@ interface ResumePoint {
   readonly deliveries: readonly RestoredDelivery[];
 }
 
-/** Adds the part of the queue above the session's cursor, and skips the imported messages of other sessions. */
-export function withImportedQueue(from: ResumePoint, { end, ranges, inflight }: ImportedQueue): ResumePoint {
-  const [cursor = 0, ...otherShards] = from.positions;
+/**
+ * Adds the part of the queue above the session's committed cursor in shard 0, and skips the imported messages of other
+ * sessions. `from.positions` may be above that cursor.
+ */
+export function withImportedQueue(
+  from: ResumePoint,
+  { end, ranges, inflight }: ImportedQueue,
+  cursor: number,
+): ResumePoint {
+  const [position = 0, ...otherShards] = from.positions;
   if (cursor >= end) return from;
   const unread = ranges.map(([offset, to]) => ({ shard: 0, offset: Math.max(offset, cursor), to }));
   // A packet id may have been reused since. Its message is then sent under a new one.
@@ -79,7 +86,7 @@ export function withImportedQueue(from: ResumePoint, { end, ranges, inflight }: 
   const rank = ({ at, stage }: RestoredDelivery) =>
     stage === 'sent' && at.shard === 0 ? Math.min(at.offset, end) : end;
   return {
-    positions: [end, ...otherShards],
+    positions: [Math.max(position, end), ...otherShards],
     unread: [...unread, ...from.unread],
     deliveries: [...resent, ...from.deliveries].sort((one, other) => rank(one) - rank(other)),
   };
