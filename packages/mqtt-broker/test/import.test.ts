@@ -1,6 +1,6 @@
 // Imports the state of another broker, then resumes its sessions.
 
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
@@ -48,6 +48,7 @@ const numbered = (count: number) => Array.from({ length: count }, (_, n) => mess
 
 let broker: TestBroker;
 afterEach(() => broker?.close());
+afterEach(() => void jest.restoreAllMocks());
 
 async function startFrom(source: ImportSource, options: TestBrokerOptions = {}) {
   const clock = new ManualClock();
@@ -131,6 +132,36 @@ describe('an imported session', () => {
     const client = await resume('c');
     for (const packetId of [10, 9]) expect(await client.receive('pubrel')).toMatchObject({ packetId });
     expect(await drain(client)).toEqual(['1 q1 dup=11', '2 q2 dup=12', '3 q1 dup=13', 'late q2 dup=14', '4 q1']);
+  });
+
+  it('resends in-flight QoS 1 messages with their packet ids after a checkpoint', async () => {
+    const queue = [delivery(0, { stage: 'sent', packetId: 11 }), delivery(1)];
+    await startFrom(sourceOf(numbered(2), [session('c', ['t'], queue)]), { engine: { indexCheckpointBytes: 1 } });
+    const publisher = await broker.connect();
+    publisher.publish({ topicName: 't', payload: 'new', qos: 1 });
+    await publisher.receive('puback');
+    await broker.advance('10s');
+    await broker.restart();
+    expect(await broker.storage.listShards('mqtt/default/cache/')).toHaveLength(1);
+    expect(await drain(await resume('c'))).toEqual(['0 q1 dup=11', '1 q1', 'new q1']);
+  });
+
+  it('is restored without a scan of the imported messages', async () => {
+    const queue = Array.from({ length: 3000 }, (_, n) => delivery(n));
+    const read = jest.spyOn(MemoryShardStorage.prototype, 'read');
+    await startFrom(sourceOf(numbered(3000), [session('c', ['t'], queue)]));
+    await broker.advance('10s');
+    expect(read.mock.calls.filter(([id, { from }]) => id.includes('/messages/') && from === 0)).toEqual([]);
+  });
+
+  it('does not receive QoS 0 messages again after a crash in the middle of its queue', async () => {
+    const queue = [delivery(0, { qos: 0 }), delivery(1), delivery(2)];
+    await startFrom(sourceOf(numbered(3), [session('c', ['t'], queue)]));
+    expect(await (await resume('c', 1)).receive('publish')).toMatchObject({ qos: 0 });
+    await broker.advance('2s');
+    await broker.kill();
+    await broker.advance('10s');
+    expect((await drain(await resume('c'))).map((line) => line.slice(0, 4))).toEqual(['1 q1', '2 q1']);
   });
 
   it('has its unreleased QoS 2 message published and retained once [MQTT-4.3.3-10]', async () => {
@@ -297,6 +328,18 @@ describe('the plan of an import', () => {
       '1 retained message "$SYS/broker/uptime": a $SYS topic of the other broker',
       '1 retained message "u": over the limit (mqtt.limits.max_retained_messages)',
     ]);
+  });
+
+  it('queues the unreleased QoS 2 messages of other clients for a bridge that subscribes to them', async () => {
+    const messages = ['out/queued', 'out/unreleased', 'local', 'out/remote'].map((topic) => message(topic, 'x'));
+    const inbound = (number: number) => delivery(number, { stage: 'inbound', qos: 2, packetId: number });
+    const sessions = [session('local.b', ['out/#'], [delivery(0), inbound(3)]), session('p', [], [1, 2].map(inbound))];
+    const clock = new ManualClock();
+    const [storage, meta] = [new MemoryShardStorage({ clock }), createMemoryMeta({ clock })];
+    const plan = planImport(sourceOf(messages, sessions), { bridges: new Map([['local.b', 'b']]), nowMs: NOW_MS });
+    await plan.write({ storage, sessions: meta, clock });
+    const stored = await meta.get('mqtt/default/sessions/$bridge/b');
+    expect(decodeSessionRecord('b', stored?.value as Buffer).record.imported?.ranges).toEqual([[0, 2]]);
   });
 
   it('refuses queues that retention would delete', () => {

@@ -494,7 +494,8 @@ export class PersistentSessionDelivery
 
   moveTo(at: StoredAt): void {
     this.#positions.moveTo(at);
-    if (this.#positions.isLive(at.shard)) this.#deps.onProgress(at.shard);
+    // An imported QoS 0 message has no acknowledgement that would report its progress.
+    if (this.#positions.isLive(at.shard) || (this.#deps.log.importedEnd ?? 0) > 0) this.#deps.onProgress(at.shard);
   }
 
   onIdle(): void {

@@ -3,7 +3,7 @@
 import { DEFAULT_REQUEST_LIMITS } from '@robustmq/meta-raft/client';
 import { bridgeClientId, isBridge } from '../access/bridge-client-id.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import { parseTopicFilter } from '../protocol/topic-filter.js';
+import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
 import { sessionsPrefix } from '../session/session-keys.js';
 import type { Findings } from './findings.js';
 import type { ImportSource, SourceDelivery, SourceSession, SourceSubscription } from './import-source.js';
@@ -47,7 +47,10 @@ export function* selectSessions(deps: SelectionDeps, skipped?: Findings): Genera
     const bridge = bridges.get(clientId);
     if (bridge !== undefined) {
       // The bridge subscribes by itself.
-      const queue = queueOf(deliveries.flatMap(forBridge), { messages, onSkipped });
+      const queue = queueOf([...deliveries.flatMap(forBridge), ...unreleasedFor(session, deps)], {
+        messages,
+        onSkipped,
+      });
       yield { clientId: bridgeClientId(bridge), expirySeconds: NEVER, isShortened: false, subscriptions: [], ...queue };
       continue;
     }
@@ -75,6 +78,24 @@ function findProblem({ clientId, expiresAtMs }: SourceSession, deps: SelectionDe
 function forBridge(delivery: SourceDelivery): SourceDelivery[] {
   if (delivery.stage === 'inbound') return [delivery];
   return delivery.stage === 'released' ? [] : [{ ...delivery, stage: 'queued', qos: 1, identifier: undefined }];
+}
+
+/**
+ * Returns the unreleased QoS 2 messages of other clients that a bridge would forward. The import publishes them before
+ * the bridge has subscribed.
+ */
+function unreleasedFor(bridge: SourceSession, deps: SelectionDeps): SourceDelivery[] {
+  const found: (SourceDelivery & { readonly message: number })[] = [];
+  for (const session of deps.source.sessions()) {
+    if (session.clientId === bridge.clientId || findProblem(session, deps) !== undefined) continue;
+    for (const { stage, message } of session.deliveries) {
+      if (stage !== 'inbound' || message === undefined || deps.messages.problem(message) !== undefined) continue;
+      const { topicName, retain } = deps.source.message(message);
+      if (bridge.subscriptions.some(({ topicFilter }) => topicMatches(topicFilter, topicName)))
+        found.push({ message, stage: 'queued', packetId: 0, qos: 1, retain, identifier: undefined });
+    }
+  }
+  return found.sort((one, other) => one.message - other.message);
 }
 
 function selectSubscriptions(
