@@ -1,6 +1,6 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: placeholders of access rules are plain text
 
-// Which clients are let in, and what they may do: users, tokens, a service over HTTP, and access rules that change.
+// Authentication and authorization: users, tokens, an HTTP service, and changing access rules.
 
 import { createHmac, generateKeyPairSync, pbkdf2Sync, randomBytes } from 'node:crypto';
 import { mkdtemp, writeFile } from 'node:fs/promises';
@@ -183,7 +183,7 @@ describe('A token (attack 37)', () => {
     ];
     for (const password of tokens) expect(await jwt.authenticate(credentials({ password }))).toEqual(refused);
     for (const password of ['secret', '', 'a.b', 'a.b.c.d', 'a b.c.d', 'my.pass.word', 'e30.e30.e30']) {
-      expect(await jwt.authenticate(credentials({ password }))).toEqual(unknown); // another's to judge
+      expect(await jwt.authenticate(credentials({ password }))).toEqual(unknown); // left to another authenticator
     }
   });
 
@@ -262,14 +262,15 @@ describe('A token (attack 37)', () => {
       expect(await jwt.authenticate(credentials({ password }))).toEqual(unavailable);
     }
     setKeys(others);
-    expect(await jwt.authenticate(credentials({ password: await sign(claims()) }))).toEqual(accepted('ann')); // names none of them
+    // matches none of them
+    expect(await jwt.authenticate(credentials({ password: await sign(claims()) }))).toEqual(accepted('ann'));
     expect(
       await jwt.authenticate(
         credentials({ password: await sign(claims(), generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey) }),
       ),
     ).toEqual(refused);
     setKeys([...others, await jwkOf('k1')]);
-    expect(await jwt.authenticate(credentials({ password }))).toEqual(unavailable); // the keys are a moment old
+    expect(await jwt.authenticate(credentials({ password }))).toEqual(unavailable); // the keys were just fetched
     const now = jest.spyOn(Date, 'now').mockReturnValue(Date.now() + 3000);
     expect(await jwt.authenticate(credentials({ password }))).toEqual(accepted('ann'));
     now.mockRestore();
@@ -388,7 +389,7 @@ describe('An HTTP authentication service', () => {
       const auth = { http: { url: served.url }, users, ...(order && { order }) };
       await using broker = await TestBroker.start({ meta: createMemoryMeta(), auth });
       await broker.connect({ username: 'ann', password: 'secret' });
-      expect(asked).toBe(order === undefined ? 0 : 1); // in the usual order nobody waits for the service
+      expect(asked).toBe(order === undefined ? 0 : 1); // in the default order, no local user waits for the service
     }
     await using broker = await TestBroker.start({
       meta: createMemoryMeta(),
@@ -401,7 +402,7 @@ describe('An HTTP authentication service', () => {
       const client = broker.open();
       client.sendConnect(who);
       await client.closed;
-      expect(client.pending).toEqual([]); // the service may know better when it is back
+      expect(client.pending).toEqual([]); // the service may accept it once it recovers
     }
   });
 
@@ -424,7 +425,7 @@ describe('An HTTP authentication service', () => {
 
   it('that times out admits no client', async () => {
     const clock = new ManualClock();
-    const served = await serve(() => clock.advance(5001)); // the question is there, and stays without an answer
+    const served = await serve(() => clock.advance(5001)); // the request has arrived, and gets no response
     const http = new HttpAuthenticator({ url: served.url }, clock);
     expect(await http.authenticate(credentials({ username: 'ann' }))).toEqual(refused);
     await served.close();
@@ -460,7 +461,7 @@ describe('Users in the metadata', () => {
     const store = new AccessStore(meta);
     const connect = async (username: string, password: string) =>
       (await broker.open({ peer: remote }).connect({ clientId: 'c', username, password })).reasonCode;
-    expect(await connect('ann', 'secret')).toBe(ReasonCode.notAuthorized); // nobody is known: anonymous from afar
+    expect(await connect('ann', 'secret')).toBe(ReasonCode.notAuthorized); // an anonymous remote client
     await store.setUser('ann', 'secret');
     await broker.idle();
     expect(await connect('ann', 'secret')).toBe(0);
@@ -566,10 +567,10 @@ describe('Access rules', () => {
     expect(back.connack.sessionPresent).toBe(true);
     await broker.idle();
     back.ping();
-    await back.receive('pingresp'); // and not what waited for it
+    await back.receive('pingresp'); // but not its queued messages
 
     expect(await store.rules()).toEqual([{ name: '10', rules: ['deny subscribe secret/#', 'allow all #'] }]);
-    await meta.put('mqtt/default/acl/05', Buffer.from('{"rules":["allow everything"]}')); // a slip of somebody's pen
+    await meta.put('mqtt/default/acl/05', Buffer.from('{"rules":["allow everything"]}')); // a typo
     await broker.idle();
     expect((await reader.subscribe('open/#')).reasonCodes).toEqual([ReasonCode.notAuthorized]);
     expect(await store.removeRules('05')).toBe('removed');

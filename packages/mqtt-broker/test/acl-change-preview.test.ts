@@ -48,7 +48,7 @@ it('lists the clients that new rules would deny or allow', async () => {
   expect(await compare(['deny all #'], '05', 1)).toEqual([expect.stringMatching(/: deny$/), '3 more']);
   await expect(compare(['forbid everything'])).rejects.toMatchObject({ code: 'INVALID_OPTION' });
 
-  // nothing has changed by asking
+  // The preview has changed nothing.
   sensor.publish({ topicName: 'garden/valve', payload: 'open' });
   expect(await logger.receive('publish')).toMatchObject({ topicName: 'garden/valve' });
 });

@@ -1,4 +1,4 @@
-// Programs that were written for aedes 1.x, with another import.
+// Applications written for aedes 1.x, with only the import changed.
 
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -26,7 +26,7 @@ async function start(options: AedesOptions = {}): Promise<Aedes> {
   return aedes;
 }
 
-/** A client of MQTT.js without a port. */
+/** Connects an MQTT.js client without a port. */
 function open(aedes: Aedes, options: IClientOptions = {}): MqttClient {
   const connect = () => {
     const [here, there] = duplexPair();
@@ -36,7 +36,7 @@ function open(aedes: Aedes, options: IClientOptions = {}): MqttClient {
     return here;
   };
   const client = new MqttClient(connect, { reconnectPeriod: 0, keepalive: 0, ...options });
-  client.on('error', () => {}); // of a refusal; tests look at what the broker says
+  client.on('error', () => {}); // from a refusal; the tests check the broker's events
   opened.push({ close: (done) => client.end(true, () => done()) });
   return client;
 }
@@ -66,7 +66,7 @@ describe('A server of node:net with aedes.handle', () => {
       if (client) events.push(`publish ${topic} ${payload} ${typeof messageId} ${client.id}`);
     });
     aedes.on('ack', (packet, { id }) => events.push(`ack ${packet.cmd} ${'topic' in packet && packet.topic} ${id}`));
-    const asLibrary: LibraryAedes = aedes; // what server factories take
+    const asLibrary: LibraryAedes = aedes; // the type that server factories accept
     const server = createServer(asLibrary.handle);
     opened.push(server);
     await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -245,7 +245,7 @@ describe('The handlers', () => {
     client.publish('t', '1');
     const second = client.publishAsync('t', '2', { qos: 1 });
     await first;
-    await told((done) => aedes.publish({ topic: 'other' }, () => done(undefined))); // the broker is not held up
+    await told((done) => aedes.publish({ topic: 'other' }, () => done(undefined))); // the broker is not blocked
     expect(seen).toEqual(['1']);
     waiting[0]?.();
     await second;
@@ -322,7 +322,8 @@ describe('A client object', () => {
     await gone;
     await told((done) => aedes.publish({ topic: 't', payload: 'old', qos: 1 }, done));
     const publishedBy = Date.now();
-    while (Date.now() === publishedBy) await new Promise((resolve) => setImmediate(resolve)); // it counts milliseconds
+    // it has millisecond resolution
+    while (Date.now() === publishedBy) await new Promise((resolve) => setImmediate(resolve));
     aedes.once('client', (client: Client) => client.emptyOutgoingQueue());
     const after = open(aedes, stays);
     const message = nextMessage(after);

@@ -1,5 +1,4 @@
-// Clients on what the embedding program has: the server of its web application, its sockets, and streams without a
-// network.
+// Clients on transports of the embedding application: its web server, its sockets, and in-memory streams.
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -43,7 +42,7 @@ describe('attachWebSocket()', () => {
     const [, answer] = await once(other, 'unexpected-response');
     expect(answer.statusCode).toBe(404);
     const left = once(server, 'upgrade');
-    server.on('upgrade', (_request, socket) => socket.destroy()); // others may take what is theirs
+    server.on('upgrade', (_request, socket) => socket.destroy()); // other handlers may serve their own paths
     const theirs = new WebSocket(`ws://127.0.0.1:${port}/other`, 'mqtt');
     await Promise.all([left, once(theirs, 'error')]);
 

@@ -1,5 +1,4 @@
-// Attacks by a client that was let in: on other clients, on what is stored, on memory.
-// attacks-index.test.ts has the list of all attacks.
+// Attacks by an authenticated client on other clients, stored data and memory. attacks-index.test.ts lists all attacks.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -17,18 +16,18 @@ const stays = (clientId: string): ConnectFields => ({
   properties: { sessionExpiryInterval: 3600 },
 });
 
-/** What reached a client, as text; the rest of the packets by their type. */
+/** Returns the messages that a client received as text, and other packets as their type. */
 const seenBy = (client: TestClient) =>
   client.pending.map((packet) => (packet.type === 'publish' ? `${packet.topicName} ${packet.payload}` : packet.type));
 
-/** A PUBLISH of MQTT 5 at QoS 0 to `t` with these bytes as its properties. */
+/** Builds an MQTT 5 QoS 0 PUBLISH to `t` with these bytes as its properties. */
 function publishWith(properties: string): Buffer {
   const block = Buffer.from(properties, 'hex');
   const body = Buffer.concat([Buffer.from([0, 1, 0x74, block.length]), block, Buffer.from('x')]);
   return Buffer.concat([Buffer.from([0x30, body.length]), body]);
 }
 
-/** The client is sent away with the reason, and everybody else is served as before. */
+/** Asserts that the client is disconnected with the reason, and that other clients are still served. */
 async function sentAway(broker: TestBroker, client: TestClient, reasonCode: ReasonCode): Promise<void> {
   await broker.idle();
   expect(client.pending.at(-1)).toMatchObject({ type: 'disconnect', reasonCode });
@@ -59,7 +58,7 @@ describe('4, 5, 6 and 54: properties', () => {
       await watcher.subscribe('#');
       const client = await broker.connect();
       const packet = publishWith(hex);
-      packet[0] = 0x31; // retained: it would poison those who come later
+      packet[0] = 0x31; // retained, so it would affect later subscribers
       client.send(packet);
       await sentAway(broker, client, reasonCode);
       expect(seenBy(watcher)).toEqual([]);
@@ -160,7 +159,7 @@ describe('12 to 14: filters against access rules', () => {
     ]; // biome-ignore format: a list
     const codes = (await client.subscribe(asked, { qos: 1 })).reasonCodes;
     const granted = asked.filter((_, i) => (codes[i] ?? 0x80) < 0x80);
-    expect(granted).toEqual(['open/1', '$share/g/open/#', '#', '+/x', '$share/secret/open']); // of two a part
+    expect(granted).toEqual(['open/1', '$share/g/open/#', '#', '+/x', '$share/secret/open']); // two are partly readable
     client.link.cut();
     await broker.idle();
     const writer = await broker.connect();
@@ -292,7 +291,7 @@ describe('24 to 26: unexpected acknowledgements', () => {
     const { packetId } = await client.receive('publish');
     for (const type of [PacketType.puback, PacketType.pubrec, PacketType.pubcomp, PacketType.pubrel])
       client.ack(type, 999);
-    client.ack(PacketType.pubrec, packetId); // of QoS 2, for a message of QoS 1
+    client.ack(PacketType.pubrec, packetId); // a QoS 2 acknowledgement for a QoS 1 message
     client.ack(PacketType.pubcomp, packetId);
     await broker.idle();
     expect(client.pending.filter(({ type }) => type === 'publish')).toEqual([]); // the window is as full as before
@@ -306,7 +305,7 @@ describe('24 to 26: unexpected acknowledgements', () => {
     await using broker = await start();
     await broker.broker.publish({ topicName: 't', payload: 'x', qos: 2, retain: true });
     const client = await broker.connect(stays('hasty'));
-    const release = broker.holdAppends(); // the session log has the packet id before PUBLISH leaves
+    const release = broker.holdAppends(); // the packet id is logged before PUBLISH is sent
     await client.subscribe('t', { qos: 2 });
     await broker.idle();
     client.ack(PacketType.pubrec, 1);

@@ -1,5 +1,5 @@
-// What other brokers have suffered. Each attack has a test, with `[attack 7]` in a comment above it. After an attack
-// the server answers others as before, and nothing is left in memory.
+// Attacks that have affected other brokers. Each attack has a test, with `[attack 7]` in a comment above it. After an
+// attack the server must still serve other clients, and must have leaked no memory.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -67,7 +67,7 @@ const ATTACKS = [
   'Limits that one listener forgets',
 ];
 
-/** By the number of the attack, why there is nothing to try. */
+/** Why an attack does not apply, by attack number. */
 const NOTHING_TO_TRY: Readonly<Record<number, string>> = {
   40: 'no user store speaks either',
   47: 'nothing is unpacked, a snapshot of metadata is one file of one format',

@@ -1,4 +1,4 @@
-// Attacks that other brokers have suffered, as far as they aim at a connection.
+// Connection-level attacks that have affected other brokers.
 
 import { createConnection, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
@@ -59,7 +59,7 @@ describe('1 and 2: large packets before CONNECT is accepted', () => {
     await broker.idle();
     for (let i = 0; i < 200; i++) link.send(Buffer.alloc(64 * 1024, 0xc0));
     await broker.idle();
-    expect(link.serverState).toBe('open'); // reading is stopped: it waits with the sender
+    expect(link.serverState).toBe('open'); // reading is paused, so the data stays at the sender
     await broker.advance('61s');
     await link.closed;
   });
@@ -182,7 +182,7 @@ describe('31: a client that does not read', () => {
     }
     expect(reader.pending).toHaveLength(40);
     expect(frozen.link.transport.pendingBytes).toBeLessThan(256 * 1024);
-    // It is not read either, so that its own packets cannot make more wait.
+    // Reading from it is paused too, so that its own packets cannot grow the queue.
     for (let i = 0; i < 1000; i++) frozen.send(PINGREQ);
     await broker.idle();
     expect(frozen.link.transport.pendingBytes).toBeLessThan(256 * 1024);
@@ -293,7 +293,7 @@ const upgrade = [
   '',
 ].join('\r\n');
 
-/** Real sockets report in turns of their own: the condition is looked at in each. */
+/** Polls the condition in each event-loop iteration, because real sockets report asynchronously. */
 async function until(reached: () => boolean): Promise<void> {
   for (let turn = 0; turn < 100_000 && !reached(); turn++) await new Promise((resolve) => setImmediate(resolve));
   expect(reached()).toBe(true);

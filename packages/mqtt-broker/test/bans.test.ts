@@ -1,4 +1,4 @@
-// Clients that may not connect: bans in the metadata, and bans that flapping clients earn.
+// Bans in the metadata, and automatic bans of flapping clients.
 
 import { describe, expect, it } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
@@ -114,7 +114,7 @@ describe('A ban', () => {
     expect(await store.list()).toEqual([]);
     expect((await store.listKept()).map(({ value }) => value)).toEqual(['10.0.0.0/8', 'bad']);
     const { kvs } = await meta.range({ prefix: 'mqtt/default/bans/' });
-    expect(kvs.map(({ lease }) => typeof lease)).toEqual(['string', 'string']); // the lease takes it away
+    expect(kvs.map(({ lease }) => typeof lease)).toEqual(['string', 'string']); // it expires with its lease
   });
 
   it('lasts for its duration on every node, regardless of clock skew to its writer', async () => {

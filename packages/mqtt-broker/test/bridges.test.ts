@@ -1,4 +1,4 @@
-// Other brokers as clients: what a Mosquitto bridge does with its default settings, and what it relies on.
+// Other brokers as clients: the behaviour and expectations of a Mosquitto bridge with default settings.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -10,7 +10,7 @@ const STATE = '$SYS/broker/connection/home/state';
 const stateWill = { topicName: STATE, payload: Buffer.from('0'), qos: 1, retain: true, properties: undefined } as const;
 
 describe.each([3, 4, 5] as const)('A bridge that speaks MQTT version %i', (version) => {
-  const bridge = version !== 5; // MQTT 5 has options for what the flag says, and no flag
+  const bridge = version !== 5; // MQTT 5 has subscription options instead of the flag
 
   it.each([{}, { auth: { acl: { rules: ['allow all sensors/#'] } } }])(
     'publishes its connection state to its own topic, regardless of other rules: %j',
@@ -49,7 +49,7 @@ it('A bridge removes or replaces the state that the application has published fo
     await client.receive('puback');
     retained.push(broker.broker.stats.retainedMessages);
   }
-  expect(retained).toEqual([0, 1]); // what is shown counts for no limit
+  expect(retained).toEqual([0, 1]); // the state counts toward no limit
 });
 
 it('A rule that names its state topic denies a bridge', async () => {

@@ -127,7 +127,7 @@ it.each([{}, { aedes: {} }])('the CONNECT of a connected client is not retained,
   const client = await broker.connect({ clientId: 'ann', username: 'ann', password: 'secret' });
   await client.subscribe('a');
   await broker.idle();
-  await new Promise((resolve) => setImmediate(resolve)); // in this turn a WeakRef holds what it was made for
+  await new Promise((resolve) => setImmediate(resolve)); // a WeakRef pins its target for one iteration
   collect();
   expect(passwords.map((password) => password.deref())).toEqual([undefined]);
   expect((broker.broker.aedes.clients as Record<string, Client>)['ann']).toMatchObject({ clean: true });
@@ -256,7 +256,7 @@ describe('The authenticate and authorize hooks of aedes', () => {
     expect((await client.subscribe('a')).reasonCodes).toEqual([ReasonCode.unspecifiedError]);
     client.publish({ topicName: 'a', qos: 1 });
     expect((await client.receive('puback')).reasonCode).toBe(ReasonCode.noMatchingSubscribers); // the first answer counts
-    client.publish({ topicName: 'b', qos: 1 }); // nobody has denied it: its client keeps it
+    client.publish({ topicName: 'b', qos: 1 }); // not denied, so the client keeps it
     expect((await client.receive('disconnect')).reasonCode).toBe(ReasonCode.serverBusy);
   });
 });
@@ -293,7 +293,7 @@ describe('Anonymous clients', () => {
     expect(lines.at(-1)).toMatch(/anonymous, and it connected through an HTTP proxy; to add a user/);
     lines.length = 0;
     for (let i = 0; i < 100; i++) await broker.open({ peer: remote }).connect();
-    expect(lines.length).toBeLessThan(25); // a flood of refusals is no flood of lines
+    expect(lines.length).toBeLessThan(25); // a flood of refusals does not flood the log
   });
 
   it("are refused with only the application's command to add a user, if anonymous access is off", async () => {

@@ -24,5 +24,5 @@ it.each([
   silent.destroy();
   const address = `127.0.0.1:${port.port}`;
   await expect(port.dial(address, '127.0.0.1')).resolves.toBe('refused');
-  await expect(port.dial(address)).rejects.toThrow('ECONNREFUSED'); // a firewall may refuse in its place
+  await expect(port.dial(address)).rejects.toThrow('ECONNREFUSED'); // a firewall may refuse instead
 });

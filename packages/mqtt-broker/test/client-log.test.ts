@@ -1,6 +1,6 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: placeholders of rules are plain text
 
-// What the log says of clients at its default level: one line for each that comes, goes, or is closed.
+// Client logging at the default level: one line for each connect, disconnect or forced close.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -51,7 +51,7 @@ describe('The log reports', () => {
   it.each(['end', 'cut'] as const)('that packets a client sent before its %s take too long', async (end) => {
     await using at = await start({ limits: { messagesPerSecond: 1 } });
     const client = await at.broker.connect({ clientId: 'pump', keepAlive: 10 });
-    const publish = Buffer.from('30050001610031', 'hex'); // of 1 to a
+    const publish = Buffer.from('30050001610031', 'hex'); // QoS 1, to a
     client.send(Buffer.concat(Array(100).fill(publish)));
     await at.broker.idle();
     client.link[end]();
@@ -193,7 +193,7 @@ describe('The log reports', () => {
 it('A malformed CONNECT of MQTT 3 is closed without a response [MQTT311-3.1.4-1]; MQTT 5 gets a reason', async () => {
   await using at = await start();
   const [old, new5] = [at.broker.open({ version: 4 }), at.broker.open({ version: 5 })];
-  old.send(Buffer.from('100f00044d5154540402003c0001780000', 'hex')); // two bytes behind its client id
+  old.send(Buffer.from('100f00044d5154540402003c0001780000', 'hex')); // two extra bytes after the client id
   new5.send(Buffer.from('101000044d5154540502003c000001780000', 'hex'));
   await Promise.all([old.closed, new5.closed]);
   expect(old.take()).toEqual([]);

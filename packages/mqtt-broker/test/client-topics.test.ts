@@ -36,7 +36,7 @@ describe('A rewrite rule', () => {
   it.each([
     ['subscribe old/# -> new/${1}', 'old/a/+/#', 'new/a/+/#'],
     ['subscribe old/# -> new/${1}', 'old/#', 'new/#'],
-    ['subscribe old/+ -> new/${1}', 'old/#', 'old/#'], // reaches further than the rule
+    ['subscribe old/+ -> new/${1}', 'old/#', 'old/#'], // wider than the rule
     ['subscribe old/+ -> new/${1}', 'old/+', 'new/+'],
     ['subscribe old/# -> new/${1}', '$share/g/old/+', '$share/g/new/+'],
     ['subscribe old/# -> new/${1}', '$exclusive/old/x', '$exclusive/new/x'],
@@ -124,7 +124,7 @@ describe('Rewritten topics', () => {
     ]);
     for (const topicName of ['new/2', 'new/secret/2']) await broker.broker.publish({ topicName, payload: '' });
     await broker.idle();
-    expect(seenBy(device)).toEqual(['new/2 ']); // of old/# what may be read
+    expect(seenBy(device)).toEqual(['new/2 ']); // the readable part of old/#
   });
 
   it('work with topic aliases, which refer to the original topic', async () => {
@@ -210,7 +210,7 @@ describe('An automatic subscription', () => {
     const second = await broker.connect(stays);
     expect(second.connack.sessionPresent).toBe(true);
     await broker.idle();
-    expect(seenBy(second)).toEqual(['a 1']); // from the queue; retained once more it is not
+    expect(seenBy(second)).toEqual(['a 1']); // from the queue, not a second retained delivery
     const { packetId } = await second.receive('publish');
     second.puback(packetId);
     expect((await second.unsubscribe('a')).reasonCodes).toEqual([0]);
@@ -218,7 +218,7 @@ describe('An automatic subscription', () => {
     await second.closed;
     const third = await broker.connect(stays);
     await broker.idle();
-    expect(seenBy(third)).toEqual(['a 1']); // new to the filter again: retained
+    expect(seenBy(third)).toEqual(['a 1']); // a new subscription again, so it gets the retained message
   });
 
   it('can be configured in one line', () => {

@@ -1,4 +1,4 @@
-// A client that has closed while the last of what it sent waits: it is served, and gets nothing any more.
+// A client closes while its last packets are pending. They are processed, but the client receives nothing more.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -6,7 +6,7 @@ import { encodeConnect } from '../src/client/index.js';
 import { TestBroker, type TestClient } from '../src/testing/index.js';
 
 const DAY = { sessionExpiryInterval: 86_400 };
-const PUBLISH = Buffer.from('3006000161000031', 'hex'); // of 1 to a
+const PUBLISH = Buffer.from('3006000161000031', 'hex'); // QoS 1, to a
 
 const CONNECT = {
   protocolVersion: 5,
@@ -19,7 +19,7 @@ const CONNECT = {
 
 const start = () => TestBroker.start({ meta: createMemoryMeta(), limits: { messagesPerSecond: 1 } });
 
-/** What it has sent takes a minute. */
+/** Closes a client whose last packet takes a minute to process. */
 async function leave(broker: TestBroker, client: TestClient, how: 'end' | 'cut') {
   client.send(Buffer.concat(Array(100).fill(PUBLISH)));
   await broker.idle();

@@ -1,4 +1,4 @@
-// `$delayed/` where several brokers serve: any of them accepts a message, and it is published once.
+// `$delayed/` in a cluster: any broker accepts a message, and it is published once.
 
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { assert } from '@robustmq/stdx/assert';
@@ -170,7 +170,7 @@ it('with an unknown append outcome is not reported as lost, and such messages ar
   expect(cluster.logged.at(-1)).toMatch(/a delayed message was not stored$/);
 });
 
-/** What lies in the shard, removed or not. */
+/** Counts the message records in the shard, including removed messages but not their tombstones. */
 async function marks(): Promise<number> {
   const [id] = await a.storage.listShards('mqtt/default/delayed');
   assert(id, 'there is a shard of delayed messages');

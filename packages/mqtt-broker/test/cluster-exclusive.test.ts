@@ -1,4 +1,4 @@
-// `$exclusive/` where several brokers serve: one client of the whole cluster has a filter to itself.
+// `$exclusive/` in a cluster: only one client of the whole cluster holds a filter.
 
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Cluster, type Life, threeBrokers } from './cluster-fixture.js';
@@ -23,7 +23,7 @@ async function asks(life: Life, options: ClientOptions | string): Promise<Script
   return client;
 }
 
-it('belongs to one client, and is free when that has unsubscribed or gone', async () => {
+it('belongs to one client, and is released when that client unsubscribes or disconnects', async () => {
   const first = await asks(a, 'first');
   const second = await asks(b, 'second');
   const third = await asks(a, 'third');
@@ -44,7 +44,7 @@ it('belongs to one client, and is free when that has unsubscribed or gone', asyn
   expect((await asks(c, 'fourth')).log).toEqual(['suback 1 0x01']);
 });
 
-it('is not given back late by a client that has taken it again', async () => {
+it('is not released by a late write of a client that has reacquired it', async () => {
   const first = await asks(a, 'first');
   a.meta.answers = 'refused';
   first.unsubscribe('$exclusive/job/+');
@@ -56,7 +56,7 @@ it('is not given back late by a client that has taken it again', async () => {
   expect((await asks(b, 'second')).log).toEqual(['suback 1 0x97']);
 });
 
-it('stays with a client that has taken it again when the metadata apply late that it was given back', async () => {
+it('stays with a client that has reacquired it when the metadata applies the release late', async () => {
   const first = await asks(a, 'first');
   a.meta.answers = 'late';
   first.unsubscribe('$exclusive/job/+');
@@ -69,7 +69,7 @@ it('stays with a client that has taken it again when the metadata apply late tha
   expect((await asks(b, 'second')).log).toEqual(['suback 1 0x97']);
 });
 
-it('is free when the metadata apply late that a client has it which was refused', async () => {
+it('is free when the metadata applies the claim of a refused client late', async () => {
   a.meta.answers = 'late';
   expect((await asks(a, 'first')).log).toEqual(['suback 1 0x80']);
   a.meta.answers = 'given';
@@ -78,7 +78,7 @@ it('is free when the metadata apply late that a client has it which was refused'
   expect((await asks(b, 'second')).log).toEqual(['suback 1 0x01']);
 });
 
-it('stays with a client that asks for it anew where that cannot be kept', async () => {
+it('stays with a client whose repeated subscription cannot be persisted', async () => {
   const first = await asks(a, durable('first'));
   a.meta.answers = 'refused';
   first.subscribe('$exclusive/job/+', { qos: 0 });
@@ -89,7 +89,7 @@ it('stays with a client that asks for it anew where that cannot be kept', async 
   expect((await asks(b, 'second')).log).toEqual(['suback 1 0x97']);
 });
 
-it('is not taken late by an older connection of the client that has it', async () => {
+it('is not claimed late by an older connection of its owner', async () => {
   let answer = () => {};
   a.meta.readsWaitFor = new Promise((resolve) => (answer = resolve));
   expect((await asks(a, 'first')).log).toEqual([]);
@@ -99,16 +99,16 @@ it('is not taken late by an older connection of the client that has it', async (
   expect((await asks(c, 'second')).log).toEqual(['suback 1 0x97']);
 });
 
-it('of two clients that ask at the same time one has it, and what they send behind it comes in its order', async () => {
+it('goes to one of two clients that subscribe concurrently, and their later packets stay in order', async () => {
   const clients = [await cluster.connect(a, { clientId: 'x' }), await cluster.connect(b, { clientId: 'y' })];
   for (const client of clients) client.subscribe('$exclusive/job/+');
-  expect(clients.map(({ paused }) => paused)).toEqual([1, 1]); // nothing more is read until it is decided
+  expect(clients.map(({ paused }) => paused)).toEqual([1, 1]); // reading is paused until it is decided
   await cluster.pass(50);
   expect(clients.map(({ log }) => log[0]).sort()).toEqual(['suback 1 0x01', 'suback 1 0x97']);
   expect(clients.map(({ paused }) => paused)).toEqual([0, 0]);
 });
 
-it('stays with a session that is kept, wherever it goes and whichever broker dies', async () => {
+it('stays with a persistent session across migrations and broker crashes', async () => {
   await asks(c, durable('worker'));
   const moved = await cluster.connect(b, durable('worker'));
   await cluster.pass(50);
@@ -125,7 +125,7 @@ it('stays with a session that is kept, wherever it goes and whichever broker die
   expect((await asks(a, 'last')).log).toEqual(['suback 1 0x01']);
 });
 
-/** Has the broker wait for places in the log when it takes over a session. `isAsked` resolves when it waits. */
+/** Blocks the broker's cursor reads during a session takeover. `isAsked` resolves when a read blocks. */
 function holdPlaces(life: Life) {
   const read = life.storage.committedOffsetsOf.bind(life.storage);
   let goOn = () => {};
@@ -139,7 +139,7 @@ function holdPlaces(life: Life) {
   return { isAsked, goOn };
 }
 
-it('stays with a session that two brokers take over at the same time', async () => {
+it('stays with a session that two brokers adopt at the same time', async () => {
   await asks(c, durable('worker'));
   const holds = new Map([a, b].map((life) => [life, holdPlaces(life)]));
   cluster.kill(c);
@@ -149,7 +149,7 @@ it('stays with a session that two brokers take over at the same time', async () 
   for (let i = 0; i < 200 && fast.engine.stats.sessions === 0; i++) await cluster.pass(100);
   expect(fast.engine.stats.sessions).toBe(1);
   await cluster.pass(100);
-  holds.get(slow)?.goOn(); // what it has read of the session holds no more
+  holds.get(slow)?.goOn(); // the session state that it read is now stale
   await cluster.pass(100);
   const worker = await cluster.connect(slow, durable('worker'));
   await cluster.pass(50);
@@ -158,14 +158,14 @@ it('stays with a session that two brokers take over at the same time', async () 
   expect([worker.sessionPresent, worker.payloads]).toEqual([true, ['x']]);
 });
 
-it('is free when the broker of a client without a kept session has died', async () => {
+it('is released when the broker of a client without a persistent session crashes', async () => {
   await asks(c, 'first');
   cluster.kill(c);
   await cluster.pass(3_000);
   expect((await asks(a, 'second')).log).toEqual(['suback 1 0x01']);
 });
 
-it('is free when the metadata apply late that a refused client has it from one whose broker has died', async () => {
+it("is free when the metadata applies late a refused client's claim over an owner whose broker crashed", async () => {
   await asks(c, 'first');
   cluster.kill(c);
   await cluster.pass(3_000);
@@ -177,7 +177,7 @@ it('is free when the metadata apply late that a refused client has it from one w
   expect((await asks(b, 'third')).log).toEqual(['suback 1 0x01']);
 });
 
-it('is refused where it is not allowed any more when the other brokers were asked', async () => {
+it('is denied if the permission is revoked while the peers are queried', async () => {
   const strict = new Cluster();
   const rights = {
     changes: 0,
@@ -202,7 +202,7 @@ it('is refused where it is not allowed any more when the other brokers were aske
   await strict.close();
 });
 
-it('is kept by the sessions of the time when one broker at a time served', async () => {
+it('stays with sessions from single-broker mode', async () => {
   const alone = new Cluster({}, 'one');
   const one = await alone.start(1);
   const worker = await alone.connect(one, durable('worker'));

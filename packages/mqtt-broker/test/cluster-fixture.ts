@@ -1,4 +1,4 @@
-// Several brokers on one storage and one metadata, in one process.
+// Several brokers in one process that share one storage and one metadata store.
 
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
@@ -16,7 +16,7 @@ import { transportPair } from '../src/testing/transport-pair.js';
 import type { ClientTransport } from '../src/transport/transport.js';
 import { type ClientOptions, ScriptedClient } from './scripted-client.js';
 
-/** One life of one broker. */
+/** One broker instance. */
 export interface Life {
   readonly node: number;
   readonly engine: SessionEngine;
@@ -37,15 +37,15 @@ export class Cluster {
     { readonly accept: (transport: ClientTransport) => void; readonly transports: Set<ClientTransport> }
   >();
   readonly #options: EngineOptions;
-  /** Nodes that others do not reach, and that reach nobody; and two that do not reach each other. */
+  /** Isolated nodes, and pairs of nodes that cannot reach each other. */
   readonly #apart = new Set<string>();
 
   readonly #frozen = new Set<number>();
 
-  /** What brokers ask that are started from now on; by default all is allowed. */
+  /** The permissions for brokers that start from now on. By default everything is allowed. */
   rights: CurrentPermissions | undefined;
 
-  /** `one`: a broker that is alone. */
+  /** `one`: a standalone broker. */
   mode: 'one' | 'many';
 
   constructor(options: EngineOptions = {}, mode: Cluster['mode'] = 'many') {
@@ -105,7 +105,7 @@ export class Cluster {
     await this.during(Promise.all(closed), 500);
   }
 
-  /** Time passes until it is done. */
+  /** Advances the clock until the task completes. */
   async during<T>(task: Promise<T>, stepMs = 20): Promise<T> {
     let state = 'waits';
     task.then(
@@ -125,7 +125,7 @@ export class Cluster {
     for (let i = 0; i < 12; i++) await new Promise((resolve) => setImmediate(resolve));
   }
 
-  /** In order. */
+  /** Shuts the broker down gracefully. */
   async stop(life: Life): Promise<void> {
     this.#lives.delete(life);
     await this.during(life.engine.close(), 500);
@@ -136,7 +136,7 @@ export class Cluster {
     return new MemoryShardStorage({ clock: this.clock, shards: this.disk }).listShards(prefix);
   }
 
-  /** Other brokers are not reached, for now, or `only` one of them is not; storage and metadata are. */
+  /** Partitions the broker from all its peers, or from `only` one. Storage and metadata stay reachable. */
   part({ node, transports }: Life, only?: Life): void {
     this.#apart.add(only === undefined ? `node${node}` : wayBetween(`node${node}`, `node${only.node}`));
     for (const transport of transports) transport.destroy();
@@ -146,13 +146,13 @@ export class Cluster {
     this.#apart.delete(only === undefined ? `node${node}` : wayBetween(`node${node}`, `node${only.node}`));
   }
 
-  /** As kill -9 leaves it. */
+  /** Simulates kill -9. */
   kill(life: Life): void {
     const { node, storage, meta, transports, engine } = life;
     this.#lives.delete(life);
     storage.kill();
     meta.kill();
-    void engine.close(); // gives back its timers, and never ends
+    void engine.close(); // releases its timers, and never completes
     this.#ports.delete(`node${node}`);
     for (const transport of transports) transport.destroy();
   }
@@ -192,13 +192,13 @@ export class Cluster {
 
 const wayBetween = (one: string, other: string): string => [one, other].sort().join(' and ');
 
-/** Brokers on the nodes 1, 2 and 3. */
+/** Starts brokers on nodes 1, 2 and 3. */
 export async function threeBrokers(options?: EngineOptions): Promise<[Cluster, Life, Life, Life]> {
   const cluster = new Cluster(options);
   return [cluster, await cluster.start(1), await cluster.start(2), await cluster.start(3)];
 }
 
-/** Storage answers one broker later. Returns what ends the wait. */
+/** Delays the storage responses to one broker. Returns a function that releases them. */
 export function hold(life: Life, what: 'answersWaitFor' | 'endsWaitFor' | 'readsWaitFor'): () => void {
   let go = () => {};
   life.storage[what] = new Promise((resolve) => {
@@ -210,7 +210,7 @@ export function hold(life: Life, what: 'answersWaitFor' | 'endsWaitFor' | 'reads
   };
 }
 
-/** How far a message of `publishers` has come to `subscribers` while a client there does something else. */
+/** The stages that a message has reached on its way from `publishers` to `subscribers` when a client there acts. */
 export const MOMENTS: Readonly<Record<string, (publishers: Life, subscribers: Life) => () => void>> = {
   'by way of the log alone': (publishers) => hold(publishers, 'answersWaitFor'),
   'from its broker alone': (_, subscribers) => hold(subscribers, 'endsWaitFor'),

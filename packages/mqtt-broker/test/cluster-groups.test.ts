@@ -39,7 +39,7 @@ const allOf = (...clients: readonly ScriptedClient[]) =>
   clients.flatMap(({ payloads }) => payloads).sort((one, other) => Number(one) - Number(other));
 
 describe('Each message reaches one member of the whole cluster', () => {
-  it.each([0, 1, 2] as const)('at QoS %i, whoever publishes it', async (qos) => {
+  it.each([0, 1, 2] as const)('at QoS %i, from any publisher', async (qos) => {
     const members = [
       await member(a, 'm1', {}, qos),
       await member(b, 'm2', {}, qos),
@@ -56,7 +56,7 @@ describe('Each message reaches one member of the whole cluster', () => {
       expect(publisher.log.filter((line) => /puback|pubcomp/.test(line))).toHaveLength(qos === 0 ? 0 : 9);
   });
 
-  it('and who publishes in this process hears so, also when a listener sends the only member away', async () => {
+  it('and an in-process publisher is informed, even if a listener disconnects the only member', async () => {
     const only = await member(b, 'only');
     b.engine.subscribe('jobs/#', () => only.unsubscribe('$share/g/jobs/#'));
     const message = { topicName: 'jobs/1', payload: Buffer.from('x'), qos: 0, retain: false } as const;
@@ -65,7 +65,7 @@ describe('Each message reaches one member of the whole cluster', () => {
     expect(await Promise.race([published, 'waits'])).toBe('settled');
   });
 
-  it.each([0, 1] as const)('and at QoS %i none comes behind UNSUBACK of a member on another node', async (qos) => {
+  it.each([0, 1] as const)('and at QoS %i none arrives after the UNSUBACK of a member on another node', async (qos) => {
     const stays = await member(c, 'stays');
     const late: string[] = [];
     const publisher = await cluster.connect(a, { clientId: 'p' });
@@ -84,7 +84,7 @@ describe('Each message reaches one member of the whole cluster', () => {
     expect([late, stays.payloads.length >= 24]).toEqual([[], true]);
   });
 
-  it('where all members are on another node', async () => {
+  it('when all members are on another node', async () => {
     const only = await member(b, 'only');
     await publish(c, numbers(0, 5));
     await publish(b, numbers(5, 10), 0);
@@ -93,7 +93,7 @@ describe('Each message reaches one member of the whole cluster', () => {
     expect([engine.stats.sharedSubscriptions, b.engine.stats.sharedSubscriptions]).toEqual([0, 1]);
   });
 
-  it('as the strategy says, also in turn among those on the node that hands out first', async () => {
+  it('according to the strategy, including local members of the dispatching node first', async () => {
     await cluster.close();
     await begin({ shareStrategy: 'local_first' });
     const [local, far] = [await member(a, 'local', { receiveMaximum: 2, acks: 'manual' }), await member(b, 'far')];
@@ -104,7 +104,7 @@ describe('Each message reaches one member of the whole cluster', () => {
     ]);
   });
 
-  it('while members have no room, messages wait, and the first one with room gets them', async () => {
+  it('messages are queued while all members are full, and go to the first member with capacity', async () => {
     const [one, other] = [
       await member(b, 'one', { receiveMaximum: 1, acks: 'manual' }),
       await member(c, 'other', { receiveMaximum: 1, acks: 'manual' }),
@@ -118,7 +118,7 @@ describe('Each message reaches one member of the whole cluster', () => {
     expect(other.payloads).toEqual(['1', '2', '3']);
   });
 
-  it('but none that has closed, while the last of what it sent is served', async () => {
+  it('but not a closed member whose last packets are still being processed', async () => {
     const [gone, other] = [await member(b, 'gone', {}, 2), await member(c, 'other', {}, 2)];
     gone.state = 'closed';
     gone.link.onLeaving();
@@ -127,7 +127,7 @@ describe('Each message reaches one member of the whole cluster', () => {
     expect(allOf(other)).toEqual(numbers(0, 4));
   });
 
-  it('what a client has not acknowledged when it goes reaches a member on another node', async () => {
+  it('unacknowledged messages of a client that leaves go to a member on another node', async () => {
     const [gone, other] = [await member(b, 'gone', { acks: 'manual' }), await member(c, 'other')];
     await publish(a, numbers(0, 4));
     expect(gone.payloads).toHaveLength(2);
@@ -139,8 +139,8 @@ describe('Each message reaches one member of the whole cluster', () => {
   });
 });
 
-describe('When a node dies', () => {
-  it('what its members have not acknowledged goes to others', async () => {
+describe('When a node crashes', () => {
+  it('the unacknowledged messages of its members go to other members', async () => {
     const [lost, kept, other] = [
       await member(b, 'lost', { acks: 'manual' }),
       await member(b, 'kept', durable('kept', { acks: 'manual' })),
@@ -153,7 +153,7 @@ describe('When a node dies', () => {
     expect(allOf(other)).toEqual(numbers(0, 9));
   });
 
-  it('messages that wait for a group are handed out by another one, and none is lost', async () => {
+  it('another node dispatches the queued messages of a group, and none is lost', async () => {
     const reader = await member(b, 'reader', durable('reader'));
     await publish(c, numbers(0, 3));
     expect(reader.payloads).toEqual(numbers(0, 3));
@@ -170,7 +170,7 @@ describe('When a node dies', () => {
     expect(again.payloads.at(-1)).toBe('9');
   });
 
-  it('that had the only member and handed out, the group goes on with the session', async () => {
+  it('that was the dispatcher and had the only member, the group continues with the session', async () => {
     const reader = await member(a, 'reader', durable('reader'));
     const publisher = await publish(c, numbers(0, 3));
     expect(reader.payloads).toEqual(numbers(0, 3));
@@ -184,7 +184,7 @@ describe('When a node dies', () => {
   });
 });
 
-it('a group keeps its place while its only member is at a node that the one that hands out does not hear', async () => {
+it('a group keeps its cursor while its only member is on a node that the dispatcher cannot reach', async () => {
   await cluster.close();
   await begin({ trimIntervalMs: 500 });
   await member(c, 'reader', durable('reader'));
@@ -192,7 +192,7 @@ it('a group keeps its place while its only member is at a node that the one that
   const reader = await cluster.connect(b, durable('reader'));
   const publisher = await publish(b, numbers(0, 3));
   expect(publisher.log).toHaveLength(3);
-  await cluster.stop(c); // that told the first node of the member
+  await cluster.stop(c); // that announced the member to the first node
   await cluster.pass(2_000);
 
   let answer = () => {};
@@ -210,7 +210,7 @@ it('a group keeps its place while its only member is at a node that the one that
   expect(reader.payloads).toEqual(numbers(0, 3));
 });
 
-it('a node that is about to end trims nothing that a group needs whose member it hears of only then', async () => {
+it('a stopping node trims nothing needed by a group whose member it discovers only then', async () => {
   await cluster.close();
   await begin({ trimIntervalMs: 300 });
   await member(c, 'reader', durable('reader'));
@@ -218,8 +218,8 @@ it('a node that is about to end trims nothing that a group needs whose member it
   const reader = await cluster.connect(b, durable('reader'));
   await cluster.during(reader.disconnect());
   await publish(b, numbers(0, 3));
-  await cluster.stop(c); // that told the first node of the member
-  const slow = await cluster.connect(a, { clientId: 'slow', acks: 'manual' }); // its end waits for this one
+  await cluster.stop(c); // that announced the member to the first node
+  const slow = await cluster.connect(a, { clientId: 'slow', acks: 'manual' }); // its shutdown waits for this one
   slow.subscribe('$share/h/slow', { qos: 1 });
   await cluster.pass(1_000);
   slow.publish('slow', 'x', { qos: 1 });
@@ -237,26 +237,23 @@ it('a node that is about to end trims nothing that a group needs whose member it
 it.each([
   ['does not hear one of the others', () => cluster.part(a, c)],
   ['cannot write places', () => jest.spyOn(a.storage, 'commitOffsets').mockRejectedValue(new TypeError('away'))],
-])(
-  'a new group misses nothing that is published behind SUBACK, also when the node that hands out ends and %s',
-  async (_, goesWrong) => {
-    const slow = await member(a, 'slow', { acks: 'manual' }); // the end waits for this one
-    await publish(b, ['0']);
-    expect(slow.payloads).toEqual(['0']);
-    goesWrong();
-    await cluster.pass(3_000);
-    const ended = a.engine.close();
-    const first = await cluster.connect(b, { clientId: 'first' });
-    first.subscribe('$share/new/jobs/#', { qos: 1 });
-    for (let n = 0; n < 500 && !first.log.some((line) => line.startsWith('suback')); n++) await cluster.pass(10);
-    await publish(b, ['1']);
-    await cluster.during(ended);
-    await cluster.pass(3_000);
-    expect(first.payloads).toEqual(['1']);
-  },
-);
+])('a new group misses nothing published after SUBACK, even if the dispatcher stops and %s', async (_, goesWrong) => {
+  const slow = await member(a, 'slow', { acks: 'manual' }); // the shutdown waits for this one
+  await publish(b, ['0']);
+  expect(slow.payloads).toEqual(['0']);
+  goesWrong();
+  await cluster.pass(3_000);
+  const ended = a.engine.close();
+  const first = await cluster.connect(b, { clientId: 'first' });
+  first.subscribe('$share/new/jobs/#', { qos: 1 });
+  for (let n = 0; n < 500 && !first.log.some((line) => line.startsWith('suback')); n++) await cluster.pass(10);
+  await publish(b, ['1']);
+  await cluster.during(ended);
+  await cluster.pass(3_000);
+  expect(first.payloads).toEqual(['1']);
+});
 
-it('the place of a group is deleted whose last member went while a node was not heard, and that nobody came back to', async () => {
+it('a group cursor is deleted if the last member left while a node was unreachable, and no member returned', async () => {
   const places = () => a.storage.committedOffsets('mqtt/default/shares/g/jobs/#');
   const only = await member(b, 'only');
   cluster.part(c);
@@ -270,7 +267,7 @@ it('the place of a group is deleted whose last member went while a node was not 
   expect(await places()).toEqual([]);
 });
 
-it('the place of a group is deleted that has ended with the broker that handed out', async () => {
+it('the cursor of a group that ended with its dispatcher is deleted', async () => {
   const places = () => b.storage.committedOffsets('mqtt/default/shares/g/jobs/#');
   await member(a, 'only');
   expect(await places()).toHaveLength(1);
@@ -281,7 +278,7 @@ it('the place of a group is deleted that has ended with the broker that handed o
   expect((await cluster.meta.range({ prefix: 'mqtt/default/groups/' })).count).toBe(0);
 });
 
-it('the place of a group stays whose only member is away, and was at the broker that handed out', async () => {
+it('a group cursor stays if the only member is offline and was on the dispatcher', async () => {
   const reader = await member(a, 'reader', durable('reader'));
   await cluster.during(reader.drop());
   cluster.kill(a);
@@ -293,7 +290,7 @@ it('the place of a group stays whose only member is away, and was at the broker 
   expect(again.payloads).toEqual(numbers(0, 3));
 });
 
-it('what a group was sent while its members were not heard is handed out when they are heard again', async () => {
+it('messages published while the members of a group were unreachable are dispatched when they are reachable again', async () => {
   const only = await member(b, 'only');
   cluster.part(a, b);
   await cluster.pass(3_000);
@@ -304,7 +301,7 @@ it('what a group was sent while its members were not heard is handed out when th
   expect(only.payloads).toEqual(['x']);
 });
 
-it('a broker that is stopped ends, also when a member comes from the one that handed out, and that has just died', async () => {
+it('a broker shuts down even if a member is migrating from a dispatcher that has just crashed', async () => {
   await member(a, 'm', durable('m'));
   cluster.freeze(a);
   const answered = jest.fn();
@@ -314,7 +311,7 @@ it('a broker that is stopped ends, also when a member comes from the one that ha
   expect(answered).toHaveBeenCalled();
 });
 
-it('a broker that is stopped in order leaves nothing out, and nothing comes twice', async () => {
+it('a graceful shutdown neither skips nor duplicates messages', async () => {
   const members = [await member(b, 'one'), await member(c, 'other', durable('other'))];
   const publisher = await cluster.connect(c, { clientId: 'p' });
   const stopped = a.engine.close();
@@ -330,7 +327,7 @@ it('a broker that is stopped in order leaves nothing out, and nothing comes twic
   expect(allOf(...members)).toEqual(numbers(0, 100));
 });
 
-it('groups keep their places when a cluster changes from one broker at a time to several and back', async () => {
+it('groups keep their cursors when a cluster switches from single-broker to multi-broker mode and back', async () => {
   await cluster.close();
   cluster = new Cluster({}, 'one');
   let alone = await cluster.start(1);
@@ -356,7 +353,7 @@ it('groups keep their places when a cluster changes from one broker at a time to
 });
 
 it.each(['many', 'one'] as const)(
-  'a broker that ends in order, and is one of %s, leaves it to the next one to hand out only what no member has had',
+  'after the graceful shutdown of one of %s, the next dispatcher sends only messages that no member has received',
   async (mode) => {
     await cluster.close();
     cluster = new Cluster({}, mode);

@@ -45,14 +45,14 @@ async function expectOnlyWhatFollows(device: ScriptedClient, topicFilter: string
   expect(device.payloads).toEqual(['behind', 'later']);
 }
 
-it('A subscription gets nothing that was acknowledged before it, and all that is published behind SUBACK', async () => {
+it('A subscription gets no message acknowledged before it, and every message published after SUBACK', async () => {
   const device = await cluster.connect(c, durable('dev'));
   holdReads(c);
   await publish('t', 'before');
   await expectOnlyWhatFollows(device, 't');
 });
 
-it('An older subscription gets what was published before a newer one', async () => {
+it('An older subscription gets messages published before a newer one', async () => {
   const device = await cluster.connect(c, durable('dev'));
   device.subscribe('t/+', { identifier: 1 });
   await cluster.pass(50);
@@ -77,7 +77,7 @@ it('A share group gets nothing that was acknowledged before it had a member', as
   await expectOnlyWhatFollows(device, '$share/g/t');
 });
 
-it('A replay of what comes gets nothing that was acknowledged before it', async () => {
+it('A replay without history gets nothing that was acknowledged before it', async () => {
   const device = await cluster.connect(c, durable('dev'));
   c.storage.readsHeldOf = '/streams/';
   holdReads(c);
@@ -93,7 +93,7 @@ it('A replay of what comes gets nothing that was acknowledged before it', async 
   await loop.return();
 });
 
-it('A share group gets nothing of before its first member from the broker that hands out next', async () => {
+it('A share group gets no message from before its first member after the dispatcher changes', async () => {
   a.storage.readsHeldOf = '/streams/';
   holdReads(a);
   await publish('s/1', 'before');
@@ -101,14 +101,14 @@ it('A share group gets nothing of before its first member from the broker that h
   device.subscribe('$share/g/#');
   await cluster.pass(50);
   await publish('t', 'behind');
-  await cluster.pass(60_000); // places are stored when the log is trimmed
+  await cluster.pass(60_000); // cursors are stored when the log is trimmed
   cluster.kill(a);
   await cluster.pass(3_000);
   await publish('s/1', 'later');
   expect(device.payloads).toEqual(['behind', 'later']);
 });
 
-it('A share group gets nothing of before its first member when that comes again while a node is not heard', async () => {
+it('A share group gets no message from before its first member when that member resubscribes while a node is unreachable', async () => {
   holdReads(a);
   await publish('t', 'before');
   const device = await cluster.connect(b, durable('dev'));
@@ -121,7 +121,7 @@ it('A share group gets nothing of before its first member when that comes again 
   await expectOnlyWhatFollows(device, '$share/g/t');
 });
 
-it('A subscription that is lowered to QoS 0 gets what was published before', async () => {
+it('A subscription that is downgraded to QoS 0 gets the messages published before', async () => {
   const device = await cluster.connect(c, durable('dev'));
   device.subscribe('t');
   await cluster.pass(50);

@@ -1,4 +1,4 @@
-// Large messages pass between two brokers over a slow network, and hold up nobody else's.
+// Large messages pass between two brokers over a slow network without blocking other messages.
 
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -17,7 +17,9 @@ const MIB = 1024 * 1024;
 const BYTES_PER_MS = 4_000;
 const STEP_MS = 10;
 
-/** One of an earlier version does not say in its greeting that it takes payloads ahead of their messages. */
+/**
+ * A broker of an earlier version does not announce in its handshake that it accepts payloads ahead of their messages.
+ */
 class TwoBrokers {
   readonly clock = new ManualClock();
   readonly #meta = createMemoryMeta({ clock: this.clock });
@@ -54,7 +56,7 @@ class TwoBrokers {
     return await this.during(starting);
   }
 
-  /** The connections between the two break. */
+  /** Breaks the connections between the two brokers. */
   cut(): void {
     for (const transport of this.#dialled.splice(0)) transport.destroy();
   }
@@ -106,7 +108,7 @@ class TwoBrokers {
   }
 }
 
-it('Messages of many megabytes pass between two brokers, and small ones of others between them', async () => {
+it('Multi-megabyte messages pass between two brokers, interleaved with small messages of other clients', async () => {
   const cluster = new TwoBrokers();
   const { clock } = cluster;
   const [a, b] = [await cluster.start(1, 'this version'), await cluster.start(2, 'this version')];
@@ -145,7 +147,7 @@ it('Messages of many megabytes pass between two brokers, and small ones of other
   await cluster.during(Promise.all([a.close(), b.close()]));
 });
 
-it('A large message comes once, wherever the connection between two brokers breaks', async () => {
+it('A large message is delivered once, wherever the connection between two brokers breaks', async () => {
   const cluster = new TwoBrokers();
   const [a, b] = [await cluster.start(1, 'this version'), await cluster.start(2, 'this version')];
   const subscriber = await cluster.connect(b, 'subscriber');
@@ -169,9 +171,9 @@ it('A large message comes once, wherever the connection between two brokers brea
 it.each([
   { cause: 'another connection of the client', mib: 5, behind: ['DISCONNECT'], expected: ['large'] },
   { cause: 'a redirect', mib: 5, behind: ['DISCONNECT'], expected: ['large'] },
-  // longer than QoS 0 may be held up: it goes in pieces to the end
+  // Takes longer than QoS 0 may be delayed, but the chunked transfer still completes.
   { cause: 'the client', mib: 12, behind: [], expected: ['large', 'will'] },
-])('A large message at QoS 0 and what is behind it are served when $cause ends the connection', async (of) => {
+])('A large QoS 0 message and the packets after it are processed when $cause ends the connection', async (of) => {
   const cluster = new TwoBrokers();
   const [a, b] = [await cluster.start(1, 'this version'), await cluster.start(2, 'this version')];
   const subscriber = await cluster.connect(b, 'subscriber');

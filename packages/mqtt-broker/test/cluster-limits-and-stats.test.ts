@@ -1,4 +1,4 @@
-// What counts for a cluster as a whole: its limits, and what its `$SYS` topics show.
+// Cluster-wide limits and `$SYS` statistics.
 
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import type { ObservedEngine } from '../src/engine/engine.js';
@@ -17,7 +17,7 @@ beforeEach(async () => {
 
 afterEach(() => cluster.close());
 
-it('sessions are bounded for all brokers together', async () => {
+it('the session limit applies to the whole cluster', async () => {
   await cluster.connect(a, durable('1'));
   const second = await cluster.connect(b, durable('2'));
   await cluster.pass(600);
@@ -30,7 +30,7 @@ it('sessions are bounded for all brokers together', async () => {
   await cluster.connect(b, durable('3'));
 });
 
-it('so are retained and delayed messages', async () => {
+it('the limits on retained and delayed messages apply to the whole cluster', async () => {
   const [one, other] = [await cluster.connect(a, { clientId: 'x' }), await cluster.connect(b, { clientId: 'y' })];
   one.publish('state/1', 'on', { retain: true });
   one.publish('t', 'later', { terms: { delaySeconds: 60 } });
@@ -42,7 +42,7 @@ it('so are retained and delayed messages', async () => {
   expect(other.log.sort()).toEqual(['puback 1 0x97', 'puback 2 0x97', 'puback 3 0x00']);
 });
 
-it('each broker knows what the others read off themselves, while they are heard', async () => {
+it('each broker has the statistics of its peers while they are reachable', async () => {
   await cluster.pass(600);
   a.engine.readings?.tell({ version: 'x', 'clients/total': 3 });
   await cluster.pass(10);
@@ -52,7 +52,7 @@ it('each broker knows what the others read off themselves, while they are heard'
   expect(b.engine.readings?.ofOthers()).toEqual(new Map());
 });
 
-it('a broker counts what passes between it and the others', async () => {
+it('a broker counts the traffic to and from its peers', async () => {
   const device = await cluster.connect(a, durable('dev'));
   device.subscribe('t');
   await cluster.connect(b, durable('dev'));
@@ -74,7 +74,7 @@ it('a broker counts what passes between it and the others', async () => {
   expect(a.engine.clusterNumbers).toMatchObject({ peers: [], sessions: { adopted: 1 } });
 });
 
-it('a trace says for which clients a message is, and at which other nodes', async () => {
+it('a trace lists the receiving clients of a message, and the peer nodes', async () => {
   const device = await cluster.connect(a, durable('dev'));
   device.subscribe('t');
   const publisher = await cluster.connect(b, { clientId: 'p' });

@@ -1,4 +1,4 @@
-// A broker dies, and its clients come to the others in one turn, each with a session that is to be taken over.
+// A broker crashes, and all its clients connect to its peers at once, each with a session to adopt.
 
 import { expect, it } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
@@ -9,10 +9,10 @@ import { durable } from './engine-fixture.js';
 import { ScriptedClient } from './scripted-client.js';
 
 const CROWD = 1_000;
-/** To disks and back. */
+/** The round trip to the disks. */
 const CALL_MS = 5;
 
-/** The metadata does one transaction after the other, as with one leader, and needs so long for each operation. */
+/** Serializes metadata transactions, as a single leader does, with a fixed time per operation. */
 function slowDown(brokers: readonly Life[], clock: Clock, operationMs: number): { transactions: number } {
   const done = { transactions: 0 };
   let last: Promise<unknown> = Promise.resolve();
@@ -29,7 +29,7 @@ function slowDown(brokers: readonly Life[], clock: Clock, operationMs: number): 
   return done;
 }
 
-it('A crowd whose broker has died is let in within a second, with few writes for all', async () => {
+it('Many clients of a crashed broker are accepted within a second, with few writes in total', async () => {
   const [cluster, a, b, c] = await threeBrokers();
   const { clock } = cluster;
   const connect = async (options: ReturnType<typeof durable>, { engine }: Life) => {
@@ -42,7 +42,7 @@ it('A crowd whose broker has died is let in within a second, with few writes for
   (await cluster.connect(b, durable('recorder', { expirySeconds: 3600 }))).subscribe('others');
   const publisher = await cluster.connect(b, { clientId: 'p' });
   for (let i = 0; i < 300; i++) publisher.publish('others', 'x');
-  await cluster.pass(125_000); // the other brokers need no more what lies behind the places of these sessions
+  await cluster.pass(125_000); // the peers no longer need the log after these sessions' cursors
   cluster.kill(a);
   await cluster.pass(1_500);
   const done = slowDown([b, c], clock, 0.1);
@@ -54,10 +54,10 @@ it('A crowd whose broker has died is let in within a second, with few writes for
   await cluster.close();
 });
 
-/** As many clients have it. */
+/** A common client timeout. */
 const PATIENCE_MS = 10_000;
 
-/** One connection after the other, each for as long as the client has patience, until it is let in. */
+/** Reconnects after each timeout until the client is accepted. */
 async function comeUntilLetIn(options: ReturnType<typeof durable>, brokers: readonly Life[], clock: Clock) {
   for (let i = 0; ; i++) {
     const client = new ScriptedClient(clock, options);
@@ -83,7 +83,7 @@ async function comeUntilLetIn(options: ReturnType<typeof durable>, brokers: read
 }
 
 it.each(['to the same broker', 'to another broker each time'])(
-  'All are let in that come again and again, %s, while the metadata needs longer than they wait',
+  'All clients that keep retrying are accepted, %s, although the metadata is slower than their timeout',
   async (to) => {
     const [cluster, a, b, c] = await threeBrokers();
     const { clock } = cluster;

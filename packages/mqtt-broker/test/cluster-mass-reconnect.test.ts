@@ -1,11 +1,11 @@
-// The clients of a broker that has died come back to the others, all together.
+// The clients of a crashed broker reconnect to its peers, all at once.
 
 import { expect, it } from '@jest/globals';
 import { type Life, threeBrokers } from './cluster-fixture.js';
 import { durable } from './engine-fixture.js';
 import { ScriptedClient } from './scripted-client.js';
 
-/** Counts what is read of the metadata. */
+/** Counts metadata reads. */
 function countReads(brokers: readonly Life[]): { reads: number } {
   const counted = { reads: 0 };
   for (const { meta } of brokers)
@@ -19,7 +19,7 @@ function countReads(brokers: readonly Life[]): { reads: number } {
   return counted;
 }
 
-it('A fleet that comes back has its sessions where it comes, and the metadata is not read for each', async () => {
+it('A reconnecting fleet resumes its sessions on the new brokers, without a metadata read per session', async () => {
   const [cluster, a, b, c] = await threeBrokers();
   const fleet = Array.from({ length: 100 }, (_, i) => durable(`dev${i}`, { expirySeconds: 3600 }));
   for (const options of fleet) (await cluster.connect(a, options)).subscribe('t');
@@ -27,7 +27,7 @@ it('A fleet that comes back has its sessions where it comes, and the metadata is
   cluster.kill(a);
   const publisher = await cluster.connect(b, { clientId: 'p' });
   publisher.publish('t', 'x');
-  await cluster.pass(1_500); // it is off the list, and its clients are about to come
+  await cluster.pass(1_500); // it is off the list, and its clients are about to reconnect
   const counted = countReads([b, c]);
   const back = await Promise.all(fleet.map((options, i) => cluster.connect(i % 2 === 0 ? b : c, options)));
   await cluster.pass(1_000);
@@ -37,12 +37,12 @@ it('A fleet that comes back has its sessions where it comes, and the metadata is
   await cluster.close();
 });
 
-it('Who does not come back is taken over all the same, and who was away at once', async () => {
+it('Sessions of clients that do not reconnect are adopted too, and those of offline clients immediately', async () => {
   const [cluster, a, b, c] = await threeBrokers();
   await cluster.connect(a, durable('lost', { expirySeconds: 3600 }));
   const left = await cluster.connect(a, durable('away', { expirySeconds: 3600 }));
   await cluster.during(left.disconnect());
-  await cluster.pass(70_000); // until its record says so
+  await cluster.pass(70_000); // until its record is updated
   cluster.kill(a);
   await cluster.pass(2_000);
   const sessions = () => b.engine.stats.sessions + c.engine.stats.sessions;
@@ -52,7 +52,7 @@ it('Who does not come back is taken over all the same, and who was away at once'
   await cluster.close();
 });
 
-it('Who is back gets its messages while others still come, also when much is stored that is for neither', async () => {
+it('A reconnected client gets its messages while others are still reconnecting, even with many unrelated stored messages', async () => {
   const [cluster, a, b] = await threeBrokers();
   const fleet = Array.from({ length: 60 }, (_, i) => durable(`valve${i}`, { expirySeconds: 3600 }));
   for (const [i, options] of fleet.entries()) (await cluster.connect(a, options)).subscribe(`valve/${i}`);
@@ -72,7 +72,7 @@ it('Who is back gets its messages while others still come, also when much is sto
   await cluster.close();
 });
 
-it('Who had no CONNACK when its broker was killed begins anew, wherever it comes and whoever has taken its session', async () => {
+it('A client without a CONNACK when its broker was killed gets a new session on any broker, whichever adopted the old one', async () => {
   const [cluster, a, b, c] = await threeBrokers();
   const { transact } = a.meta;
   a.meta.transact = async (...given) => {

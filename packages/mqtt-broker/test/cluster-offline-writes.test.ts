@@ -19,7 +19,7 @@ function countWrites(brokers: readonly Life[], clientId: string): { writes: numb
   return counted;
 }
 
-it('a client that comes and goes costs one write, and its session outlives its broker', async () => {
+it('a client that connects and disconnects costs one write, and its session outlives its broker', async () => {
   const [cluster, a, b, c] = await threeBrokers();
   const counted = countWrites([a], 'dev');
   const options = durable('dev', { expirySeconds: 7 * 24 * 3600 });
@@ -41,7 +41,7 @@ it('a client that comes and goes costs one write, and its session outlives its b
   await cluster.close();
 });
 
-it('a client that comes back after the death of its broker costs one write', async () => {
+it('a client that reconnects after its broker crashed costs one write', async () => {
   const [cluster, a, b, c] = await threeBrokers();
   const options = durable('dev', { expirySeconds: 7 * 24 * 3600 });
   const device = await cluster.connect(a, options);
@@ -49,14 +49,14 @@ it('a client that comes back after the death of its broker costs one write', asy
   await cluster.pass(2_000);
   const counted = countWrites([b, c], 'dev');
   cluster.kill(a);
-  await cluster.pass(20_000); // the session is taken over
+  await cluster.pass(20_000); // the session is adopted
   const back = await cluster.connect(b.engine.stats.sessions === 1 ? b : c, options);
   await cluster.pass(2_000);
   expect([back.sessionPresent, counted.writes]).toEqual([true, 1]);
   await cluster.close();
 });
 
-it('of a client that stays away after the death of its broker it is noted when it left', async () => {
+it('the disconnect time is recorded for a client that stays offline after its broker crashed', async () => {
   const [cluster, a, b, c] = await threeBrokers();
   const options = durable('dev', { expirySeconds: 60 });
   await cluster.connect(a, options);

@@ -1,5 +1,5 @@
-// A session changes one of several subscriptions that match a message of another broker, while that comes: from that
-// broker, or by way of the log. What matches a subscription that stays comes once.
+// A session changes one of several subscriptions that match a message in flight from another broker, directly or
+// through the log. A message that matches a remaining subscription is delivered once.
 
 import { expect, it } from '@jest/globals';
 import { MOMENTS, threeBrokers } from './cluster-fixture.js';
@@ -59,7 +59,7 @@ const cases = Object.entries(scenarios).flatMap(([change, scenario]) =>
   Object.entries(MOMENTS).map(([way, begin]) => ({ change, way, begin, ...scenario })),
 );
 
-it.each(cases)('A message comes once $way to a client that $change', async ({ begin, has, ...changes }) => {
+it.each(cases)('A message is delivered once $way to a client that $change', async ({ begin, has, ...changes }) => {
   const [cluster, a, b, c] = await threeBrokers();
   const kept = await cluster.connect(c, durable('kept')); // so it is stored
   kept.subscribe('a/b');
@@ -87,7 +87,7 @@ it.each(cases)('A message comes once $way to a client that $change', async ({ be
 });
 
 it.each(Object.entries(MOMENTS))(
-  'A message comes once %s to a client that ends one of them, and is back at once',
+  'A message is delivered once %s to a client that removes one of its subscriptions and reconnects immediately',
   async (_, begin) => {
     const [cluster, a, b] = await threeBrokers();
     const device = await cluster.connect(b, durable('dev'));

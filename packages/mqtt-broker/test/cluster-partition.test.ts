@@ -1,4 +1,4 @@
-// Two brokers that do not reach each other, while everybody else reaches both: what is acknowledged arrives.
+// Two brokers cannot reach each other, while everything else reaches both. Acknowledged messages must arrive.
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
@@ -20,7 +20,7 @@ beforeEach(async () => {
 afterEach(() => cluster.close());
 
 it.each(['lives on', 'dies soon after'])(
-  'A session gets what is published at the broker that gave it away, and does not hear the new one, which %s',
+  'A session gets messages published on its previous broker while that cannot reach the new one, which %s',
   async (fate) => {
     const first = await cluster.connect(a, durable('dev'));
     first.subscribe('t');
@@ -29,7 +29,7 @@ it.each(['lives on', 'dies soon after'])(
     const { announcer: told } = b.others;
     const hold = told.hold.bind(told);
     told.hold = (filter, kind) => {
-      cluster.part(a, b); // before the other one hears of the filter
+      cluster.part(a, b); // before the peer learns of the filter
       return hold(filter, kind);
     };
     const moved = await cluster.connect(b, durable('dev'));
@@ -47,7 +47,7 @@ it.each(['lives on', 'dies soon after'])(
   },
 );
 
-it('A session gets what is published at a broker that does not hear where it is, when the one that gave it away has died', async () => {
+it('A session gets messages published on a broker that cannot reach its new owner, after its previous owner crashed', async () => {
   const first = await cluster.connect(a, durable('dev'));
   first.subscribe('t');
   const publisher = await cluster.connect(c, { clientId: 'p' });
@@ -64,7 +64,7 @@ it('A session gets what is published at a broker that does not hear where it is,
   expect(moved.payloads).toEqual(sent);
 });
 
-it('A session gets what is published at a broker that does not hear where it is, when its client was not let in there', async () => {
+it('A session gets messages published on a broker that cannot reach its new owner, after its client was refused there', async () => {
   const first = await cluster.connect(a, durable('dev'));
   first.subscribe('t');
   const publisher = await cluster.connect(c, { clientId: 'p' });
@@ -76,7 +76,7 @@ it('A session gets what is published at a broker that does not hear where it is,
     return Promise.reject(new MetaError('UNAVAILABLE', 'failure injected by a test'));
   };
   await expect(cluster.connect(b, durable('dev'))).rejects.toThrow('failure injected by a test');
-  await cluster.pass(1_000); // it has the session all the same
+  await cluster.pass(1_000); // it still has the session
   publisher.publish('t', 'x');
   await cluster.pass(100);
   const again = await cluster.connect(b, durable('dev'));
@@ -85,7 +85,7 @@ it('A session gets what is published at a broker that does not hear where it is,
 });
 
 it.each(['stored', 'not stored'])(
-  'A QoS 2 message that is %s reaches a subscriber that its first broker does not, when its client sends it to another one',
+  'A QoS 2 message that is %s reaches a subscriber that its first broker cannot reach, when it is resent to another broker',
   async (how) => {
     const readers = await Promise.all([a, b, c].map((life, i) => cluster.connect(life, { clientId: `l${i}` })));
     if (how === 'stored') readers.push(await cluster.connect(b, durable('kept')));
@@ -94,7 +94,7 @@ it.each(['stored', 'not stored'])(
     await cluster.pass(50);
     cluster.part(a, c);
     const packetId = publisher.publish('t', 'x', { qos: 2 });
-    await cluster.pass(2_500); // nobody waits longer for a broker that is silent
+    await cluster.pass(2_500); // the timeout for an unresponsive broker
     const again = await cluster.connect(b, durable('p'));
     again.publish('t', 'x', { qos: 2, packetId, dup: true });
     await cluster.pass(100);
@@ -104,7 +104,7 @@ it.each(['stored', 'not stored'])(
   },
 );
 
-it('A broker that does not reach the metadata ends as soon as the others have gone on without it', async () => {
+it('A broker that cannot reach the metadata stops as soon as its peers have continued without it', async () => {
   b.meta.kill();
   await cluster.pass(9_000);
   expect(cluster.lost).toEqual([]);
@@ -113,7 +113,7 @@ it('A broker that does not reach the metadata ends as soon as the others have go
   cluster.kill(b); // it would wait for the metadata
 });
 
-it('Brokers that stood still together go on with their clients', async () => {
+it('Brokers that were paused together keep their clients', async () => {
   const clients = await Promise.all([a, b, c].map((life, i) => cluster.connect(life, durable(`c${i}`))));
   for (const client of clients) client.subscribe('t');
   const away = await cluster.connect(a, durable('away', { expirySeconds: 10 }));
@@ -132,7 +132,7 @@ it('Brokers that stood still together go on with their clients', async () => {
   expect(clients.map(({ payloads }) => payloads)).toEqual([['x'], ['x'], ['x']]);
 });
 
-it('A broker whose machine was suspended, or its clock set ahead, is certain again when it was answered', async () => {
+it('After a machine suspend or a forward clock jump, a broker is certain of its membership again once it gets a response', async () => {
   const client = await cluster.connect(a, durable('c'));
   await cluster.pass(1_000);
   const { others, meta } = a;
@@ -165,7 +165,7 @@ it('A broker whose machine was suspended, or its clock set ahead, is certain aga
 it.each([
   ['', 0, 14_000],
   [' and stood still for a minute', 60_000, 3_500],
-])('A broker that is cut off%s ends, after it has listened for a while', async (_, stoodStillMs, listensMs) => {
+])('A broker that is partitioned%s stops after waiting a while for its peers', async (_, stoodStillMs, listensMs) => {
   b.meta.majority = 'lost';
   cluster.part(b);
   cluster.clock.standStill(stoodStillMs);
@@ -176,7 +176,7 @@ it.each([
   cluster.kill(b); // it would wait for the metadata
 });
 
-describe('While the metadata is away for all brokers', () => {
+describe('While the metadata is unavailable to all brokers', () => {
   const majority = (is: 'there' | 'lost') => {
     for (const { meta } of [a, b, c]) meta.majority = is;
   };
@@ -184,7 +184,7 @@ describe('While the metadata is away for all brokers', () => {
     for (let second = 0; second < count; second++) await cluster.pass(1_000);
   };
 
-  it('clients of different brokers hear each other at QoS 0, 1 and 2, and nobody has to leave', async () => {
+  it('clients of different brokers exchange messages at QoS 0, 1 and 2, and no broker has to leave', async () => {
     const lists = () => [a, b, c].map(({ others }) => others.listed);
     const live = await cluster.connect(b, { clientId: 'live' });
     const kept = await cluster.connect(c, durable('kept'));
@@ -217,7 +217,7 @@ describe('While the metadata is away for all brokers', () => {
     for (const { log } of publishers) expect(log).toHaveLength(3 * sent.length); // PUBACK, PUBREC and PUBCOMP
   });
 
-  it('a client that was refused hears within 2 s that it is too early, wherever it comes', async () => {
+  it('a refused client gets "unavailable" within 2 s on every retry, on any broker', async () => {
     const left = await cluster.connect(a, durable('left'));
     left.subscribe('t');
     await cluster.pass(50);
@@ -240,11 +240,11 @@ describe('While the metadata is away for all brokers', () => {
     expect([again.sessionPresent, again.payloads]).toEqual([true, ['x']]);
   });
 
-  describe('from the first moment on', () => {
+  describe('from the start of the outage', () => {
     const rounds = [0, 1, 2, 3, 4, 5, 6];
     const clientsOf = (round: number) => ['here', 'elsewhere', 'new'].map((kind) => `${kind} ${round}`);
 
-    /** For each round there are sessions at each broker; the client of the metadata tries again for 10 s. */
+    /** Creates sessions on each broker for each round. The metadata client retries for 10 s. */
     const prepare = async () => {
       for (const round of rounds)
         for (const [i, life] of [a, b, c].entries())
@@ -272,7 +272,7 @@ describe('While the metadata is away for all brokers', () => {
       );
     };
 
-    it.each([0, 1_000, 2_000])('clients hear within 5 s that it is too early (%i ms later)', async (laterMs) => {
+    it.each([0, 1_000, 2_000])('clients get "unavailable" within 5 s (%i ms later)', async (laterMs) => {
       await prepare();
       await cluster.pass(laterMs);
       majority('lost');
@@ -286,7 +286,7 @@ describe('While the metadata is away for all brokers', () => {
     });
 
     it.each([0, 1_000, 2_000])(
-      'they wait for the end of an election of 3 s, and are let in (%i ms later)',
+      'clients wait for an election of 3 s, and are accepted (%i ms later)',
       async (laterMs) => {
         await prepare();
         await cluster.pass(laterMs);
@@ -303,7 +303,7 @@ describe('While the metadata is away for all brokers', () => {
     );
   });
 
-  it('a session for which something is to be written is refused, and a subscription, until it is back', async () => {
+  it('sessions and subscriptions that need a write are refused until it is available again', async () => {
     const here = await cluster.connect(b, durable('kept'));
     const left = await cluster.connect(a, durable('left'));
     left.subscribe('t');
@@ -315,7 +315,7 @@ describe('While the metadata is away for all brokers', () => {
       for (const clientId of ['left', 'new'])
         await expect(cluster.connect(life, durable(clientId))).rejects.toMatchObject({ code: 'UNAVAILABLE' });
     const live = await cluster.connect(c, { clientId: 'live' });
-    void here.drop(); // nothing is written for who is back at the same broker soon
+    void here.drop(); // a quick reconnect to the same broker writes nothing
     const kept = await cluster.connect(b, durable('kept'));
     for (const client of [kept, live]) client.subscribe('t');
     await seconds(15);

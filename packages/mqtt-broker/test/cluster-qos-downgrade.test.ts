@@ -1,4 +1,4 @@
-// A session lowers its subscription to QoS 0 while a message of another broker comes: from that broker, or by way of
+// A session downgrades its subscription to QoS 0 while a message is in flight from another broker, directly or through
 // the log. "Application Messages MUST NOT be lost due to replacing the Subscription". [MQTT-3.8.4-4]
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
@@ -29,8 +29,8 @@ async function subscribe(...levels: readonly (0 | 1)[]): Promise<void> {
   }
 }
 
-describe('A message comes once', () => {
-  it('that is published at that moment', async () => {
+describe('A message is delivered once', () => {
+  it('if it is published at that moment', async () => {
     device.subscribe('t', { qos: 0 });
     publisher.publish('t', 'one');
     await cluster.pass(50);
@@ -43,7 +43,7 @@ describe('A message comes once', () => {
     'from its broker, and is being read': () => hold(b, 'readsWaitFor'),
   };
 
-  it.each(Object.entries(moments))('that has come %s', async (_, begin) => {
+  it.each(Object.entries(moments))('if it has arrived %s', async (_, begin) => {
     const live = await cluster.connect(b, { clientId: 'live' }); // so it is sent to the broker of the device, too
     live.subscribe('t');
     await cluster.pass(50);
@@ -58,7 +58,7 @@ describe('A message comes once', () => {
     expect(device.payloads).toEqual(['one', 'two']);
   });
 
-  it('that is yet to be read when the QoS is raised again', async () => {
+  it('if it is still unread when the QoS is raised again', async () => {
     await subscribe(0);
     const end = hold(b, 'readsWaitFor');
     publisher.publish('t', 'one');
@@ -71,7 +71,7 @@ describe('A message comes once', () => {
 });
 
 it.each(['there', 'elsewhere', 'there, and a second connection was as short'])(
-  'One that is read when the client has left waits for it: it is back %s',
+  'A message that is read after the client has left is queued for it: the client reconnects %s',
   async (where) => {
     const end = hold(b, 'readsWaitFor');
     publisher.publish('t', 'one');
@@ -80,19 +80,19 @@ it.each(['there', 'elsewhere', 'there, and a second connection was as short'])(
     await cluster.during(device.disconnect());
     if (where.endsWith('short')) await cluster.during((await cluster.connect(b, durable('dev'))).disconnect());
     end();
-    for (let i = 0; i < 5; i++) await cluster.pass(1_000); // its place is committed, and the log trimmed
+    for (let i = 0; i < 5; i++) await cluster.pass(1_000); // its cursor is committed, and the log trimmed
     const back = await cluster.connect(where === 'elsewhere' ? c : b, durable('dev'));
     await cluster.pass(50);
     expect(back.received).toMatchObject([{ payload: 'one', qos: 1 }]);
   },
 );
 
-describe('A subscription that was lowered to QoS 0', () => {
+describe('A subscription that was downgraded to QoS 0', () => {
   const wanted = () => a.others.subscribedPeers('t', false);
 
   beforeEach(() => subscribe(0));
 
-  it('is stored for until its client has left', async () => {
+  it('has its messages stored until its client has left', async () => {
     expect(wanted()).toMatchObject({ isStored: true, live: [] });
     await cluster.during(device.disconnect());
     await cluster.pass(50);
@@ -105,7 +105,7 @@ describe('A subscription that was lowered to QoS 0', () => {
     expect(back.payloads).toEqual(['one']);
   });
 
-  it('misses nothing when its client is back before others know that it had left', async () => {
+  it('misses nothing if its client reconnects before the peers learn that it left', async () => {
     cluster.part(b, a);
     await cluster.during(device.disconnect(), 1);
     const back = await cluster.connect(b, durable('dev'));
@@ -132,7 +132,7 @@ describe('A subscription that was lowered to QoS 0', () => {
     expect([moved.sessionPresent, moved.received]).toMatchObject([true, [{ payload: 'one', qos: 0 }]]);
   });
 
-  it('stays one when the same filter is shared', async () => {
+  it('is not counted twice when the same filter is shared', async () => {
     for (let i = 0; i < 2; i++) {
       device.subscribe('$share/group/t');
       await cluster.pass(50);
@@ -142,7 +142,7 @@ describe('A subscription that was lowered to QoS 0', () => {
     expect(wanted()).toBeUndefined();
   });
 
-  it('ends as others do', async () => {
+  it('ends like any other subscription', async () => {
     device.unsubscribe('t');
     await cluster.pass(50);
     publisher.publish('t', 'one');

@@ -1,4 +1,4 @@
-// A session raises its subscription from QoS 0 while a message of another broker comes: from that broker, or by way of
+// A session upgrades its subscription from QoS 0 while a message is in flight from another broker, directly or through
 // the log. "Application Messages MUST NOT be lost due to replacing the Subscription". [MQTT-3.8.4-4]
 
 import { expect, it } from '@jest/globals';
@@ -10,31 +10,34 @@ const cases = Object.entries(MOMENTS).flatMap(([way, begin]) => [
   { way, begin, levels: [1, 0, 1] as const },
 ]);
 
-it.each(cases)('A message comes once that has come $way, raised with $levels', async ({ begin, levels }) => {
-  const [cluster, a, b, c] = await threeBrokers();
-  const kept = await cluster.connect(c, durable('kept')); // so it is stored
-  kept.subscribe('t');
-  const device = await cluster.connect(b, durable('dev'));
-  device.subscribe('t', { qos: 0 });
-  const publisher = await cluster.connect(a, { clientId: 'p' });
-  await cluster.pass(50);
-  const end = begin(a, b);
-  publisher.publish('t', 'one');
-  await cluster.pass(50);
-  for (const qos of levels) {
-    device.subscribe('t', { qos });
+it.each(cases)(
+  'A message that has arrived $way is delivered once, with the QoS raised by $levels',
+  async ({ begin, levels }) => {
+    const [cluster, a, b, c] = await threeBrokers();
+    const kept = await cluster.connect(c, durable('kept')); // so it is stored
+    kept.subscribe('t');
+    const device = await cluster.connect(b, durable('dev'));
+    device.subscribe('t', { qos: 0 });
+    const publisher = await cluster.connect(a, { clientId: 'p' });
     await cluster.pass(50);
-  }
-  end();
-  await cluster.pass(50);
-  publisher.publish('t', 'two');
-  await cluster.pass(50);
-  expect(device.payloads).toEqual(['one', 'two']);
-  await cluster.close();
-});
+    const end = begin(a, b);
+    publisher.publish('t', 'one');
+    await cluster.pass(50);
+    for (const qos of levels) {
+      device.subscribe('t', { qos });
+      await cluster.pass(50);
+    }
+    end();
+    await cluster.pass(50);
+    publisher.publish('t', 'two');
+    await cluster.pass(50);
+    expect(device.payloads).toEqual(['one', 'two']);
+    await cluster.close();
+  },
+);
 
 it.each(['t', '$exclusive/t'])(
-  'What nobody stores comes also where the window is full, raised with %s',
+  'An unstored message is delivered even if the window is full, with the QoS raised by %s',
   async (filter) => {
     const [cluster, a, b] = await threeBrokers();
     const device = await cluster.connect(b, durable('dev', { receiveMaximum: 1, acks: 'manual' }));
@@ -52,7 +55,7 @@ it.each(['t', '$exclusive/t'])(
   },
 );
 
-it('A client that wants none of its own messages gets none while it raises its subscription', async () => {
+it('A No Local client gets none of its own messages while it upgrades its subscription', async () => {
   const [cluster, a, b, c] = await threeBrokers();
   const kept = await cluster.connect(c, durable('kept')); // so it is stored
   kept.subscribe('t');
@@ -61,7 +64,7 @@ it('A client that wants none of its own messages gets none while it raises its s
   const publisher = await cluster.connect(a, { clientId: 'p' });
   await cluster.pass(50);
   const read = hold(b, 'readsWaitFor');
-  publisher.publish('t', 'of another one'); // what the device stores lies behind it
+  publisher.publish('t', 'of another one'); // the device's message is stored after it
   await cluster.pass(50);
   const answer = hold(b, 'answersWaitFor');
   device.publish('t', 'its own');

@@ -1,4 +1,5 @@
-// QoS 2 exactly once where a broker knows its own messages later than others do, or those of others later than its own.
+// Exactly-once delivery at QoS 2 when a broker sees its own messages later than its peers do, or theirs later than its
+// own.
 
 import { expect, it } from '@jest/globals';
 import { threeBrokers } from './cluster-fixture.js';
@@ -9,7 +10,7 @@ const ways = {
   'everybody has read it, and it is trimmed': { trimIntervalMs: OFTEN_MS },
   'a snapshot of the session log is due': { sessionLogEntriesMax: 100, cursorCommitIntervalMs: OFTEN_MS },
 };
-/** Worth a snapshot. */
+/** Enough messages to trigger a snapshot. */
 const BEHIND = Array.from({ length: 450 }, (_, n) => `${n}`);
 
 it.each(
@@ -17,7 +18,7 @@ it.each(
     ['late', 'never'].map((answered) => ({ answered, meanwhile, options })),
   ),
 )(
-  'A QoS 2 packet whose append is answered $answered is known when its broker has died: $meanwhile',
+  'A QoS 2 packet whose append is answered $answered is recognized after its broker crashed: $meanwhile',
   async ({ answered, options }) => {
     const [cluster, a, b, c] = await threeBrokers(options);
     const kept = await cluster.connect(b, durable('kept'));
@@ -34,7 +35,7 @@ it.each(
     await cluster.pass(50);
     for (const payload of BEHIND) others.publish('t', payload);
     await cluster.pass(200);
-    await cluster.connect(c, durable('o')); // comes with places behind the message, so its new broker reads up to them
+    await cluster.connect(c, durable('o')); // its cursors are after the message, so its new broker reads up to them
     await cluster.pass(2 * OFTEN_MS);
     expect(publisher.log).toEqual([]);
     if (answered === 'late') {
@@ -55,7 +56,7 @@ it.each(
   },
 );
 
-it('A QoS 2 packet that was released is forgotten, also when its broker was behind with reading what others store', async () => {
+it('A released QoS 2 packet is forgotten, even if its broker lagged in reading the messages of its peers', async () => {
   const [cluster, a, b, c] = await threeBrokers({ sessionLogEntriesMax: 100, cursorCommitIntervalMs: OFTEN_MS });
   const kept = await cluster.connect(b, durable('kept'));
   kept.subscribe('t', { qos: 2 });
@@ -72,13 +73,13 @@ it('A QoS 2 packet that was released is forgotten, also when its broker was behi
   cluster.kill(c);
 
   const again = await cluster.connect(a, durable('p'));
-  again.publish('t', 'next', { qos: 2, packetId }); // no repetition
+  again.publish('t', 'next', { qos: 2, packetId }); // not a duplicate
   await cluster.pass(200);
   expect(kept.payloads).toEqual(['before', 'first', ...BEHIND, 'next']);
   await cluster.close();
 });
 
-it('A new QoS 2 packet is published when two brokers have died that knew what had its id before', async () => {
+it('A new QoS 2 packet is published after two brokers crashed that knew an earlier packet with its id', async () => {
   const [cluster, a, b, c] = await threeBrokers();
   const kept = await cluster.connect(c, durable('kept'));
   kept.subscribe('t', { qos: 2 });
@@ -98,7 +99,7 @@ it('A new QoS 2 packet is published when two brokers have died that knew what ha
 });
 
 it.each([0, 1])(
-  'A QoS 2 message comes once, also when the last broker of its session was too late to take it over before: %i',
+  'A QoS 2 message is delivered once, even if the last broker of its session lost an earlier race to adopt it: %i',
   async (first) => {
     const [cluster, a, b, c] = await threeBrokers();
     const before = await cluster.connect(c, durable('dev', { acks: 'manual' }));
@@ -121,7 +122,7 @@ it.each([0, 1])(
       return begin;
     });
     cluster.kill(c);
-    for (let second = 0; second < 20; second++) await cluster.pass(1_000); // both have prepared to have it
+    for (let second = 0; second < 20; second++) await cluster.pass(1_000); // both have prepared to adopt it
     const [taker, late] = first === 0 ? [a, b] : [b, a];
     write[first]?.();
     await cluster.pass(50);

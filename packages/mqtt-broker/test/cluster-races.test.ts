@@ -1,4 +1,4 @@
-// What a client does at one broker while a message of another one is on its way.
+// A client acts on one broker while a message from another broker is in flight.
 
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { type Cluster, type Life, threeBrokers } from './cluster-fixture.js';
@@ -26,7 +26,7 @@ async function retainLater(qos: 0 | 1): Promise<() => void> {
   return store;
 }
 
-it('A message that is being retained comes to who subscribes at another broker', async () => {
+it('A message that is being retained reaches a client that subscribes on another broker', async () => {
   const store = await retainLater(0);
   const reader = await cluster.connect(b, { clientId: 'r' });
   reader.subscribe('state/+');
@@ -42,23 +42,20 @@ it.each([
   [1, 50],
   [1, 1500],
   [0, 50],
-] as const)(
-  'It follows a session of QoS %i that goes on elsewhere behind SUBACK, kept %i ms later',
-  async (qos, ms) => {
-    const store = await retainLater(0);
-    const device = await cluster.connect(b, durable('dev'));
-    device.subscribe('state/+', { qos });
-    await cluster.pass(50);
-    const moved = await cluster.connect(c, durable('dev'));
-    await cluster.pass(ms);
-    expect([device.log, device.payloads, moved.payloads]).toEqual([[`suback 1 0x0${qos}`], [], []]);
-    store();
-    for (let i = 0; i < 3; i++) await cluster.pass(500); // until it is asked again whether it is kept
-    expect([device.payloads, moved.payloads]).toEqual([[], ['on']]);
-  },
-);
+] as const)('The message follows a QoS %i session that migrates after SUBACK, stored %i ms later', async (qos, ms) => {
+  const store = await retainLater(0);
+  const device = await cluster.connect(b, durable('dev'));
+  device.subscribe('state/+', { qos });
+  await cluster.pass(50);
+  const moved = await cluster.connect(c, durable('dev'));
+  await cluster.pass(ms);
+  expect([device.log, device.payloads, moved.payloads]).toEqual([[`suback 1 0x0${qos}`], [], []]);
+  store();
+  for (let i = 0; i < 3; i++) await cluster.pass(500); // until the next check of whether it is stored
+  expect([device.payloads, moved.payloads]).toEqual([[], ['on']]);
+});
 
-it('It comes again where its session goes on before it was acknowledged', async () => {
+it('The message is redelivered if its session migrates before it was acknowledged', async () => {
   const store = await retainLater(1);
   const device = await cluster.connect(b, durable('dev', { acks: 'manual' }));
   device.subscribe('state/+');

@@ -6,7 +6,7 @@ import { parseShardId } from '@robustmq/storage-adapter';
 import { Cluster, type Life } from './cluster-fixture.js';
 import { durable } from './engine-fixture.js';
 
-it('sessions and subscriptions that began after the lost messages get all later ones', async () => {
+it('sessions and subscriptions created after the lost messages get all later ones', async () => {
   const cluster = new Cluster({ trimIntervalMs: 5_000 });
   const before = await cluster.start(1);
   const session = (clientId: string) => durable(clientId, { expirySeconds: 3600 });
@@ -43,7 +43,7 @@ it('sessions and subscriptions that began after the lost messages get all later 
   await cluster.close();
 });
 
-it.each(['one', 'many'] as const)('a replay whose cursor is lost goes on from its subscription: %s', async (mode) => {
+it.each(['one', 'many'] as const)('a replay whose cursor is lost resumes from its subscription: %s', async (mode) => {
   const cluster = new Cluster({ streams: ['sensors t'] }, mode);
   const publish = async (life: Life, payload: string) => {
     (await cluster.connect(life, { clientId: 'p' })).publish('t', payload);

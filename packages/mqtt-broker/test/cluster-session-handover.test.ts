@@ -1,4 +1,4 @@
-// A session on its way from one broker to another, where the way breaks or somebody was faster.
+// Session handover between two brokers, when the connection breaks or another broker wins the race.
 
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
@@ -17,7 +17,7 @@ beforeEach(async () => {
 
 afterEach(() => cluster.close());
 
-it('A session is not lost when its hand-over fails and the link breaks at the same moment', async () => {
+it('A session is not lost when its handover fails and the peer connection breaks at the same moment', async () => {
   const device = await cluster.connect(a, durable('dev'));
   device.subscribe('t');
   await cluster.pass(50);
@@ -28,7 +28,7 @@ it('A session is not lost when its hand-over fails and the link breaks at the sa
     return transact(...given);
   };
   await expect(cluster.connect(b, durable('dev'))).rejects.toThrow();
-  await cluster.pass(11_000); // nobody waits longer for the outcome
+  await cluster.pass(11_000); // the timeout for the outcome
   b.meta.answers = 'given';
   b.meta.transact = transact;
   cluster.join(b);
@@ -37,7 +37,7 @@ it('A session is not lost when its hand-over fails and the link breaks at the sa
   expect(again.sessionPresent).toBe(true);
 });
 
-it('A session stays where it was when its next broker is told that it was too late for the record', async () => {
+it('A session stays on its broker when the next broker loses the race for its record', async () => {
   const device = await cluster.connect(a, durable('dev'));
   device.subscribe('t');
   await cluster.pass(50);
@@ -45,7 +45,7 @@ it('A session stays where it was when its next broker is told that it was too la
   b.meta.transact = async (transaction, options) => {
     const key = 'mqtt/default/sessions/dev';
     const kept = transaction.when.some((one) => one.key === key) ? await cluster.meta.get(key) : undefined;
-    if (kept !== undefined) await cluster.meta.put(key, kept.value); // the other one has written it again
+    if (kept !== undefined) await cluster.meta.put(key, kept.value); // the peer has rewritten it
     return await transact(transaction, options);
   };
   await expect(cluster.connect(b, durable('dev'))).rejects.toThrow('has another owner');
@@ -56,7 +56,7 @@ it('A session stays where it was when its next broker is told that it was too la
   expect(again.sessionPresent).toBe(true);
 });
 
-it('A session gets what is published at a broker that does not hear of its move', async () => {
+it('A session gets messages published on a broker that is not notified of its migration', async () => {
   const first = await cluster.connect(a, durable('dev'));
   first.subscribe('t');
   const publisher = await cluster.connect(c, { clientId: 'p' });
@@ -72,7 +72,7 @@ it('A session gets what is published at a broker that does not hear of its move'
   expect([first.closedWith, moved.sessionPresent, moved.payloads]).toEqual([0x8e, true, sent]);
 });
 
-it('A session that could not be given away is kept as that of a client that has left', async () => {
+it('A session that could not be transferred is kept as an offline session', async () => {
   const reader = await cluster.connect(c, durable('r'));
   reader.subscribe('t', { qos: 2 });
   const device = await cluster.connect(a, durable('dev', { will: will('lost'), acks: 'manual' }));
@@ -81,14 +81,14 @@ it('A session that could not be given away is kept as that of a client that has 
   a.storage.appendsWaitFor = new Promise((resolve) => {
     store = resolve;
   });
-  device.publish('t', 'under way', { qos: 2 }); // until it is stored its publisher's session goes nowhere
+  device.publish('t', 'under way', { qos: 2 }); // the publisher's session cannot migrate until it is stored
   await expect(cluster.connect(b, durable('dev'))).rejects.toMatchObject({ code: 'SESSION_ELSEWHERE' });
   const kept = await cluster.meta.get('mqtt/default/sessions/dev');
   expect(kept && decodeSessionRecord('dev', kept.value).record.offlineSinceMs).toBeGreaterThan(0);
   store();
 });
 
-it('What a client sent before it connects to another broker is served first, and its DISCONNECT counts', async () => {
+it('Packets that a client sent before it connects to another broker are processed first, including its DISCONNECT', async () => {
   const watcher = await cluster.connect(c, { clientId: 'watcher' });
   watcher.subscribe('#');
   const device = await cluster.connect(a, durable('dev', { will: will('lost') }));
@@ -103,7 +103,7 @@ it('What a client sent before it connects to another broker is served first, and
   expect(watcher.payloads).toEqual(['last']);
 });
 
-it('A client whose record cannot be read begins anew, and hears nothing of it', async () => {
+it('A client whose record cannot be read gets a new session without being refused', async () => {
   await cluster.meta.put('mqtt/default/sessions/odd', Buffer.from('{"v":1,'));
   const odd = await cluster.connect(a, durable('odd'));
   expect(odd.sessionPresent).toBe(false);
@@ -112,7 +112,7 @@ it('A client whose record cannot be read begins anew, and hears nothing of it', 
   expect((await cluster.connect(b, durable('odd'))).sessionPresent).toBe(true);
 });
 
-it('A client is let in with a new session where its broker is behind, and gets nothing that it had before', async () => {
+it('A client gets a new session on a lagging broker, and no message that it had already received', async () => {
   const before = await cluster.connect(a, durable('dev'));
   before.subscribe('t', { qos: 2 });
   const publisher = await cluster.connect(b, { clientId: 'p' });
@@ -132,7 +132,7 @@ it('A client is let in with a new session where its broker is behind, and gets n
   expect([before.payloads, again.payloads]).toEqual([['had'], ['new']]);
 });
 
-it('A message that a cut has held up is not for a session that had it at QoS 0 where it was', async () => {
+it('A message delayed by a partition is not delivered to a session that received it at QoS 0 on its previous broker', async () => {
   const live = await cluster.connect(c, { clientId: 'live' });
   live.subscribe('t');
   const before = await cluster.connect(a, durable('dev'));
@@ -151,14 +151,14 @@ it('A message that a cut has held up is not for a session that had it at QoS 0 w
   expect([before.payloads, again.payloads, live.payloads]).toEqual([['had'], ['new'], ['had', 'new']]);
 });
 
-it('No will comes from a broker that cannot find out whether another one has the session', async () => {
+it('A broker publishes no will if it cannot determine whether a peer owns the session', async () => {
   const reader = await cluster.connect(c, durable('r'));
   reader.subscribe('wills');
   await cluster.connect(a, durable('dev', { will: will('lost', { willDelayInterval: 5 }) }));
   await cluster.pass(50);
   const { transact } = b.meta;
   b.meta.transact = (...given) => {
-    cluster.part(a, b); // which so does not hear that it was taken
+    cluster.part(a, b); // so it does not learn that the session was taken
     return transact(...given);
   };
   const moved = await cluster.connect(b, durable('dev'));
@@ -172,7 +172,7 @@ it('No will comes from a broker that cannot find out whether another one has the
   expect([moved.sessionPresent, moved.closedWith, reader.payloads]).toEqual([true, undefined, []]);
 });
 
-it('A session whose next broker was not known for a while is here once it is, and its will comes once', async () => {
+it('A session whose next broker was unknown for a while is restored here once that is resolved, and its will is published once', async () => {
   const reader = await cluster.connect(c, durable('r'));
   reader.subscribe('wills');
   const options = durable('dev', { will: will('lost', { willDelayInterval: 5 }) });
@@ -184,7 +184,7 @@ it('A session whose next broker was not known for a while is here once it is, an
       throw new MetaError('UNAVAILABLE', 'no majority');
     };
   await expect(cluster.connect(b, options)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
-  await cluster.pass(11_000); // nobody waits longer for the outcome
+  await cluster.pass(11_000); // the timeout for the outcome
   a.meta.transact = transact;
   const back = await cluster.connect(a, options);
   await cluster.during(back.drop());
@@ -194,7 +194,7 @@ it('A session whose next broker was not known for a while is here once it is, an
   expect(reader.payloads).toEqual(['lost']);
 });
 
-it('A message that its client has is not sent again elsewhere because one before it waits for PUBCOMP', async () => {
+it('A delivered message is not resent by another broker just because an earlier one awaits PUBCOMP', async () => {
   const device = await cluster.connect(a, durable('dev', { acks: 'manual' }));
   device.subscribe('t', { qos: 2 });
   const publisher = await cluster.connect(a, { clientId: 'p' });
@@ -204,7 +204,7 @@ it('A message that its client has is not sent again elsewhere because one before
   for (const packetId of [waiting, complete]) device.link.onPubrec(packetId, 0);
   await cluster.pass(50);
   device.link.onPubcomp(complete, 0);
-  await cluster.pass(1000); // its place is committed
+  await cluster.pass(1000); // its cursor is committed
   const moved = await cluster.connect(b, durable('dev'));
   await cluster.pass(100);
   expect(moved.received).toMatchObject([{ payload: 'new', packetId: last, dup: true }]);

@@ -1,4 +1,4 @@
-// A subscriber at one broker is slower than a publisher at another: what holds on one broker holds for them.
+// A subscriber on one broker is slower than a publisher on another. Backpressure works as on a single broker.
 
 import { expect, it } from '@jest/globals';
 import type { EngineOptions } from '../src/engine-api/engine-options.js';
@@ -22,7 +22,7 @@ async function start(options: EngineOptions = { queuedMessagesMax: PLACES }) {
   return { cluster, a, b, c, subscriber, publisher, publish };
 }
 
-/** Acknowledges what has come, until nothing comes. */
+/** Acknowledges received messages until no more arrive. */
 async function catchUp(cluster: Cluster, { received, link }: ScriptedClient): Promise<void> {
   for (let acked = 0; acked < received.length; ) {
     for (; acked < received.length; acked++) link.onPuback(received[acked]?.packetId ?? 0, 0);
@@ -32,9 +32,9 @@ async function catchUp(cluster: Cluster, { received, link }: ScriptedClient): Pr
 
 const dropped = ({ engine }: Life) => engine.stats.messagesDropped.queueFull;
 
-it('a publisher that fills a queue elsewhere waits, and what is on its way by then is not dropped', async () => {
+it('a publisher that fills a remote queue is paused, and messages in flight are not dropped', async () => {
   const { cluster, a, b, subscriber, publisher, publish } = await start();
-  publish(0, BURST); // at once: its broker hears later that it is to wait
+  publish(0, BURST); // in one burst, before its broker is told to pause it
   await cluster.pass(50);
   expect(publisher.paused).toBe(1);
   expect(a.engine.stats.publishersHeld.elsewhere).toBe(1);
@@ -44,7 +44,7 @@ it('a publisher that fills a queue elsewhere waits, and what is on its way by th
   await cluster.close();
 });
 
-it('a publisher waits a second for a subscriber elsewhere that is stuck, and not again', async () => {
+it('a publisher waits one second for a stalled remote subscriber, and only once', async () => {
   const { cluster, b, publisher, publish } = await start();
   publish(0, PLACES);
   await passes(cluster, 900);
@@ -58,7 +58,7 @@ it('a publisher waits a second for a subscriber elsewhere that is stuck, and not
   await cluster.close();
 });
 
-it('a publisher waits for subscribers at two other brokers until both have room', async () => {
+it('a publisher waits for subscribers on two peers until both have capacity', async () => {
   const { cluster, c, subscriber, publisher, publish } = await start();
   const third = await cluster.connect(c, { ...SLOW, clientId: 'slow too' });
   third.subscribe('t');
@@ -74,8 +74,8 @@ it('a publisher waits for subscribers at two other brokers until both have room'
 
 it.each([
   ['a queue', { queuedMessagesMax: PLACES }],
-  ['all queues together', { queuedNodeBytesMax: 150 * PLACES }], // each message takes some 130
-])('a publisher that owes acknowledgements waits for %s elsewhere when it has sent them', async (_, options) => {
+  ['all queues together', { queuedNodeBytesMax: 150 * PLACES }], // each message counts about 130
+])('a publisher with pending acknowledgements waits for %s on a peer after it has sent them', async (_, options) => {
   const { cluster, publisher, publish } = await start(options);
   publisher.subscribe('own');
   await cluster.pass(50);
@@ -84,14 +84,14 @@ it.each([
   await cluster.pass(50);
   expect(publisher.paused).toBe(0);
   await catchUp(cluster, publisher);
-  await cluster.pass(50); // it is not told again at once
+  await cluster.pass(50); // it is not paused again immediately
   publish(PLACES, PLACES + 1);
   await cluster.pass(50);
   expect(publisher.paused).toBe(1);
   await cluster.close();
 });
 
-it('a publisher goes on when the broker of the subscriber ends while it waits', async () => {
+it('a paused publisher resumes when the broker of the subscriber stops', async () => {
   const { cluster, b, publisher, publish } = await start();
   publish(0, PLACES);
   await cluster.pass(50);

@@ -1,4 +1,4 @@
-// Streams where several brokers serve: each of them has all of a stream, whoever has published it.
+// Streams in a cluster: every broker can read the whole stream, regardless of where it was published.
 
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { StorageError } from '@robustmq/storage-adapter';
@@ -25,7 +25,7 @@ async function say(life: Life, payloads: readonly string[]): Promise<void> {
   await cluster.pass(50);
 }
 
-it('a replay has what all brokers have published, before and after it began, and goes on when its broker has died', async () => {
+it('a replay gets the messages of all brokers, from before and after its start, and continues after its broker crashed', async () => {
   await say(a, ['1', '2']);
   await say(b, ['3']);
   const reader = await cluster.connect(c, durable('reader'));
@@ -46,7 +46,7 @@ it('a replay has what all brokers have published, before and after it began, and
   expect(moved.payloads).toEqual(['8']);
 });
 
-it('a replay goes on at another broker that cannot ask for its place at first', async () => {
+it('a replay continues on another broker that cannot read its cursor at first', async () => {
   const reader = await cluster.connect(a, durable('reader'));
   reader.subscribe('$replay/earliest/sensors/#');
   await cluster.pass(50);
@@ -60,10 +60,10 @@ it('a replay goes on at another broker that cannot ask for its place at first', 
   b.storage.committedOffsets = committedOffsets;
   await cluster.pass(1_100);
   expect([moved.sessionPresent, moved.payloads]).toEqual([true, ['2']]);
-  expect(a.engine.stats.sessions).toBe(0); // it has heard who has the session
+  expect(a.engine.stats.sessions).toBe(0); // it has learned which broker owns the session
 });
 
-it('a replay repeats nothing at another broker where its place was still being written when its client went', async () => {
+it('a replay repeats nothing on another broker if its cursor was still being written when its client left', async () => {
   const reader = await cluster.connect(a, durable('reader'));
   reader.subscribe('$replay/earliest/sensors/#');
   await cluster.pass(1_000);
@@ -83,7 +83,7 @@ it('a replay repeats nothing at another broker where its place was still being w
   expect([moved.sessionPresent, moved.payloads]).toEqual([true, ['3']]);
 });
 
-/** As they came: with the user properties and subscription identifiers that say what they are for. */
+/** Returns the messages in arrival order, with their user properties and subscription identifiers. */
 const described = ({ received }: ScriptedClient) =>
   received.map(({ payload, packetId, dup, properties }) => [
     payload,
@@ -94,7 +94,7 @@ const described = ({ received }: ScriptedClient) =>
   ]);
 
 it.each(['here', 'at another broker', 'after a restart'])(
-  'a replay at QoS 2 sends again what was not acknowledged, and nothing twice: %s',
+  'a QoS 2 replay resends unacknowledged messages, without duplicates: %s',
   async (where) => {
     const options = durable('reader', { acks: 'manual', receiveMaximum: 3 });
     const reader = await cluster.connect(a, options);
@@ -129,7 +129,7 @@ it.each(['here', 'at another broker', 'after a restart'])(
   },
 );
 
-it('a replay at QoS 2 sends a message once whose packet id was being written when its client went to another broker', async () => {
+it('a QoS 2 replay sends a message once if its packet id was being written when the client moved to another broker', async () => {
   const reader = await cluster.connect(a, durable('reader'));
   reader.subscribe('$replay/earliest/sensors/#', { qos: 2 });
   await cluster.pass(1_000);
@@ -148,7 +148,7 @@ it('a replay at QoS 2 sends a message once whose packet id was being written whe
   expect([reader.payloads, moved.payloads]).toEqual([[], ['0']]);
 });
 
-it('a replay at QoS 2 sends a message once whose packet id could not be written before its client went', async () => {
+it('a QoS 2 replay sends a message once if its packet id could not be written before the client left', async () => {
   const reader = await cluster.connect(a, durable('reader'));
   reader.subscribe('$replay/earliest/sensors/#', { qos: 2 });
   await cluster.pass(1_000);
@@ -161,7 +161,7 @@ it('a replay at QoS 2 sends a message once whose packet id could not be written 
   expect([reader.payloads, moved.payloads]).toEqual([[], ['0']]);
 });
 
-it('consume() has the same on each broker', async () => {
+it('consume() returns the same messages on each broker', async () => {
   await say(a, ['1']);
   const loops = [a, b, c].map(({ engine }) => engine.consume('sensors/+', { from: 'earliest' }));
   await say(b, ['2']);
@@ -172,7 +172,7 @@ it('consume() has the same on each broker', async () => {
   }
 });
 
-it('a subscriber gets them once, where a stream keeps them and where its session is kept', async () => {
+it('a subscriber gets each message once when both a stream and its persistent session store it', async () => {
   const readers = [await cluster.connect(b, { clientId: 'live' }), await cluster.connect(c, durable('kept'))];
   for (const reader of readers) reader.subscribe('sensors/+', { qos: 2 });
   await cluster.pass(50);
@@ -182,7 +182,7 @@ it('a subscriber gets them once, where a stream keeps them and where its session
   for (const { payloads } of readers) expect([...payloads].sort()).toEqual(['0', '1', '2']);
 });
 
-it('a new stream begins when all brokers were stopped: until then its topics are like all others, wherever a session goes', async () => {
+it('a new stream starts only after all brokers were stopped; until then its topics are ordinary topics on every broker', async () => {
   const changed = { streams: ['logs logs/#', ...STREAMS] };
   const reader = await cluster.connect(b, durable('reader'));
   reader.subscribe('#');
@@ -212,7 +212,7 @@ it('a new stream begins when all brokers were stopped: until then its topics are
   }
 });
 
-it('a new stream begins after one stop of all, although the last broker could tell nobody that it ended', async () => {
+it('a new stream starts after one full stop, even if the last broker could not announce its shutdown', async () => {
   const changed = { streams: ['logs logs/#', ...STREAMS] };
   for (const life of [a, b]) await cluster.stop(life);
   cluster.kill(c);

@@ -29,7 +29,7 @@ async function subscribe(life: Life, topicFilter: string, withinMs: number) {
 it.each([
   ['the broker that dispatches its messages', () => first, 0],
   ['another broker', () => second, 26_000],
-])('a shared subscription at %s is refused while its cursor cannot be stored', async (_, life, withinMs) => {
+])('a shared subscription at %s is rejected while its cursor cannot be stored', async (_, life, withinMs) => {
   const attempt = await subscribe(life(), '$share/g/jobs', withinMs);
   const commit = jest.spyOn(first.storage, 'commitOffsets');
   commit.mockRejectedValue(new StorageError('UNAVAILABLE', 'failure injected by a test'));

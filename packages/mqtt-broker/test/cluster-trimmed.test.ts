@@ -1,11 +1,11 @@
-// Messages that everybody had are cleared away, and nobody is told that retention took them.
+// Fully delivered messages are trimmed, and are not reported as lost to retention.
 
 import { expect, it } from '@jest/globals';
 import { parseShardId } from '@robustmq/storage-adapter';
 import { threeBrokers } from './cluster-fixture.js';
 import { durable } from './engine-fixture.js';
 
-it('no limit is reached when a broker dies whose sessions were idle while others got messages', async () => {
+it('no limit is reached after the crash of a broker whose sessions were idle while others got messages', async () => {
   const [cluster, a, b, c] = await threeBrokers({ trimIntervalMs: 5_000 });
   const idle = await cluster.connect(a, durable('idle', { expirySeconds: 3600 }));
   idle.subscribe('quiet');

@@ -1,4 +1,4 @@
-// Brokers that serve side by side: a client finds one service, wherever it connects.
+// Several brokers act as one service, whichever broker a client connects to.
 
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
@@ -33,7 +33,7 @@ describe('Messages', () => {
     expect(publisher.log.filter((line) => /puback|pubcomp/.test(line))).toHaveLength(qos === 0 ? 0 : 5);
   });
 
-  it('of a bridge that say whether it is connected reach who watches it on another broker', async () => {
+  it('with the connection state of a bridge reach subscribers on another broker', async () => {
     const topicName = '$SYS/broker/connection/home/state';
     const watcher = await cluster.connect(b, durable('watcher'));
     watcher.subscribe('$SYS/broker/connection/+/state');
@@ -46,7 +46,7 @@ describe('Messages', () => {
     expect(watcher.payloads).toEqual(['on', 'off']);
   });
 
-  it('retained on one broker come with a subscription on another', async () => {
+  it('retained on one broker are sent to a new subscription on another', async () => {
     const publisher = await cluster.connect(a, { clientId: 'p' });
     publisher.publish('state/1', 'old', { retain: true });
     publisher.publish('state/1', 'on', { retain: true });
@@ -60,7 +60,7 @@ describe('Messages', () => {
   });
 
   it.each(['stays', 'dies'])(
-    'retained on one broker come also when another learns of it late, and %s',
+    'retained on one broker are sent even if another broker learns of them late, and %s',
     async (then) => {
       let release = () => {};
       const readsWaitFor = new Promise<void>((resolve) => {
@@ -82,7 +82,7 @@ describe('Messages', () => {
     },
   );
 
-  it('in order, when publishers on all brokers publish to one session', async () => {
+  it('stay in order when publishers on all brokers publish to one session', async () => {
     const kept = await cluster.connect(c, durable('kept'));
     kept.subscribe('#');
     await cluster.pass(50);
@@ -100,7 +100,7 @@ describe('Messages', () => {
 });
 
 describe('A client id', () => {
-  it('has one connection: the old one hears 0x8E, and the session goes on at the other broker', async () => {
+  it('has one connection: the old one gets 0x8E, and the session continues on the other broker', async () => {
     const first = await cluster.connect(a, durable('dev', { acks: 'manual' }));
     first.subscribe('t', { qos: 2 });
     await cluster.pass(50);
@@ -124,7 +124,7 @@ describe('A client id', () => {
     expect([second.payloads, third.payloads]).toEqual([['one', 'two', 'three'], ['four']]);
   });
 
-  it('that comes to all brokers at the same time keeps one connection', async () => {
+  it('that connects to all brokers at the same time keeps one connection', async () => {
     const clients = await Promise.allSettled([a, b, c].map((life) => cluster.connect(life, durable('dev'))));
     await cluster.pass(100);
     const open = clients.filter((client) => client.status === 'fulfilled' && client.value.closedWith === undefined);
@@ -132,7 +132,7 @@ describe('A client id', () => {
     expect([a, b, c].map(({ engine }) => engine.stats.sessions).sort()).toEqual([0, 0, 1]);
   });
 
-  it('keeps its new session when what is left of the last one is removed late', async () => {
+  it('keeps its new session when the leftovers of the previous one are removed late', async () => {
     const last = await cluster.connect(a, durable('dev', { expirySeconds: 1 }));
     a.meta.answers = 'refused';
     await cluster.during(last.disconnect());
@@ -141,11 +141,11 @@ describe('A client id', () => {
     const next = await cluster.connect(a, durable('dev'));
     expect(next.sessionPresent).toBe(false);
     await cluster.during(next.disconnect());
-    await cluster.pass(6_000); // now the record would go
+    await cluster.pass(6_000); // now the record would be removed
     expect((await cluster.connect(b, durable('dev'))).sessionPresent).toBe(true);
   });
 
-  it('keeps its session where it comes back to a broker that took it for expired, and had given it away', async () => {
+  it('keeps its session when it returns to a broker that had transferred it and considered it expired', async () => {
     const brief = durable('dev', { expirySeconds: 5 });
     await cluster.during((await cluster.connect(a, brief)).disconnect());
     const { takeover: questions } = a.others;
@@ -165,12 +165,12 @@ describe('A client id', () => {
         : transact(transaction, options);
     const forgotten = jest.spyOn(a.storage, 'deleteGroup');
     for (let second = 0; second < 9; second++) await cluster.pass(1_000);
-    const back = await cluster.connect(a, brief); // waits until that broker asks no more what became of the session
-    expect(forgotten).not.toHaveBeenCalled(); // its places are those of the other broker
+    const back = await cluster.connect(a, brief); // waits until that broker stops querying the session's outcome
+    expect(forgotten).not.toHaveBeenCalled(); // its cursors are those of the other broker
     expect([there.sessionPresent, there.closedWith, back.sessionPresent]).toEqual([true, 0x8e, true]);
   });
 
-  it('with a clean start ends the session at the other broker', async () => {
+  it('with a clean start ends the session on the other broker', async () => {
     const first = await cluster.connect(a, durable('dev'));
     first.subscribe('t');
     await cluster.pass(50);
@@ -189,7 +189,7 @@ describe('A client id', () => {
     await cluster.pass(3_000);
     const later = await cluster.connect(a, durable('dev'));
     cluster.join(b);
-    await cluster.during(refused); // its question has an answer
+    await cluster.during(refused); // its query was answered
     expect([later.sessionPresent, later.closedWith]).toEqual([true, undefined]);
     expect((await cluster.connect(c, durable('dev'))).sessionPresent).toBe(true);
   });
@@ -200,7 +200,7 @@ describe('A client id', () => {
     ['away', 1],
     ['away', 2],
   ] as const)(
-    'keeps the session of its newest CONNECT, with the client %s, when an older one at node %i has a slow login',
+    'keeps the session of its newest CONNECT, with the client %s, when an older one on node %i authenticates slowly',
     async (client, node) => {
       const life = node === 1 ? a : b;
       const older = life.engine.drawTicket();
@@ -215,7 +215,7 @@ describe('A client id', () => {
     },
   );
 
-  it('is refused to an older CONNECT while the newer one waits for another broker', async () => {
+  it('has an older CONNECT refused while the newer one waits for another broker', async () => {
     const older = a.engine.drawTicket();
     cluster.part(b);
     const newer = new ScriptedClient(cluster.clock, durable('dev')).connect(a.engine);
@@ -225,7 +225,7 @@ describe('A client id', () => {
     expect((await cluster.during(newer)).closedWith).toBeUndefined();
   });
 
-  it('moves to a broker whose clock is behind also when its login takes long', async () => {
+  it('moves to a broker whose clock is behind, even if authentication is slow', async () => {
     const { wallTime } = cluster.clock;
     const first = await cluster.connect(a, durable('dev'));
     cluster.clock.wallTime = () => wallTime.call(cluster.clock) - 60_000;
@@ -236,7 +236,7 @@ describe('A client id', () => {
     expect([first.closedWith, second.sessionPresent]).toEqual([0x8e, true]);
   });
 
-  it.each([1, 4])('goes on to node %i at once from a broker that does not reach a third', async (node) => {
+  it.each([1, 4])('moves to node %i immediately from a broker that cannot reach a third one', async (node) => {
     const next = node === 1 ? a : await cluster.start(node);
     (await cluster.connect(a, durable('dev'))).subscribe('t');
     await cluster.pass(50);
@@ -252,16 +252,16 @@ describe('A client id', () => {
     expect(back.payloads).toEqual(['x']);
   });
 
-  it('moves at once to a broker whose clock is behind', async () => {
+  it('moves immediately to a broker whose clock is behind', async () => {
     const { wallTime } = cluster.clock;
     await cluster.connect(a, durable('dev'));
-    const first = await cluster.connect(a, durable('dev')); // its session is there, so no other broker hears of it
+    const first = await cluster.connect(a, durable('dev')); // its session is local, so no peer is notified
     cluster.clock.wallTime = () => wallTime.call(cluster.clock) - 60_000;
     const second = await cluster.connect(b, durable('dev'));
     expect([first.closedWith, second.sessionPresent]).toEqual([0x8e, true]);
   });
 
-  it('releases what it published at QoS 2 at another broker, and has it published once', async () => {
+  it('releases its QoS 2 message on another broker, and the message is published once', async () => {
     const readers = [await cluster.connect(c, durable('reader')), await cluster.connect(a, { clientId: 'live' })];
     for (const reader of readers) reader.subscribe('t', { qos: 2 });
     await cluster.pass(50);
@@ -278,7 +278,7 @@ describe('A client id', () => {
 });
 
 it.each([true, false])(
-  'A device that lost its memory publishes at another broker with an old packet id (stored: %s)',
+  'A device that lost its state publishes on another broker with an old packet id (stored: %s)',
   async (isStored) => {
     const reader = await cluster.connect(c, isStored ? durable('reader') : { clientId: 'reader' });
     reader.subscribe('t', { qos: 2 });
@@ -292,10 +292,10 @@ it.each([true, false])(
   },
 );
 
-describe('What a client publishes at its next broker comes behind', () => {
+describe('Messages that a client publishes on its next broker are ordered after', () => {
   /**
-   * Publishes at another broker while the first one waits for storage, which comes when the client has had time to
-   * connect and publish there. Returns what a later subscriber gets.
+   * Publishes on another broker while the first one waits for storage. Storage responds after the client has had time
+   * to connect and publish. Returns what a later subscriber receives.
    */
   async function goOn(topic: string, payload: string): Promise<string[]> {
     const next = new ScriptedClient(cluster.clock, { clientId: 'dev' }).connect(b.engine);
@@ -316,7 +316,7 @@ describe('What a client publishes at its next broker comes behind', () => {
     });
   });
 
-  it.each([0, 1] as const)('what it has published at QoS %i before', async (qos) => {
+  it.each([0, 1] as const)('its earlier messages at QoS %i', async (qos) => {
     const kept = await cluster.connect(c, durable('kept'));
     kept.subscribe('state');
     await cluster.pass(50);
@@ -334,22 +334,25 @@ describe('What a client publishes at its next broker comes behind', () => {
   });
 });
 
-it.each([1, 2])('A will with a delay comes when its client was refused at node %i and stays away', async (node) => {
-  const watcher = await cluster.connect(c, { clientId: 'w' });
-  watcher.subscribe('wills');
-  const device = durable('dev', { will: will('lost', { willDelayInterval: 5 }) });
-  await cluster.connect(a, device);
-  const next = node === 1 ? a : b;
-  next.meta.answers = 'refused';
-  await expect(cluster.connect(next, device)).rejects.toThrow('failure injected by a test');
-  next.meta.answers = 'given';
-  for (let second = 0; second < 4; second++) await cluster.pass(1_000);
-  expect(watcher.payloads).toEqual([]);
-  for (let second = 0; second < 3; second++) await cluster.pass(1_000);
-  expect(watcher.payloads).toEqual(['lost']);
-});
+it.each([1, 2])(
+  'A delayed will is published when its client was refused on node %i and stays offline',
+  async (node) => {
+    const watcher = await cluster.connect(c, { clientId: 'w' });
+    watcher.subscribe('wills');
+    const device = durable('dev', { will: will('lost', { willDelayInterval: 5 }) });
+    await cluster.connect(a, device);
+    const next = node === 1 ? a : b;
+    next.meta.answers = 'refused';
+    await expect(cluster.connect(next, device)).rejects.toThrow('failure injected by a test');
+    next.meta.answers = 'given';
+    for (let second = 0; second < 4; second++) await cluster.pass(1_000);
+    expect(watcher.payloads).toEqual([]);
+    for (let second = 0; second < 3; second++) await cluster.pass(1_000);
+    expect(watcher.payloads).toEqual(['lost']);
+  },
+);
 
-it('A will with a delay does not come when its client is back in time, and waits for what it left behind', async () => {
+it('A delayed will is not published when its client reconnects in time and waits for its pending writes', async () => {
   const watcher = await cluster.connect(c, { clientId: 'w' });
   watcher.subscribe('wills');
   const reader = await cluster.connect(c, durable('r'));
@@ -370,8 +373,8 @@ it('A will with a delay does not come when its client is back in time, and waits
   expect(watcher.payloads).toEqual([]);
 });
 
-describe('The death of a broker', () => {
-  it('ends nothing that is kept: sessions go on elsewhere with all that was acknowledged, and wills come once', async () => {
+describe('The crash of a broker', () => {
+  it('loses no persistent state: sessions continue on peers with all acknowledged messages, and wills are published once', async () => {
     const device = await cluster.connect(c, durable('dev', { will: will('lost') }));
     device.subscribe('t', { qos: 2 });
     const watcher = await cluster.connect(a, { clientId: 'w' });
@@ -392,7 +395,7 @@ describe('The death of a broker', () => {
   });
 
   it.each(['before', 'after'])(
-    '%s it told the others of a stored QoS 2 message: connected subscribers have it once when its client sends it again',
+    '%s it notified its peers of a stored QoS 2 message: connected subscribers get it once when it is resent',
     async (when) => {
       const kept = await cluster.connect(a, durable('kept'));
       const readers = [
@@ -415,7 +418,7 @@ describe('The death of a broker', () => {
     },
   );
 
-  it('that only stands still: its clients wait until it is off the list, and then have their sessions', async () => {
+  it('that only hangs: its clients wait until it is removed from the list, and then resume their sessions', async () => {
     const kept = await cluster.connect(c, durable('kept'));
     kept.subscribe('t', { qos: 1 });
     await cluster.pass(50);
@@ -426,7 +429,7 @@ describe('The death of a broker', () => {
     expect(back.sessionPresent).toBe(true);
   });
 
-  it('that was cut off: a session lasts from when its client can have lost it, which may be later than others do', async () => {
+  it('that was partitioned: session expiry starts when the client can have lost its connection, which may be after the peers did', async () => {
     const brief = await cluster.connect(c, durable('brief', { expirySeconds: 5 }));
     brief.subscribe('t');
     await cluster.pass(50);
@@ -441,7 +444,7 @@ describe('The death of a broker', () => {
   });
 
   it.each(['that others want, too', 'that nobody else wants'])(
-    'that could not note the end of a session: the next one goes on with it, and with all messages %s',
+    'that could not record the end of a session: the next broker continues the session, with all messages %s',
     async (which) => {
       await cluster.close();
       [cluster, a, b, c] = await threeBrokers({ trimIntervalMs: 200 });
@@ -453,7 +456,7 @@ describe('The death of a broker', () => {
       c.meta.answers = 'refused';
       await cluster.during(brief.disconnect());
       publisher.publish('t', 'before');
-      await cluster.pass(2_500); // it is over
+      await cluster.pass(2_500); // it has ended
       c.meta.answers = 'given';
       publisher.publish('t', 'after');
       for (let i = 0; i < 10; i++) await cluster.pass(100);
@@ -464,7 +467,7 @@ describe('The death of a broker', () => {
     },
   );
 
-  it('that is cut off: it gives nobody a session that others have by now', async () => {
+  it('that is partitioned: it gives no client a session that its peers now own', async () => {
     const kept = await cluster.connect(c, durable('kept'));
     kept.subscribe('t');
     await cluster.pass(50);
@@ -478,7 +481,7 @@ describe('The death of a broker', () => {
     cluster.kill(c);
   });
 
-  it('a client that had no session there is let in while those of others are taken over', async () => {
+  it('a client without a session there is accepted while other sessions are being adopted', async () => {
     (await cluster.connect(c, durable('dev'))).subscribe('t');
     await cluster.pass(50);
     let goOn = () => {};
@@ -501,7 +504,7 @@ describe('The death of a broker', () => {
     expect(device.sessionPresent).toBe(true);
   });
 
-  it('a client that comes at once waits until its session is here', async () => {
+  it('a client that reconnects immediately waits until its session is adopted', async () => {
     const device = await cluster.connect(c, durable('dev'));
     device.subscribe('t');
     await cluster.pass(50);
@@ -516,7 +519,7 @@ describe('The death of a broker', () => {
     expect(again.payloads).toEqual(['x']);
   });
 
-  it('of all of them: wills wait for the sessions that want them', async () => {
+  it('and of all its peers: wills wait for the sessions that subscribe to them', async () => {
     const devices = await Promise.all(
       [a, b, c].map((life, i) => cluster.connect(life, durable(`d${i}`, { will: will(`d${i}`) }))),
     );
@@ -532,7 +535,7 @@ describe('The death of a broker', () => {
     expect([...again.payloads].sort()).toEqual(['d0', 'd1', 'd2']);
   });
 
-  it('of all of them leaves everything to those that start again', async () => {
+  it('and of all its peers leaves all state to the restarted brokers', async () => {
     const device = await cluster.connect(b, durable('dev'));
     device.subscribe('t');
     await cluster.pass(50);
@@ -552,8 +555,8 @@ describe('The death of a broker', () => {
   });
 });
 
-describe('A cluster that changes from one broker at a time to several and back', () => {
-  it('keeps its sessions, and exactly once what is under way at QoS 2', async () => {
+describe('A cluster that switches from single-broker to multi-broker mode and back', () => {
+  it('keeps its sessions, and delivers in-flight QoS 2 messages exactly once', async () => {
     const alone = new Cluster({}, 'one');
     const first = await alone.start(1);
     const device = await alone.connect(first, durable('dev', { acks: 'manual' }));
@@ -569,7 +572,7 @@ describe('A cluster that changes from one broker at a time to several and back',
     const again = await alone.connect(other, durable('dev', { acks: 'manual' }));
     await alone.pass(100);
     expect(again.received).toMatchObject([{ payload: 'a', dup: true }]);
-    again.publish('t', 'a', { qos: 2, packetId, dup: true }); // it is known: PUBREC, and no second message
+    again.publish('t', 'a', { qos: 2, packetId, dup: true }); // a known packet: PUBREC, and no second message
     await alone.pass(50);
     expect([again.payloads, again.log.filter((line) => line.startsWith('pubrec'))]).toEqual([
       ['a'],

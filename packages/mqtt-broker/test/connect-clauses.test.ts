@@ -1,5 +1,4 @@
-// What the specifications demand around CONNECT and CONNACK, and of refusals, as far as connection.test.ts has not said
-// it.
+// Specification requirements for CONNECT, CONNACK and refusals that connection.test.ts does not cover.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -13,14 +12,14 @@ const denyPublish = { authorizer: { mayPublish: () => 'deny' as const, maySubscr
 
 const HASH = 'scrypt$1024$8$1$c2FsdHNhbHRzYWx0c2E$fSkfVutbRsQGG81DKubqgBMm5WvCR6xWYq2T4Ka4IdY';
 
-/** Everything that came until the broker closed the connection. */
+/** Returns all packets received until the broker closed the connection. */
 async function untilClosed(client: TestClient): Promise<readonly ReceivedPacket[]> {
   await client.closed;
   return client.pending;
 }
 
 describe('A CONNECT', () => {
-  it.each([4, 5] as const)('of version %i that is in order gets CONNACK with 0 [MQTT-3.1.4-5]', async (version) => {
+  it.each([4, 5] as const)('of version %i that is valid gets CONNACK with 0 [MQTT-3.1.4-5]', async (version) => {
     await using broker = await start();
     const client = broker.open({ version });
     expect(await client.connect()).toMatchObject({ reasonCode: ReasonCode.success, sessionPresent: false });
@@ -86,7 +85,7 @@ describe('A CONNECT', () => {
   });
 
   it.each([undefined, 0, 1] as const)(
-    'with request response information %s gets none: this broker has no topics to give away [MQTT-3.1.2-28]',
+    'with request response information %s gets none, because this broker assigns no response topics [MQTT-3.1.2-28]',
     async (requestResponseInformation) => {
       await using broker = await start();
       const properties = requestResponseInformation === undefined ? {} : { requestResponseInformation };
@@ -96,7 +95,7 @@ describe('A CONNECT', () => {
     },
   );
 
-  it('without a server keep alive in CONNACK is held to its own [MQTT-3.2.2-22]', async () => {
+  it('keeps its own keep alive if CONNACK has no server keep alive [MQTT-3.2.2-22]', async () => {
     await using broker = await start({ limits: { keepAliveSecondsMax: 60 } });
     const client = await broker.connect({ keepAlive: 20 });
     expect(client.connack.properties?.serverKeepAlive).toBeUndefined();
@@ -134,7 +133,7 @@ describe('Before CONNACK', () => {
     ['when the broker shuts down', {}, (broker: TestBroker) => broker.close()],
     ['when it takes too long', { admissionTimeoutMs: 1000 }, (broker: TestBroker) => broker.advance('2s')],
   ])(
-    '%s is no DISCONNECT, and no CONNACK that keeps clients from coming again [MQTT-3.14.0-1]',
+    '%s causes no DISCONNECT, and no CONNACK that stops clients from retrying [MQTT-3.14.0-1]',
     async (_, limits, act) => {
       const broker = await start({
         hooks: { authenticators: [{ authenticate: () => new Promise(() => {}) }] },
@@ -150,7 +149,7 @@ describe('Before CONNACK', () => {
   );
 });
 
-describe('A reason code from 0x80 on', () => {
+describe('A reason code of 0x80 or above', () => {
   // [attack 28]
   it.each([
     ['bad user name', () => ({ username: 'nobody', password: 'x' }), {}],
@@ -184,7 +183,7 @@ describe('A reason code from 0x80 on', () => {
 });
 
 describe('The topic alias maximum of the server', () => {
-  it('is what it takes, from 1 to the last [MQTT-3.3.2-12]', async () => {
+  it('allows every alias from 1 to the maximum [MQTT-3.3.2-12]', async () => {
     await using broker = await start({ limits: { topicAliasMaximum: 5 } });
     const watcher = await broker.connect();
     await watcher.subscribe('t/#');
@@ -199,7 +198,7 @@ describe('The topic alias maximum of the server', () => {
     expect(client.isOpen).toBe(true);
   });
 
-  it('that is not told is 0: an alias is 0x94 [MQTT-3.2.2-18]', async () => {
+  it('is 0 if not announced, so an alias causes 0x94 [MQTT-3.2.2-18]', async () => {
     await using broker = await start({ limits: { topicAliasMaximum: 0 } });
     const client = await broker.connect();
     expect(client.connack.properties?.topicAliasMaximum).toBeUndefined();
@@ -211,7 +210,7 @@ describe('The topic alias maximum of the server', () => {
 
 describe('A PUBLISH that is not permitted', () => {
   it.each([1, 2] as const)(
-    'is acknowledged to a client of MQTT 3.1.1 at QoS %i, and goes nowhere [MQTT311-3.3.5-2]',
+    'is acknowledged to an MQTT 3.1.1 client at QoS %i, and discarded [MQTT311-3.3.5-2]',
     async (qos) => {
       await using broker = await start({ hooks: denyPublish });
       const watcher = await broker.connect();

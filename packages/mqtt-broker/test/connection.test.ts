@@ -1,4 +1,4 @@
-// What both specifications demand of a connection, at packet level, with their clauses.
+// Packet-level connection requirements of both specifications, with their clauses.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -24,10 +24,10 @@ const CONNECT: ConnectPacket = {
 };
 
 describe('CONNECT', () => {
-  it('must be the first packet, judged by its first byte [MQTT-3.1.0-1]', async () => {
+  it('must be the first packet, checked by its first byte [MQTT-3.1.0-1]', async () => {
     await using broker = await start();
     const client = broker.open();
-    client.send(Buffer.from([0x30])); // the first byte of a PUBLISH whose length never comes
+    client.send(Buffer.from([0x30])); // the first byte of a PUBLISH whose length never arrives
     await client.closed;
     expect(client.pending).toEqual([]);
   });
@@ -40,7 +40,7 @@ describe('CONNECT', () => {
     await client.closed;
   });
 
-  it('closes a client of MQTT 3.1.1 without a word the second time', async () => {
+  it('closes an MQTT 3.1.1 connection without a response the second time', async () => {
     await using broker = await start();
     const client = await broker.connect({ version: 4 });
     client.sendConnect();
@@ -63,7 +63,7 @@ describe('CONNECT', () => {
     else expect(bare.slice(4, 8)).toBe(answer.slice(4, 8)); // a reason string may follow
   });
 
-  it('without a client id gets one, and is told [MQTT-3.1.3-6] [MQTT-3.1.3-7]', async () => {
+  it('without a client id is assigned one in CONNACK [MQTT-3.1.3-6] [MQTT-3.1.3-7]', async () => {
     await using broker = await start();
     const { connack } = await broker.connect({ clientId: '' });
     expect(connack.properties?.assignedClientIdentifier).toBe('assigned-1');
@@ -82,7 +82,7 @@ describe('CONNECT', () => {
   });
 
   // [MQTT-3.2.0-1]
-  it('may be followed by packets at once; they are served after CONNACK, in order [MQTT-3.1.4-6]', async () => {
+  it('may be followed by packets immediately; they are processed after CONNACK, in order [MQTT-3.1.4-6]', async () => {
     await using broker = await start();
     const client = broker.open();
     const publish = (n: number) =>
@@ -108,7 +108,7 @@ describe('CONNECT', () => {
     expect(acked).toEqual([1, 2, 3]);
   });
 
-  it('with an authentication method nobody offers is refused with 0x8C [MQTT-4.12.0-1]', async () => {
+  it('with an unsupported authentication method is refused with 0x8C [MQTT-4.12.0-1]', async () => {
     await using broker = await start();
     const client = broker.open();
     const connack = await client.connect({ properties: { authenticationMethod: 'SCRAM-SHA-256' } });
@@ -122,13 +122,13 @@ describe('CONNECT', () => {
     const silent = broker.open();
     const dripping = broker.open();
     await broker.advance('2s');
-    dripping.send(encodeConnect(CONNECT).subarray(0, 5)); // a byte now and then does not buy time
+    dripping.send(encodeConnect(CONNECT).subarray(0, 5)); // an occasional byte does not extend the timeout
     await broker.advance('2500ms');
     await silent.closed;
     await dripping.closed;
   });
 
-  it('takes the session of the same client id over, and tells the old client [MQTT-3.1.4-3]', async () => {
+  it('takes over the session of the same client id, and notifies the old client [MQTT-3.1.4-3]', async () => {
     await using broker = await start();
     const old = await broker.connect({ clientId: 'same' });
     const oldest = await broker.connect({ clientId: 'same', version: 4 });
@@ -141,7 +141,7 @@ describe('CONNECT', () => {
     expect(broker.broker.connectionCount).toBe(1);
   });
 
-  it('of many at once with one client id leaves exactly one', async () => {
+  it('sent by many connections at once with one client id leaves exactly one connected', async () => {
     await using broker = await start();
     const clients = Array.from({ length: 10 }, () => broker.open());
     for (const client of clients) client.sendConnect({ clientId: 'same' });
@@ -153,7 +153,7 @@ describe('CONNECT', () => {
 });
 
 describe('CONNACK', () => {
-  it('tells a client of MQTT 5 what the server limits', async () => {
+  it('announces the server limits to an MQTT 5 client', async () => {
     await using broker = await start({
       limits: { packetBytesMax: 2048, keepAliveSecondsMax: 30, topicAliasMaximum: 7 },
       engine: { sessionExpirySecondsMax: 100, receiveMaximum: 9, maximumQoS: 1 },
@@ -169,7 +169,7 @@ describe('CONNACK', () => {
     });
   });
 
-  it('is left out when it is larger than the client accepts, and the connection closed [MQTT-3.1.2-24]', async () => {
+  it('is omitted if it is larger than the client accepts, and the connection is closed [MQTT-3.1.2-24]', async () => {
     await using broker = await start();
     const client = broker.open();
     client.sendConnect({ properties: { maximumPacketSize: 5 } });
@@ -189,7 +189,7 @@ describe('CONNACK', () => {
 });
 
 describe('Keep alive', () => {
-  it('is not held against a client whose message is still coming in', async () => {
+  it('does not expire while a message of the client is still arriving', async () => {
     await using broker = await start();
     const link = memoryLink({ later: setImmediate });
     let receiver: TransportReceiver | undefined;
@@ -221,7 +221,7 @@ describe('Keep alive', () => {
     await client.closed;
   });
 
-  it('gives a client that has much to read all its time to show that it reads', async () => {
+  it('gives a client with a large backlog the full interval to show read progress', async () => {
     await using broker = await start({ limits: { outboxHighWaterBytes: 64 * 1024 } });
     const [slow, sender] = [await broker.connect({ keepAlive: 10 }), await broker.connect()];
     await slow.subscribe('t');
@@ -251,7 +251,7 @@ describe('Keep alive', () => {
     await client.closed;
   });
 
-  it('of 0 never ends [alone: hours pass]', async () => {
+  it('of 0 never expires [alone: hours pass]', async () => {
     await using broker = await start();
     const client = await broker.connect({ keepAlive: 0 });
     await broker.advance('3h');
@@ -259,7 +259,7 @@ describe('Keep alive', () => {
     await client.receive('pingresp');
   });
 
-  it('is the server’s where it says so [MQTT-3.2.2-21]', async () => {
+  it('is the server keep alive if one is announced [MQTT-3.2.2-21]', async () => {
     await using broker = await start({ limits: { keepAliveSecondsMax: 10 } });
     const client = await broker.connect({ keepAlive: 0 });
     await broker.advance('17s');
@@ -277,7 +277,7 @@ describe('PINGREQ', () => {
 });
 
 describe('DISCONNECT', () => {
-  it('ends the connection; nothing behind it counts [MQTT-3.14.4-1] [MQTT-3.14.4-2]', async () => {
+  it('ends the connection, and later packets are ignored [MQTT-3.14.4-1] [MQTT-3.14.4-2]', async () => {
     await using broker = await start();
     const watcher = await broker.connect();
     await watcher.subscribe('t');
@@ -297,7 +297,7 @@ describe('DISCONNECT', () => {
     await client.closed;
   });
 
-  it('may name the interval of CONNECT where the server keeps no sessions', async () => {
+  it('may repeat the interval of CONNECT if the server persists no sessions', async () => {
     await using broker = await start({ engine: { sessionExpirySecondsMax: 0 } });
     const properties = { sessionExpiryInterval: 60 };
     const client = await broker.connect({ properties });
@@ -319,8 +319,8 @@ describe('DISCONNECT', () => {
   });
 });
 
-describe('A fault of the client', () => {
-  it('is named to a client of MQTT 5, and ends that connection only [MQTT-4.13.1-1]', async () => {
+describe('A client error', () => {
+  it('is reported to an MQTT 5 client, and closes only that connection [MQTT-4.13.1-1]', async () => {
     await using broker = await start();
     const good = await broker.connect();
     const bad = await broker.connect();
@@ -340,7 +340,7 @@ describe('A fault of the client', () => {
     expect((await client.receive('disconnect')).reasonCode).toBe(ReasonCode.qosNotSupported);
   });
 
-  it('is AUTH where no method is in use [MQTT-4.12.0-6]', async () => {
+  it('includes AUTH when no authentication method is in use [MQTT-4.12.0-6]', async () => {
     await using broker = await start();
     const client = await broker.connect();
     client.auth({ reasonCode: ReasonCode.reAuthenticate, properties: { authenticationMethod: 'x' } });
@@ -350,7 +350,7 @@ describe('A fault of the client', () => {
 
 describe('Topic aliases', () => {
   // [MQTT5 §3.3.2.3.4]
-  it('stand for the topic they were bound to, on that connection only [MQTT-3.3.2-7]', async () => {
+  it('refer to the topic that they were bound to, on that connection only [MQTT-3.3.2-7]', async () => {
     await using broker = await start();
     const watcher = await broker.connect();
     await watcher.subscribe('#');
@@ -369,7 +369,7 @@ describe('Topic aliases', () => {
   });
 
   // [MQTT-3.2.2-17]
-  it('above the maximum are refused with 0x94 [MQTT-3.3.2-9]', async () => {
+  it('above the maximum are rejected with 0x94 [MQTT-3.3.2-9]', async () => {
     await using broker = await start({ limits: { topicAliasMaximum: 2 } });
     const client = await broker.connect();
     client.publish({ topicName: 't', properties: { topicAlias: 3 } });

@@ -12,11 +12,11 @@ import { connect, connectAsync } from 'mqtt';
 import { type CreateBrokerOptions, createBroker, hashPassword } from '../src/index.js';
 import { nextEvent } from './next-event.js';
 
-const quiet = {}; // a console that says nothing
-/** For JavaScript, where nobody has checked the types. */
+const quiet = {}; // a silent console
+/** Simulates a call from untyped JavaScript. */
 const untyped = (options: unknown) => options as CreateBrokerOptions;
 
-it('A broker that is closed has left the signal that may outlive it', async () => {
+it('A closed broker has removed its listener from the abort signal', async () => {
   const stopping = new AbortController();
   const storage = new MemoryShardStorage({ clock: systemClock });
   for (let i = 0; i < 3; i++) {
@@ -26,8 +26,8 @@ it('A broker that is closed has left the signal that may outlive it', async () =
   expect(getEventListeners(stopping.signal, 'abort')).toHaveLength(0);
 });
 
-describe('createBroker() alone', () => {
-  it('serves its own process, and says on stderr that it keeps nothing', async () => {
+describe('createBroker() with defaults', () => {
+  it('serves its own process, and warns on stderr that nothing is persisted', async () => {
     const said = jest.spyOn(console, 'error').mockImplementation(() => {});
     try {
       await using broker = await createBroker();
@@ -42,7 +42,7 @@ describe('createBroker() alone', () => {
     }
   });
 
-  it('listens on this machine only, unless it is told otherwise', async () => {
+  it('listens on this machine only, unless configured otherwise', async () => {
     await using broker = await createBroker({ port: 0, listeners: [{ kind: 'ws', port: 0 }], logger: quiet });
     expect(broker.addresses.map(({ kind, host }) => [kind, host])).toEqual([
       ['tcp', '127.0.0.1'],
@@ -50,7 +50,7 @@ describe('createBroker() alone', () => {
     ]);
   });
 
-  it('says why a client was refused', async () => {
+  it('logs why a client was refused', async () => {
     const said = jest.spyOn(console, 'error').mockImplementation(() => {});
     try {
       await using broker = await createBroker({ port: 0, auth: { anonymous: 'nowhere' } });
@@ -74,7 +74,7 @@ describe('with a directory', () => {
   });
   afterEach(() => rm(directory, { recursive: true, force: true }));
 
-  it('has messages and sessions again when it is started again', async () => {
+  it('restores messages and sessions after a restart', async () => {
     const options = { port: 0, directory: join(directory, 'data'), logger: quiet };
     const session = { clientId: 'reader', clean: false, reconnectPeriod: 0 };
     const first = await createBroker(options);
@@ -91,7 +91,7 @@ describe('with a directory', () => {
     await again.endAsync();
   });
 
-  it('is one broker’s only, and free again after a start that failed', async () => {
+  it('locks it for one broker, and releases it after a failed start', async () => {
     await using taken = await createBroker({ port: 0, logger: quiet });
     const port = taken.addresses[0]?.port ?? 0;
     await expect(createBroker({ port, directory, logger: quiet })).rejects.toMatchObject({ code: 'ADDRESS_IN_USE' });
@@ -149,13 +149,13 @@ describe('options', () => {
     [{ storage: './data' }, /^storage is "\.\/data": expected an object with append/],
     [{ meta: createMemoryMeta() }, /meta and no storage/],
     [null, /createBroker\(\) has null/],
-  ])('%j are refused with the reason', async (options, reason) => {
+  ])('%j are rejected with the reason', async (options, reason) => {
     const given = typeof options === 'object' && options !== null ? { logger: quiet, ...options } : options;
     const refused = expect(createBroker(untyped(given))).rejects;
     await refused.toMatchObject({ code: 'INVALID_OPTION', message: expect.stringMatching(reason) });
   });
 
-  it('that nobody knows are told of, and stop no program that keeps more in the object', async () => {
+  it('that are unknown get a warning, so that an application may keep extra keys in the object', async () => {
     const warn = jest.fn();
     const listeners = [{ kind: 'tcp', port: 0, label: 'x' }];
     const given = { name: 'gateway', engine: { maxQueued: 5 }, listeners, logger: { warn } };
@@ -183,13 +183,13 @@ describe('options', () => {
     expect(warn.mock.calls[0]).toEqual([expect.stringMatching(warning)]);
   });
 
-  it('may be null where nothing is meant, and hold the port as the text of an environment variable', async () => {
+  it('may be null to mean absent, and the port may be a string from an environment variable', async () => {
     const own = { port: '0', host: null, hooks: null, engine: null, directory: null, signal: null };
     await using broker = await createBroker(untyped({ ...own, logger: quiet, limits: { connectionsMax: null } }));
     expect(broker.addresses).toEqual([expect.objectContaining({ host: '127.0.0.1', port: expect.any(Number) })]);
   });
 
-  it('may name a port twice, as those do that spread a configuration with a host and a port', async () => {
+  it('may name a port twice, as when a configuration with a host and a port is spread into them', async () => {
     const warn = jest.fn();
     const port = await freePort();
     const config = { host: '127.0.0.1', port };
@@ -200,14 +200,14 @@ describe('options', () => {
     expect(warn).toHaveBeenCalledWith('host is "0.0.0.0" and has no effect without a port, such as port: 1883');
   });
 
-  it('that leave users with a password out of the order are told of', async () => {
+  it('that omit password users from the authentication order get a warning', async () => {
     const warn = jest.fn();
     const users = { ann: await hashPassword('secret', randomBytes(16)) };
     await using _broker = await createBroker({ auth: { users, order: [] }, logger: { warn } });
     expect(warn).toHaveBeenCalledWith(expect.stringMatching(/^auth\.order does not include password/), { order: [] });
   });
 
-  it('that are named and undefined have their defaults', async () => {
+  it('that are explicitly undefined have their defaults', async () => {
     const limits = { connectionsMax: undefined };
     await using broker = await createBroker(
       untyped({ port: 0, host: undefined, limits, engine: { inflightMax: undefined }, logger: quiet }),
@@ -217,7 +217,7 @@ describe('options', () => {
   });
 });
 
-it('Two brokers on one storage are refused, and follow each other', async () => {
+it('Two brokers on one storage are rejected, but may run one after the other', async () => {
   const storage = new MemoryShardStorage({ clock: systemClock });
   const options = { storage, meta: createMemoryMeta(), logger: quiet };
   const first = await createBroker(options);

@@ -1,7 +1,7 @@
-// Devices that count their messages over all of their topics, as Sparkplug does, and a host that asks for everything
-// again when one is missing or out of turn: over absences of the host, and brokers that are killed under both.
+// Devices number their messages across all their topics, as in Sparkplug, and a host requests everything again when one
+// is missing or out of order. The host disconnects and brokers are killed meanwhile.
 //
-//   MESSAGES=1000000 node ../../scripts/jest.mjs counting-devices    as many as one likes; SEED chooses another course of events
+//   MESSAGES=1000000 node ../../scripts/jest.mjs cross-topic-order    any number of messages; SEED selects the history
 
 import { expect, it } from '@jest/globals';
 import { createPrng } from '@robustmq/stdx/prng';
@@ -13,7 +13,7 @@ const MESSAGES = Number(process.env['MESSAGES'] ?? 4000);
 const SEED = process.env['SEED'] ?? '1';
 const DEVICES = 5;
 const KINDS = ['NDATA', 'DDATA', 'DBIRTH', 'NDEATH', 'STATE'];
-/** Of each device, between two looks at the clock. */
+/** Messages per device between two clock advances. */
 const TOGETHER = Math.min(100, MESSAGES / 100);
 const ROUNDS_TO_A_KILL = 7;
 const TIME_MS = 30_000 + MESSAGES;
@@ -31,7 +31,7 @@ class Device {
     this.name = name;
   }
 
-  /** Connects, and sends again what was not acknowledged before it sends anything new. */
+  /** Connects, and resends unacknowledged messages before any new one. */
   async connect(life: Life): Promise<void> {
     this.life = life;
     const onPacket = ({ name, packetId }: { readonly name: string; readonly packetId: number }) => {
@@ -76,7 +76,7 @@ class Host {
     this.#client.subscribe('spBv1.0/#');
   }
 
-  /** What a crash repeats is no fault of QoS 1. */
+  /** QoS 1 allows duplicates after a crash. */
   look(): void {
     for (const payload of this.#client?.received.splice(0).map((message) => message.payload) ?? []) {
       const [device = '', text] = payload.split(' ');
@@ -101,7 +101,7 @@ class Host {
 }
 
 it(
-  'The host gets every message of a device in its turn, whatever the topics, however often it is away and brokers are killed',
+  'The host gets every message of a device in order across topics, however often it disconnects and brokers are killed',
   async () => {
     const prng = createPrng(SEED);
     const cluster = new Cluster({ trimIntervalMs: 2000 });

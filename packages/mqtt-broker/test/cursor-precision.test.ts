@@ -1,4 +1,4 @@
-// How far a durable session's place lags behind its acknowledgements, and what a killed broker then repeats.
+// How far the cursor of a persistent session lags behind its acknowledgements, and what is resent after a crash.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -7,12 +7,12 @@ import { MemoryShardStorage, type Offset, type ShardId, StorageError } from '@ro
 import { TestBroker } from '../src/testing/index.js';
 import { durable, settle, useEngine } from './engine-fixture.js';
 
-describe('The cursor of a durable session', () => {
+describe('The cursor of a persistent session', () => {
   const fixture = useEngine();
   const publish = (...payloads: string[]) => fixture.publish(...payloads);
 
   // [MQTT-3.3.1-1]
-  it('is committed with the first ack, then at intervals: kill -9 repeats at QoS 1 what was acknowledged since, with DUP', async () => {
+  it('is committed with the first ack, then at intervals: after kill -9, QoS 1 messages acknowledged since are resent with DUP', async () => {
     const one = await fixture.connect(durable('one'));
     one.subscribe('t');
     await publish('committed');
@@ -24,14 +24,14 @@ describe('The cursor of a durable session', () => {
     await publish('new');
     const back = await fixture.connect(durable('one'));
     await settle();
-    // It might be a repetition, and so it says; a new message never does. [MQTT-3.3.1-1]
+    // It may be a duplicate, so DUP is set. A new message never has DUP. [MQTT-3.3.1-1]
     expect(back.received.map(({ payload, dup }) => [payload, dup])).toEqual([
       ['acknowledged', true],
       ['new', false],
     ]);
   });
 
-  it('gets further with every life of a broker that keeps crashing', async () => {
+  it('advances with every instance of a broker that keeps crashing', async () => {
     const one = await fixture.connect(durable('one'));
     one.subscribe('t');
     await one.disconnect();
@@ -46,7 +46,7 @@ describe('The cursor of a durable session', () => {
     expect(begins).toEqual(['a', 'b', 'c', 'd', 'e', 'f', undefined, undefined]);
   });
 
-  it('of a client that reads without end is committed four times a second', async () => {
+  it('of a client that reads continuously is committed four times a second', async () => {
     const one = await fixture.connect(durable('one'));
     one.subscribe('t');
     const committed = new Set<number>();
@@ -60,7 +60,7 @@ describe('The cursor of a durable session', () => {
     expect(committed.size).toBeLessThanOrEqual(9);
   });
 
-  it('repeats nothing of QoS 2', async () => {
+  it('causes no duplicates at QoS 2', async () => {
     const one = await fixture.connect(durable('one'));
     one.subscribe('t', { qos: 2 });
     const publisher = await fixture.connect({ clientId: 'p' });
@@ -75,12 +75,12 @@ describe('The cursor of a durable session', () => {
     expect(back.payloads).toEqual([]);
   });
 
-  it('is committed when the client goes: what waited for a client that was away has no DUP', async () => {
+  it('is committed on disconnect, so messages queued for an offline client have no DUP', async () => {
     const one = await fixture.connect(durable('one'));
     one.subscribe('t');
     await publish('acknowledged');
     await one.disconnect();
-    fixture.clock.advance('1s'); // it is noted as away: before that it counts as connected
+    fixture.clock.advance('1s'); // it is recorded as offline; until then it counts as connected
     await publish('waiting');
     await fixture.killAndRestart();
     const back = await fixture.connect(durable('one'));
@@ -88,7 +88,7 @@ describe('The cursor of a durable session', () => {
     expect(back.received.map(({ payload, dup }) => [payload, dup])).toEqual([['waiting', false]]);
   });
 
-  it('of a replay repeats with DUP as well', async () => {
+  it('of a replay also resends with DUP', async () => {
     const options = { messageShards: 4, streams: ['s t/#'] };
     await fixture.killAndRestart(options);
     const one = await fixture.connect(durable('one'));
@@ -109,7 +109,7 @@ describe('The cursor of a durable session', () => {
   });
 });
 
-it('A message shard that cannot be trimmed keeps no other from it [alone: counts trims]', async () => {
+it('A message shard that cannot be trimmed does not block the trimming of others [alone: counts trims]', async () => {
   const asked = new Set<string>();
   class Stubborn extends MemoryShardStorage {
     protected override async _trim(shard: ShardId, before: Offset): Promise<void> {

@@ -1,5 +1,4 @@
-// Many delayed messages that come due together, where each write to storage takes a while.
-// [alone: a large load]
+// Many delayed messages become due together while storage writes are slow. [alone: a large load]
 
 import { afterEach, expect, it } from '@jest/globals';
 import { pause } from '@robustmq/stdx/pause';
@@ -34,7 +33,7 @@ async function pass(ms: number): Promise<void> {
   }
 }
 
-it('Those that are retained on one topic do not hold up those of others, and the last one stays', async () => {
+it('Retained delayed messages on one topic do not block other topics, and the last one stays retained', async () => {
   const watcher = await fixture.connect({ clientId: 'w' });
   watcher.subscribe('#');
   const states = Array.from({ length: 600 }, (_, i) => `${i}`);
@@ -48,17 +47,20 @@ it('Those that are retained on one topic do not hold up those of others, and the
   expect(late.payloads).toEqual(['599']);
 });
 
-it.each([false, true])('Those of one topic come in their order, whatever their QoS (retained: %p)', async (retain) => {
-  const watcher = await fixture.connect({ clientId: 'w' });
-  watcher.subscribe('#');
-  const levels = [1, 0, 1, 0, 0, 1, 1] as const;
-  await delay(levels.map((qos, i) => ['state', `${i}`, qos, retain] as const));
-  await pass(30 * APPEND_MS);
-  expect(watcher.payloads).toEqual(levels.map((_, i) => `${i}`));
-});
+it.each([false, true])(
+  'Delayed messages of one topic are delivered in order at any QoS (retained: %p)',
+  async (retain) => {
+    const watcher = await fixture.connect({ clientId: 'w' });
+    watcher.subscribe('#');
+    const levels = [1, 0, 1, 0, 0, 1, 1] as const;
+    await delay(levels.map((qos, i) => ['state', `${i}`, qos, retain] as const));
+    await pass(30 * APPEND_MS);
+    expect(watcher.payloads).toEqual(levels.map((_, i) => `${i}`));
+  },
+);
 
 it.each([0, 1, 2, 3, 4, 5])(
-  'They come once and the last one stays, where storage is away after %i writes',
+  'Delayed messages are delivered once and the last one stays retained, if storage fails after %i writes',
   async (writes) => {
     const reader = await fixture.connect(durable('r'));
     reader.subscribe('state');

@@ -1,4 +1,4 @@
-// `$delayed/<seconds>/<topic>`: kept when it is acknowledged, published once when it is due.
+// `$delayed/<seconds>/<topic>`: stored before it is acknowledged, published once when it is due.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -12,7 +12,7 @@ import { TroubledStorage } from './troubled-storage.js';
 const start = (options: Partial<Parameters<typeof TestBroker.start>[0]> = {}) =>
   TestBroker.start({ meta: createMemoryMeta(), ...options });
 
-/** What it reads lies in something large, as pages of a disk do. */
+/** Returns records as views of a large buffer, like disk pages. */
 class PagedStorage extends MemoryShardStorage {
   protected override async _read(shard: ShardId, options: ReadOptions) {
     const found = await super._read(shard, options);
@@ -25,7 +25,7 @@ const topicsOf = (client: TestClient) =>
   client.pending.map((packet) => (packet.type === 'publish' ? `${packet.topicName} ${packet.payload}` : packet.type));
 
 describe('A delayed PUBLISH', () => {
-  it('reaches its topic when the seconds have passed, in the order of the times', async () => {
+  it('reaches its topic after the delay, in order of due time', async () => {
     await using broker = await start();
     const watcher = await broker.connect();
     await watcher.subscribe('#');
@@ -45,7 +45,7 @@ describe('A delayed PUBLISH', () => {
     expect(topicsOf(watcher)).toEqual(['now 4', 'a 2', 'b 1', 'b 3']);
   });
 
-  it('keeps nothing of what it was read with', async () => {
+  it('does not retain the buffer that it was read from', async () => {
     await using broker = await start({ storage: new PagedStorage({ clock: new ManualClock() }) });
     const held: number[] = [];
     broker.broker.subscribe('a', ({ payload }) => void held.push(payload.buffer.byteLength));
@@ -64,7 +64,7 @@ describe('A delayed PUBLISH', () => {
     '$delayed/5/',
     '$delayed/4294968/a',
     '$delayed/1/$delayed/1/a',
-  ])('%s is no topic: 0x90', async (topicName) => {
+  ])('%s is an invalid topic: 0x90', async (topicName) => {
     await using broker = await start();
     const device = await broker.connect();
     device.publish({ topicName, qos: 1 });
@@ -95,7 +95,7 @@ describe('A delayed PUBLISH', () => {
   });
 
   // [attack 15]
-  it('is not published when its client has lost the right meanwhile, also after a restart', async () => {
+  it('is not published if its client has lost the permission meanwhile, also after a restart', async () => {
     const meta = createMemoryMeta();
     const authenticate = ({ username }: { username: string | undefined }) => ({ kind: 'accepted', username }) as const;
     const hooks = { authenticators: [{ authenticate }] };
@@ -120,7 +120,7 @@ describe('A delayed PUBLISH', () => {
     expect([delayedMessages, messagesDropped.revoked]).toEqual([0, 2]);
   });
 
-  it('retains when it is due', async () => {
+  it('is retained when it is due', async () => {
     await using broker = await start();
     const device = await broker.connect();
     device.publish({ topicName: '$delayed/60/a', payload: 'later', retain: true, qos: 1 });
@@ -135,7 +135,7 @@ describe('A delayed PUBLISH', () => {
     expect(await late.receive('publish')).toMatchObject({ retain: true, payload: Buffer.from('later') });
   });
 
-  it('leaves the newest of a topic retained, however many came due while the broker was down [alone: hours pass]', async () => {
+  it('leaves the newest message of a topic retained, however many became due while the broker was down [alone: hours pass]', async () => {
     await using broker = await start();
     const device = await broker.connect();
     const publish = (delay: number, topic: string, payload: string, retain: boolean) =>
@@ -155,7 +155,7 @@ describe('A delayed PUBLISH', () => {
     expect((await reader.receive('publish')).payload.toString()).toBe('off');
   });
 
-  it('has a lifetime that begins when it is due, and is expired by a broker that was down for longer [alone: hours pass]', async () => {
+  it('starts its expiry interval when it is due, and expires if the broker was down for longer [alone: hours pass]', async () => {
     await using broker = await start();
     const watcher = await broker.connect({
       clientId: 'w',
@@ -186,7 +186,7 @@ describe('A delayed PUBLISH', () => {
     expect(broker.broker.stats.messagesDropped.expired).toBe(1);
   });
 
-  it('is refused when too many wait: 0x97, a closed connection for MQTT 3', async () => {
+  it('is rejected when too many are pending: 0x97, a closed connection for MQTT 3', async () => {
     await using broker = await start({ engine: { delayedMessagesMax: 1 } });
     const device = await broker.connect();
     device.publish({ topicName: '$delayed/9/a', qos: 1 });
@@ -208,7 +208,7 @@ describe('A delayed PUBLISH', () => {
     expect((await device.receive('puback')).reasonCode).toBe(0);
   });
 
-  it('is refused where the topic names no delay: 0x90, a closed connection for MQTT 3', async () => {
+  it('is rejected if the topic has no delay: 0x90, a closed connection for MQTT 3', async () => {
     await using broker = await start();
     const device = await broker.connect();
     device.publish({ topicName: '$delayed/soon/a', qos: 1 });
@@ -223,7 +223,7 @@ describe('A delayed PUBLISH', () => {
     }
   });
 
-  it('is refused by bytes as well', async () => {
+  it('is also rejected by the byte limit', async () => {
     await using broker = await start({ engine: { delayedBytesMax: 100 } });
     const device = await broker.connect();
     device.publish({ topicName: '$delayed/9/a', qos: 1, payload: Buffer.alloc(90) });
@@ -232,7 +232,7 @@ describe('A delayed PUBLISH', () => {
     expect((await device.receive('puback')).reasonCode).toBe(0x97);
   });
 
-  it('can come from this process', async () => {
+  it('can be published in-process', async () => {
     await using broker = await start();
     const seen: string[] = [];
     broker.broker.subscribe('a', ({ payload }) => seen.push(payload.toString()));
@@ -244,7 +244,7 @@ describe('A delayed PUBLISH', () => {
     expect(seen).toEqual(['x']);
   });
 
-  it('of QoS 0 is tried once, and those behind it are published', async () => {
+  it('of QoS 0 is attempted once, and later ones are published', async () => {
     const storage = Object.assign(new TroubledStorage({ clock: new ManualClock() }), { shards: '/retained' });
     const broker = await start({ storage });
     const watcher = await broker.connect();
@@ -265,7 +265,7 @@ describe('A delayed PUBLISH', () => {
 });
 
 class DamagedStorage extends MemoryShardStorage {
-  /** What reading the first delayed messages fails with. */
+  /** The error for reads of the first delayed messages. */
   failure: StorageError | undefined;
   failing = 1;
 
@@ -275,7 +275,7 @@ class DamagedStorage extends MemoryShardStorage {
   }
 }
 
-it('A delayed message that no disk has any more waits no longer', async () => {
+it('A delayed message that is lost from all disks is no longer pending', async () => {
   const storage = new DamagedStorage({ clock: new ManualClock() });
   await using broker = await start({ storage });
   const client = await broker.connect();
@@ -288,7 +288,7 @@ it('A delayed message that no disk has any more waits no longer', async () => {
   expect(broker.broker.stats.delayedMessages).toBe(0);
 });
 
-it.each([1, 300])('Delayed messages that cannot be read hold up their topic, and no other: %s', async (failing) => {
+it.each([1, 300])('Unreadable delayed messages block only their own topic: %s', async (failing) => {
   const storage = Object.assign(new DamagedStorage({ clock: new ManualClock() }), { failing });
   await using broker = await start({ storage });
   const client = await broker.connect();
@@ -309,7 +309,7 @@ describe('A delayed message and kill -9', () => {
   const fixture = useEngine();
   const later = { terms: { delaySeconds: 60 } };
 
-  it('is published after the restart, at once when it came due meanwhile', async () => {
+  it('is published after the restart, immediately if it became due meanwhile', async () => {
     const reader = await fixture.connect(durable('r'));
     reader.subscribe('a');
     const device = await fixture.connect({ clientId: 'd' });
@@ -330,7 +330,7 @@ describe('A delayed message and kill -9', () => {
     expect(back.payloads).toEqual(['later']);
   });
 
-  it('comes within a minute when the wall clock is set forward', async () => {
+  it('is published within a minute when the wall clock is set forward', async () => {
     const dayMs = 86_400_000;
     const reader = await fixture.connect({ clientId: 'r' });
     reader.subscribe('a');
@@ -345,7 +345,7 @@ describe('A delayed message and kill -9', () => {
     expect(reader.payloads).toEqual(['tomorrow']);
   });
 
-  it('is published once to a durable session, wherever in the firing the broker is killed', async () => {
+  it('is published once to a persistent session, at whichever step of publishing the broker is killed', async () => {
     for (let turns = 0; turns < 12; turns++) {
       const name = `r${turns}`;
       const reader = await fixture.connect(durable(name));
@@ -361,7 +361,7 @@ describe('A delayed message and kill -9', () => {
       await fixture.clock.advanceAndSettle(2000);
       await settle();
       const back = await fixture.connect(durable(name));
-      // What the client was sent and had acknowledged within the last second may come again (cursor-precision.test.ts).
+      // Messages acknowledged within the last second may be redelivered (cursor-precision.test.ts).
       const before = reader.received.length;
       expect([turns, new Set([...reader.payloads, ...back.payloads]).size]).toEqual([turns, 1]);
       if (before === 0) expect(back.payloads).toEqual(['once']);
@@ -370,7 +370,7 @@ describe('A delayed message and kill -9', () => {
     }
   });
 
-  it('of QoS 2 is the same message when its packet is sent again', async () => {
+  it('of QoS 2 is deduplicated when its packet is resent', async () => {
     const reader = await fixture.connect(durable('r'));
     reader.subscribe('a', { qos: 2 });
     const device = await fixture.connect(durable('d', { acks: 'manual' }));
@@ -384,7 +384,7 @@ describe('A delayed message and kill -9', () => {
     await settle();
     expect(again.log).toEqual(['pubrec 7 0x00']);
     expect(fixture.engine.stats.delayedMessages).toBe(1);
-    // PUBREL frees the packet id, also over a restart and a snapshot of the session log.
+    // PUBREL frees the packet id, also across a restart and a snapshot of the session log.
     again.link.onPubrel(7, 0);
     await settle();
     again.breakOff();
@@ -399,7 +399,7 @@ describe('A delayed message and kill -9', () => {
     expect(back.payloads.sort()).toEqual(['another', 'm']);
   });
 
-  it('of QoS 2 is the same message when its packet is sent again after it was published and removed', async () => {
+  it('of QoS 2 is deduplicated when its packet is resent after it was published and removed', async () => {
     const reader = await fixture.connect(durable('r'));
     reader.subscribe('a', { qos: 2 });
     const device = await fixture.connect(durable('d', { acks: 'manual' }));
@@ -424,7 +424,7 @@ describe('A delayed message and kill -9', () => {
   it.each([
     ['newer', ['newer']],
     ['', []],
-  ])('that is late does not retain over a message that is newer: %j', async (newer, expected) => {
+  ])('that is late does not replace a newer retained message: %j', async (newer, expected) => {
     const watcher = await fixture.connect({ clientId: 'w' });
     watcher.subscribe('a');
     const device = await fixture.connect({ clientId: 'd' });
@@ -439,14 +439,15 @@ describe('A delayed message and kill -9', () => {
     await settle();
     await fixture.clock.advanceAndSettle(500);
     await settle();
-    expect(watcher.payloads).toEqual(['older', newer]); // what went out is not sent again because it could not be retained
+    // a delivered message is not resent just because retaining it failed
+    expect(watcher.payloads).toEqual(['older', newer]);
     const late = await fixture.connect({ clientId: 'l' });
     late.subscribe('a');
     await settle();
     expect(late.payloads).toEqual(expected);
   });
 
-  it('that storage does not take is refused, and what it cannot take when due is tried again', async () => {
+  it('is rejected if storage fails, and retried if storage fails when it is due', async () => {
     const reader = await fixture.connect(durable('r'));
     reader.subscribe('a');
     const device = await fixture.connect({ clientId: 'd' });

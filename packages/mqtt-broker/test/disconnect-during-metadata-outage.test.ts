@@ -8,7 +8,7 @@ const run = useEngine();
 const sessionsKept = async () =>
   (await run.meta.range({ prefix: 'mqtt/default/sessions/' })).kvs.map(({ key }) => key.split('/').at(-1));
 
-it('A client that says DISCONNECT while meta is away leaves no will for the next start [MQTT-3.14.4-3]', async () => {
+it('A client that sends DISCONNECT during a metadata outage leaves no will for the next start [MQTT-3.14.4-3]', async () => {
   const watcher = await run.connect(durable('watcher'));
   watcher.subscribe('wills');
   const client = await run.connect(durable('c', { will: will('gone') }));
@@ -24,7 +24,7 @@ it('A client that says DISCONNECT while meta is away leaves no will for the next
   expect([...watcher.payloads, ...back.payloads]).toEqual([]);
 });
 
-it('So does one whose session ends with that: its record is removed when meta is back', async () => {
+it('A session that ends with DISCONNECT during an outage leaves no will, and its record is removed afterwards', async () => {
   const watcher = await run.connect(durable('watcher'));
   watcher.subscribe('wills');
   const client = await run.connect({ clientId: 'c', will: will('gone') });
@@ -42,7 +42,7 @@ it('So does one whose session ends with that: its record is removed when meta is
   expect([...watcher.payloads, ...back.payloads]).toEqual([]);
 });
 
-it('A clean start is refused while meta cannot be told, and leaves nothing behind otherwise [MQTT-3.1.2-4]', async () => {
+it('A clean start is refused while the metadata is unavailable, and otherwise leaves no state [MQTT-3.1.2-4]', async () => {
   const places = () => run.disk.committedOffsets('mqtt/default/sessions/c');
   const client = await run.connect(durable('c'));
   client.subscribe('t');
@@ -59,7 +59,7 @@ it('A clean start is refused while meta cannot be told, and leaves nothing behin
   expect((await run.connect(durable('c'))).sessionPresent).toBe(false);
 });
 
-it('A CONNECT that is refused leaves no will for the next start, also when its record was written all the same', async () => {
+it('A refused CONNECT leaves no will for the next start, even if its record was written', async () => {
   const watcher = await run.connect(durable('watcher'));
   watcher.subscribe('wills');
   await settle();
@@ -75,7 +75,7 @@ it('A CONNECT that is refused leaves no will for the next start, also when its r
   expect(back.payloads).toEqual([]);
 });
 
-it('The record of a newer session of the same client stays when that of the old one is removed late', async () => {
+it("The record of a client's newer session stays when the old record is removed late", async () => {
   await run.connect({ clientId: 'c', will: will('gone') });
   run.metaClient.answers = 'refused';
   await run.connect({ clientId: 'c' }); // a clean start, of a session that needs no record
@@ -88,7 +88,7 @@ it('The record of a newer session of the same client stays when that of the old 
   expect((await run.connect(durable('c'))).sessionPresent).toBe(true);
 });
 
-it('A will that comes due after a refused CONNECT, and cannot be noted as published, is not published again', async () => {
+it('A will that is due after a refused CONNECT, and cannot be recorded as published, is not published again', async () => {
   const watcher = await run.connect(durable('watcher'));
   watcher.subscribe('wills');
   const late = will('gone', { willDelayInterval: 10 });
@@ -104,7 +104,7 @@ it('A will that comes due after a refused CONNECT, and cannot be noted as publis
   expect(back.payloads).toEqual([]);
 });
 
-it('An engine that is closed writes nothing of it any more', async () => {
+it('A closed engine stops retrying these writes', async () => {
   const client = await run.connect(durable('c'));
   const another = await run.connect({ clientId: 'another', will: will('gone') });
   run.metaClient.answers = 'refused';

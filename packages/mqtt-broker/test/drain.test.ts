@@ -1,4 +1,4 @@
-// A broker that gives its clients to the others.
+// A broker drains its clients to its peers.
 
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import type { ServingTogether } from '../src/engine-api/engine-contract.js';
@@ -7,7 +7,7 @@ import { TestBroker } from '../src/testing/index.js';
 const DRAIN = { delayMs: 0, overMs: 1_000 };
 
 let broker: TestBroker;
-/** What this one, on node 1, knows of the others. */
+/** The cluster view of this broker, which is node 1. */
 let cluster: ServingTogether;
 
 beforeEach(async () => {
@@ -22,7 +22,7 @@ async function pass(ms: number): Promise<void> {
   for (let passed = 0; passed < ms; passed += 50) await broker.advance(50);
 }
 
-it('A drain goes on behind a moment in which the other broker was not heard', async () => {
+it('A drain continues after the peer was briefly unreachable', async () => {
   const drained = broker.broker.drain(DRAIN);
   cluster = { ...cluster, silent: [2] };
   await pass(100);
@@ -32,20 +32,20 @@ it('A drain goes on behind a moment in which the other broker was not heard', as
   expect(broker.broker.connectionCount).toBe(0);
 });
 
-it('A broker that was drained while others took its clients goes on with the rest when it is asked again', async () => {
+it('A repeated drain continues with the clients that remain after peers stopped accepting them', async () => {
   const first = broker.broker.drain(DRAIN);
   cluster = { ...cluster, drained: [2] };
   await pass(100);
   await first;
   expect(broker.broker.connectionCount).toBeGreaterThan(0);
   cluster = { ...cluster, drained: [] };
-  const second = broker.broker.drain({ ...DRAIN, delayMs: 60_000 }); // its ports are closed: nobody waits for that
+  const second = broker.broker.drain({ ...DRAIN, delayMs: 60_000 }); // closes its ports; not awaited
   await pass(500);
   await second;
   expect(broker.broker.connectionCount).toBe(0);
 });
 
-it('A broker that is to serve again keeps its clients, whoever asks it to be drained meanwhile', async () => {
+it('A broker whose drain is being cancelled keeps its clients, even if another drain is requested meanwhile', async () => {
   const first = broker.broker.drain({ ...DRAIN, overMs: 10_000 });
   const serves = broker.broker.serve();
   const second = broker.broker.drain(DRAIN);

@@ -1,6 +1,6 @@
 import { Duplex } from 'node:stream';
 
-/** Two streams, each of which reads what is written to the other; that of node:stream came with Node 22. */
+/** Creates two connected streams. The equivalent in node:stream requires Node 22. */
 export function duplexPair(): [Duplex, Duplex] {
   const ends: [Duplex, Duplex] = [endOf(() => ends[1]), endOf(() => ends[0])];
   return ends;

@@ -1,11 +1,11 @@
-// What docs/embed.md and docs/testing.md print, run. It lies in printed/, where orders.test.ts runs by itself.
+// Runs the examples of docs/embed.md and docs/testing.md. They are in printed/, where orders.test.ts runs on its own.
 
 import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { TestBroker } from '@robustmq/mqtt-broker/testing';
 import { hooks } from './printed/hooks.js';
 
-it('serves clients from inside a program', async () => {
+it('serves clients from inside an application', async () => {
   const log = jest.spyOn(console, 'log').mockImplementation(() => {});
   const warned = jest.spyOn(console, 'error').mockImplementation(() => {});
   await import('./printed/program.js');
@@ -16,7 +16,7 @@ it('serves clients from inside a program', async () => {
   expect(printed).toEqual(['readings/1 21.5', 'readings/2 19.0', '0: readings/1', '1: readings/2']);
 });
 
-it('shows every message to the hooks', async () => {
+it('passes every message to the hooks', async () => {
   await using broker = await TestBroker.start({ meta: createMemoryMeta(), hooks });
   const refused = await broker.open().connect({ clientId: 'stranger' });
   expect(refused.reasonCode).toBe(0x87);

@@ -1,4 +1,4 @@
-// Rules of MQTT that the engine keeps, one by one.
+// MQTT rules that the engine implements, one per test.
 
 import { describe, expect, it } from '@jest/globals';
 import { StorageError } from '@robustmq/storage-adapter';
@@ -7,7 +7,7 @@ import { type Received, ScriptedClient } from './scripted-client.js';
 
 const run = useEngine();
 
-/** A publisher, and a subscriber of `a` that answers nothing by itself. */
+/** Creates a publisher, and a subscriber of `a` that does not acknowledge automatically. */
 async function pair(qos: 0 | 1 | 2, more: Parameters<typeof durable>[1] = {}) {
   const publisher = await run.connect({ clientId: 'publisher' });
   const subscriber = await run.connect(durable('subscriber', { acks: 'manual', ...more }));
@@ -20,7 +20,7 @@ const idOf = (message: Received | undefined): number => message?.packetId ?? 0;
 
 describe('sessions', () => {
   // [MQTT-3.1.2-4] [MQTT-3.1.4-4] [MQTT-3.2.2-2]
-  it('are discarded by a clean start, which answers session present 0', async () => {
+  it('are discarded by a clean start, which returns session present 0', async () => {
     const { subscriber, publisher } = await pair(1);
     publisher.publish('a', 'old');
     await settle();
@@ -33,7 +33,7 @@ describe('sessions', () => {
   });
 
   // [MQTT-3.1.2-5] [MQTT-3.1.2-6] [MQTT-3.1.3-2] [MQTT-3.2.2-3]
-  it('are resumed without a clean start, and made where there is none', async () => {
+  it('are resumed without a clean start, and created if none exists', async () => {
     const first = await run.connect(durable('c'));
     expect(first.sessionPresent).toBe(false);
     await first.drop();
@@ -71,7 +71,7 @@ describe('QoS 0', () => {
 
 describe('QoS 1', () => {
   // [MQTT-2.2.1-4] [MQTT-4.3.2-1] [MQTT-4.3.2-2] [MQTT-4.3.2-5] [MQTT-4.9.0-1]
-  it('takes an unused packet id with DUP 0, keeps it until PUBACK, and then gives it up', async () => {
+  it('uses an unused packet id with DUP 0, holds it until PUBACK, and then releases it', async () => {
     const { publisher, subscriber } = await pair(1, { receiveMaximum: 2 });
     for (const payload of ['1', '2', '3']) publisher.publish('a', payload);
     await settle();
@@ -79,14 +79,14 @@ describe('QoS 1', () => {
     expect(subscriber.received.map(({ dup }) => dup)).toEqual([false, false]);
     expect(idOf(one)).not.toBe(idOf(two));
     subscriber.link.onPuback(idOf(one), 0);
-    subscriber.link.onPuback(idOf(one), 0); // a second time it answers nothing
+    subscriber.link.onPuback(idOf(one), 0); // a second PUBACK has no effect
     await settle();
     expect(subscriber.payloads).toEqual(['1', '2', '3']);
     expect(idOf(subscriber.received[2])).not.toBe(idOf(two));
   });
 
   // [MQTT-4.4.0-2]
-  it('is done when the client refuses it with PUBACK', async () => {
+  it('is complete when the client rejects it with PUBACK', async () => {
     const { publisher, subscriber } = await pair(1);
     publisher.publish('a', 'm');
     await settle();
@@ -125,7 +125,7 @@ describe('QoS 2 to a client', () => {
   });
 
   // [MQTT-4.3.3-4] [MQTT-4.4.0-2]
-  it('ends with a PUBREC that refuses: no PUBREL, and the packet id is free', async () => {
+  it('ends with a negative PUBREC: no PUBREL, and the packet id is released', async () => {
     const { publisher, subscriber } = await pair(2, { receiveMaximum: 1 });
     publisher.publish('a', 'm1', { qos: 2 });
     publisher.publish('a', 'm2', { qos: 2 });
@@ -136,7 +136,7 @@ describe('QoS 2 to a client', () => {
     expect(subscriber.log).toEqual(['suback 1 0x02']);
   });
 
-  it('says that it does not know the packet id of a stray PUBREC', async () => {
+  it('responds to a stray PUBREC with "packet identifier not found"', async () => {
     const { subscriber } = await pair(2);
     subscriber.link.onPubrec(77, 0);
     await settle();
@@ -158,7 +158,7 @@ describe('QoS 2 to a client', () => {
 
 describe('QoS 2 from a client', () => {
   // [MQTT-4.3.3-11] [MQTT-4.3.3-12]
-  it('is answered with PUBREC and PUBCOMP, and its packet id may be used again after PUBCOMP only', async () => {
+  it('is answered with PUBREC and PUBCOMP, and its packet id may be reused only after PUBCOMP', async () => {
     const { publisher, subscriber } = await pair(1);
     const answers = publisher.log;
     publisher.publish('a', 'one', { qos: 2, packetId: 5 });
@@ -170,8 +170,8 @@ describe('QoS 2 from a client', () => {
     expect(subscriber.payloads).toEqual(['one', 'three']);
   });
 
-  // [MQTT-3.1.2-4] Such a client should not send it again [MQTT-4.4.0-1], and Paho and MQTT.js do.
-  it('is a new message when its client sends it again in a new session', async () => {
+  // [MQTT-3.1.2-4] Such a client should not resend it [MQTT-4.4.0-1], but Paho and MQTT.js do.
+  it('is a new message when its client resends it in a new session', async () => {
     const subscriber = await run.connect(durable('subscriber'));
     subscriber.subscribe('a', { qos: 2 });
     const device = { clientId: 'device', acks: 'manual' } as const;
@@ -191,7 +191,7 @@ describe('QoS 2 from a client', () => {
     ['another topic', { topic: 'a/b' }, ['old', 'old']],
     ['the same message', {}, ['old']],
     ['another message that is sent again', { payload: 'new', dup: true }, ['old']],
-  ])('that has lost its memory: %s under a packet id that it has not released', async (_, next, payloads) => {
+  ])('that has lost its state: %s with an unreleased packet id', async (_, next, payloads) => {
     const subscriber = await run.connect(durable('subscriber'));
     subscriber.subscribe('a/#', { qos: 2 });
     const { topic = 'a', payload = 'old', dup = false } = next as { topic?: string; payload?: string; dup?: boolean };
@@ -209,7 +209,7 @@ describe('QoS 2 from a client', () => {
     await settle();
     expect(back.log).toEqual(['pubrec 1 0x00', 'pubcomp 1 0x00']);
     const reader = await run.connect(durable('subscriber'));
-    expect(reader.payloads).toEqual([]); // it had all of them once
+    expect(reader.payloads).toEqual([]); // it received each one once
   });
 
   it.each([
@@ -218,7 +218,7 @@ describe('QoS 2 from a client', () => {
     { end: 'left a snapshot', delaySeconds: 0, payload: 'old', dup: true, brings: [] },
     { end: 'left a snapshot', delaySeconds: 5, payload: 'new', dup: false, brings: ['new'] },
   ])(
-    'that has lost its memory while its broker, which $end, restarted: "$payload" under the packet id of "old", delayed by $delaySeconds s',
+    'that has lost its state while its broker, which $end, restarted: "$payload" with the packet id of "old", delayed by $delaySeconds s',
     async ({ end, delaySeconds, payload, dup, brings }) => {
       const subscriber = await run.connect(durable('subscriber'));
       subscriber.subscribe('a', { qos: 2 });
@@ -229,7 +229,7 @@ describe('QoS 2 from a client', () => {
       if (end === 'was killed') await run.killAndRestart();
       else {
         const busy = await run.connect({ clientId: 'busy' });
-        for (let i = 0; i < 100; i++) busy.publish('a', 'more', { qos: 2 }); // each is three steps of the session log
+        for (let i = 0; i < 100; i++) busy.publish('a', 'more', { qos: 2 }); // each adds three session log entries
         await settle();
         await run.engine.close();
         await run.start(ENGINE_OPTIONS);
@@ -246,38 +246,35 @@ describe('QoS 2 from a client', () => {
   it.each([
     ['is stored', {}],
     ['is delayed', { terms: { delaySeconds: 5 } }],
-  ])(
-    'that has lost its memory: another message under a packet id whose message %s at that moment',
-    async (_, first) => {
-      const subscriber = await run.connect(durable('subscriber'));
-      subscriber.subscribe('a', { qos: 2 });
-      await settle();
-      let store = () => {};
-      run.storage.appendsWaitFor = new Promise((resolve) => (store = resolve));
-      const device = await run.connect(durable('device'));
-      device.publish('a', 'old', { qos: 2, packetId: 1, ...first });
-      await settle();
-      await device.drop();
-      const restarted = await run.connect(durable('device'));
-      restarted.publish('a', 'new', { qos: 2, packetId: 1 });
-      await settle();
-      expect(restarted.log).toEqual([]);
-      store();
-      await settle();
-      await run.clock.advanceAndSettle(5000);
-      await settle();
-      expect([restarted.log, subscriber.payloads.sort()]).toEqual([
-        ['pubrec 1 0x00', 'pubcomp 1 0x00'],
-        ['new', 'old'],
-      ]);
-      await run.killAndRestart();
-      const reader = await run.connect(durable('subscriber'));
-      const back = await run.connect(durable('device'));
-      back.publish('a', 'next', { qos: 2, packetId: 1 }); // the id is free: a start finds neither of the two under it
-      await settle();
-      expect([back.log, reader.payloads]).toEqual([['pubrec 1 0x00', 'pubcomp 1 0x00'], ['next']]);
-    },
-  );
+  ])('that has lost its state: another message with a packet id whose message %s at that moment', async (_, first) => {
+    const subscriber = await run.connect(durable('subscriber'));
+    subscriber.subscribe('a', { qos: 2 });
+    await settle();
+    let store = () => {};
+    run.storage.appendsWaitFor = new Promise((resolve) => (store = resolve));
+    const device = await run.connect(durable('device'));
+    device.publish('a', 'old', { qos: 2, packetId: 1, ...first });
+    await settle();
+    await device.drop();
+    const restarted = await run.connect(durable('device'));
+    restarted.publish('a', 'new', { qos: 2, packetId: 1 });
+    await settle();
+    expect(restarted.log).toEqual([]);
+    store();
+    await settle();
+    await run.clock.advanceAndSettle(5000);
+    await settle();
+    expect([restarted.log, subscriber.payloads.sort()]).toEqual([
+      ['pubrec 1 0x00', 'pubcomp 1 0x00'],
+      ['new', 'old'],
+    ]);
+    await run.killAndRestart();
+    const reader = await run.connect(durable('subscriber'));
+    const back = await run.connect(durable('device'));
+    back.publish('a', 'next', { qos: 2, packetId: 1 }); // the id is free: recovery finds neither message under it
+    await settle();
+    expect([back.log, reader.payloads]).toEqual([['pubrec 1 0x00', 'pubcomp 1 0x00'], ['next']]);
+  });
 
   it('ends the connection of a client that sends PUBREL before PUBREC', async () => {
     const { publisher } = await pair(1);
@@ -287,7 +284,7 @@ describe('QoS 2 from a client', () => {
   });
 
   it.each(['before', 'after'])(
-    'is refused to the next connection only when that has sent it again: %s its append fails [MQTT-4.4.0-1]',
+    'is rejected on the next connection only if it was resent there: %s its append fails [MQTT-4.4.0-1]',
     async (when) => {
       const { subscriber } = await pair(1);
       let fail = () => {};
@@ -313,7 +310,7 @@ describe('QoS 2 from a client', () => {
   );
 
   // [MQTT-4.3.3-9]
-  it('goes on with its packet id after PUBREC refused it', async () => {
+  it('may reuse its packet id after a negative PUBREC', async () => {
     const { publisher } = await pair(1);
     publisher.link.onPublish(
       {
@@ -351,7 +348,7 @@ describe('UNSUBSCRIBE', () => {
   });
 
   // [MQTT-2.2.1-6] [MQTT-3.8.4-2] [MQTT-3.8.4-5] [MQTT-3.10.4-4] [MQTT-3.10.4-5] [MQTT-3.10.4-6]
-  it('of several filters is several of them, answered in one packet', async () => {
+  it('with several filters acts like several requests, answered in one packet', async () => {
     const client = await run.connect({ clientId: 'c' });
     const request = { qos: 1, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
     const subscriptions = ['x', 'y/+', '$share/g/z'].map((topicFilter) => ({ topicFilter, ...request }));
@@ -388,7 +385,7 @@ describe('a shared subscription', () => {
   });
 
   // [MQTT-4.8.2-4] [MQTT-4.8.2-5]
-  it('completes QoS 2 with the member that had it, and with nobody else when its session ends', async () => {
+  it('completes QoS 2 with the same member, and with no other member when its session ends', async () => {
     const { publisher, members } = await group('one', 'two');
     const [one, two] = members;
     one?.subscribe('$share/g/a', { qos: 2 });
@@ -411,7 +408,7 @@ describe('a shared subscription', () => {
   });
 
   // [MQTT-4.8.2-6]
-  it('gives what a member refused to nobody else', async () => {
+  it('does not redeliver a message that a member rejected', async () => {
     const { publisher, members } = await group('one', 'two');
     for (const member of members) member.subscribe('$share/g/a', { qos: 1 });
     await settle();
@@ -427,7 +424,7 @@ describe('a shared subscription', () => {
 
 describe('the send quota', () => {
   // [MQTT-3.3.4-10] [MQTT-4.9.0-3] [MQTT-4.9.0-2]
-  it('holds QoS 1 and 2 at 0, and nothing else', async () => {
+  it('of 0 blocks only QoS 1 and 2 messages', async () => {
     const { publisher, subscriber } = await pair(1, { receiveMaximum: 1 });
     publisher.publish('a', 'm1');
     publisher.publish('a', 'm2');
@@ -442,9 +439,9 @@ describe('the send quota', () => {
   });
 });
 
-describe('a subscription made again', () => {
+describe('a repeated subscription', () => {
   // [MQTT-3.8.4-4]
-  it('replaces the one before, and is sent what is retained once more', async () => {
+  it('replaces the previous one, and receives the retained messages again', async () => {
     const client = await run.connect({ clientId: 'c' });
     client.publish('r', 'kept', { retain: true });
     client.subscribe('r', { qos: 1 });
@@ -488,7 +485,7 @@ describe('retained messages', () => {
   });
 
   // [MQTT-3.3.2-5]
-  it('are not sent when they have expired, and are forgotten then', async () => {
+  it('are not sent after they have expired, and are then removed', async () => {
     const client = await run.connect({ clientId: 'c' });
     client.publish('r', 'm', { retain: true, properties: { messageExpiryInterval: 5 } });
     await settle();
@@ -499,14 +496,14 @@ describe('retained messages', () => {
     expect(run.engine.stats.retainedMessages).toBe(0);
   });
 
-  it('take the place of an expired one, also while somebody subscribes', async () => {
+  it('replace an expired one, even during a SUBSCRIBE', async () => {
     const client = await run.connect({ clientId: 'c' });
     client.publish('r', 'old', { retain: true, properties: { messageExpiryInterval: 5 } });
     await settle();
     await run.clock.advanceAndSettle(6000);
     const early = await run.connect({ clientId: 'early' });
     early.subscribe('r');
-    await new Promise<void>((resolve) => process.nextTick(resolve)); // the reading of what is retained comes a turn later
+    await new Promise<void>((resolve) => process.nextTick(resolve)); // retained messages are read one iteration later
     client.publish('r', 'new', { retain: true });
     await settle();
     const late = await run.connect({ clientId: 'late' });
@@ -516,7 +513,7 @@ describe('retained messages', () => {
   });
 });
 
-it.each(['t', '$share/g/t'])('Nothing comes to who has subscribed to %s before CONNACK', async (filter) => {
+it.each(['t', '$share/g/t'])('A client that subscribes to %s receives nothing before CONNACK', async (filter) => {
   const before = await run.connect(durable('s'));
   before.subscribe(filter, { qos: 0 });
   await settle();

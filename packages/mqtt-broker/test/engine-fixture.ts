@@ -18,7 +18,7 @@ export const durable = (clientId: string, more: Partial<ClientOptions> = {}): Cl
   ...more,
 });
 
-/** Of a client that is lost: comes on the topic `wills`. */
+/** Builds a will for the topic `wills`. */
 export const will = (payload: string, properties = {}) => ({
   topicName: 'wills',
   payload: Buffer.from(payload),
@@ -27,17 +27,17 @@ export const will = (payload: string, properties = {}) => ({
   properties,
 });
 
-/** Lets storage, meta and the write turns do what is due now. */
+/** Lets storage, metadata and pending flushes run everything that is due now. */
 export async function settle(): Promise<void> {
   for (let i = 0; i < 24; i++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** One engine per test, on storage and meta that outlive it. */
+/** One engine per test, on storage and metadata that outlive it. */
 export class EngineFixture {
   clock = new ManualClock();
   disk = new MemoryShardStorage({ clock: this.clock });
   meta: MemoryMeta = createMemoryMeta({ clock: this.clock });
-  /** What the running engine holds of them. */
+  /** The running engine's handles to them. */
   storage = new KillableStorage(this.disk);
   metaClient = new KillableMeta(this.meta);
   engine!: SessionEngine; // set by start(), before every test
@@ -65,7 +65,7 @@ export class EngineFixture {
     await settle();
   }
 
-  /** As a killed process leaves it: nothing is committed or noted any more. */
+  /** Simulates a killed process, which commits and records nothing more, and restarts the engine. */
   async killAndRestart(options: EngineOptions = ENGINE_OPTIONS): Promise<void> {
     this.storage.kill();
     this.metaClient.kill();
@@ -78,7 +78,7 @@ export class EngineFixture {
     return client;
   }
 
-  /** To `t`, at QoS 1, by a client that comes for that. */
+  /** Publishes to `t` at QoS 1 from a temporary client. */
   async publish(...payloads: string[]): Promise<void> {
     const publisher = await this.connect({ clientId: 'p' });
     for (const payload of payloads) publisher.publish('t', payload);

@@ -24,7 +24,8 @@ describe('QoS 2', () => {
     await settle();
     second.link.onPubrel(7, 0);
     await settle();
-    expect(second.log).toEqual(['pubrec 7 0x00', 'pubcomp 7 0x00', 'pubcomp 7 0x00']); // its answer may have been lost
+    // the response may have been lost
+    expect(second.log).toEqual(['pubrec 7 0x00', 'pubcomp 7 0x00', 'pubcomp 7 0x00']);
     expect(subscriber.payloads).toEqual(['once']);
     second.publish('a', 'next', { qos: 2, packetId: 7 });
     await settle();
@@ -32,8 +33,8 @@ describe('QoS 2', () => {
   });
 });
 
-describe('QoS 2 across a kill of the broker', () => {
-  it('publishes a packet once that was sent before and after', async () => {
+describe('QoS 2 across a broker crash', () => {
+  it('publishes a packet once that was sent before and after the crash', async () => {
     const subscriber = await run.connect(durable('s'));
     subscriber.subscribe('#', { qos: 1 });
     const before = await run.connect(durable('p', { acks: 'manual' }));
@@ -79,7 +80,7 @@ describe('QoS 2 across a kill of the broker', () => {
     await settle();
     const sent = first.received.slice(early);
     expect(sent.map(({ payload }) => payload)).toEqual(['m0', 'm1', 'm2', 'm3', 'm4']);
-    // m1 is done, m2 is released by us, m3 has PUBREC on its way to the log when the broker dies.
+    // When the broker crashes, m1 is complete, m2 is released, and the PUBREC of m3 is being written to the log.
     const [, m1, m2, m3] = sent.map(({ packetId }) => packetId) as [number, number, number, number, number];
     first.link.onPubrec(m1, 0);
     first.link.onPubrec(m2, 0);
@@ -92,7 +93,7 @@ describe('QoS 2 across a kill of the broker', () => {
     const second = await new ScriptedClient(run.clock, durable('s'), held).connect(run.engine);
     await settle();
     expect(second.sessionPresent).toBe(true);
-    expect(second.payloads).toEqual([]); // the client holds every id: nothing it gets again is new to it
+    expect(second.payloads).toEqual([]); // the client holds every id, so it recognizes every resend
     expect(held.size).toBe(0); // and every handshake has been completed
     publisher.publish('a', 'dead', { qos: 2 });
     const alive = await run.connect({ clientId: 'p2' });
@@ -118,13 +119,13 @@ describe('QoS 2 across a kill of the broker', () => {
     }
     const after = await new ScriptedClient(run.clock, durable('s'), held).connect(run.engine);
     await settle();
-    expect(after.payloads.sort()).toEqual(['new', 'retained']); // 'new' is not taken for a repetition
+    expect(after.payloads.sort()).toEqual(['new', 'retained']); // 'new' is not mistaken for a duplicate
     expect(held.size).toBe(0);
   });
 });
 
-describe('an orderly end', () => {
-  it('leaves a snapshot behind, so that the next start need not read the messages', async () => {
+describe('a graceful shutdown', () => {
+  it('writes a snapshot, so that the next start need not read the messages', async () => {
     const away = await run.connect(durable('away'));
     away.subscribe('a', { qos: 1 });
     const publisher = await run.connect(durable('p', { acks: 'manual' }));
@@ -135,14 +136,14 @@ describe('an orderly end', () => {
     await settle();
     await run.engine.close();
     const [log] = await run.disk.listShards('mqtt/default/session-log');
-    const { logStart, end } = await run.disk.describeShard(log as ShardId); // made by the first start
-    expect(end - logStart).toBe(2); // where the messages ended, and what the publisher has not released
+    const { logStart, end } = await run.disk.describeShard(log as ShardId); // created by the first start
+    expect(end - logStart).toBe(2); // the log end, and the publisher's unreleased packet
     await run.start(ENGINE_OPTIONS);
     const again = await run.connect(durable('p', { acks: 'manual' }));
     again.publish('a', 'held', { qos: 2, packetId: 7, dup: true });
     const back = await run.connect(durable('away'));
     await settle();
-    expect(back.payloads).toHaveLength(1000); // not 'held' once more
+    expect(back.payloads).toHaveLength(1000); // 'held' is not repeated
   });
 });
 
@@ -152,7 +153,7 @@ describe('shared subscriptions', () => {
     await settle();
   };
 
-  it('give each message to one member, and what a member leaves behind to another', async () => {
+  it('deliver each message to one member, and reassign the messages of a member that leaves', async () => {
     const publisher = await run.connect({ clientId: 'p' });
     const one = await run.connect({ clientId: 'one', acks: 'manual' });
     const two = await run.connect({ clientId: 'two' });
@@ -166,7 +167,7 @@ describe('shared subscriptions', () => {
     expect(two.payloads.sort()).toEqual(Array.from({ length: 10 }, (_, i) => `m${i}`));
   });
 
-  it('of durable members lose nothing while all are away, or when the broker is killed', async () => {
+  it('with persistent members lose nothing while all are offline, or when the broker is killed', async () => {
     const publisher = await run.connect({ clientId: 'p' });
     const one = await run.connect(durable('one', { receiveMaximum: 2, acks: 'manual' }));
     const two = await run.connect(durable('two', { receiveMaximum: 2, acks: 'manual' }));
@@ -190,7 +191,7 @@ describe('shared subscriptions', () => {
     expect([...new Set([acked?.payload, ...back.payloads])].sort()).toEqual(expected.sort());
     expect(back.payloads.length).toBe(new Set(back.payloads).size);
   });
-  it('leave QoS 2 with the member that was sent it, and the others go on, also after a restart', async () => {
+  it('leave a QoS 2 message with the member that received it while the others continue, also after a restart', async () => {
     const publisher = await run.connect({ clientId: 'p' });
     const one = await run.connect(durable('one', { acks: 'manual' }));
     one.subscribe('$share/g/jobs/#', { qos: 2, identifier: 5 });
@@ -244,7 +245,7 @@ describe('wills', () => {
   });
 
   // [MQTT-3.1.2-8] [MQTT-3.1.3-9]
-  it('wait for their delay, are cancelled by a return, and come at the latest with the end of the session', async () => {
+  it('wait for their delay, are cancelled by a reconnect, and are published at the latest when the session ends', async () => {
     const watcher = await run.connect(durable('watcher'));
     watcher.subscribe('wills/#');
     await settle();
@@ -284,10 +285,10 @@ describe('wills', () => {
   });
 });
 
-describe('a session that ends while meta or storage says no', () => {
+describe('a session that ends while metadata or storage is failing', () => {
   const will = { topicName: 'w', payload: Buffer.from('gone'), qos: 1, retain: false, properties: undefined } as const;
 
-  it('leaves a record behind that the next session of the client replaces [alone: counts keys]', async () => {
+  it('leaves a record that the next session of the client replaces [alone: counts keys]', async () => {
     const first = await run.connect({ clientId: 'c', will });
     run.metaClient.answers = 'refused';
     await first.drop();
@@ -299,7 +300,7 @@ describe('a session that ends while meta or storage says no', () => {
     expect((await run.meta.range({ prefix: 'mqtt/' })).count).toBe(0);
   });
 
-  it('publishes its will as soon as storage takes it', async () => {
+  it('publishes its will as soon as storage accepts it', async () => {
     const watcher = await run.connect(durable('watcher'));
     watcher.subscribe('w');
     const client = await run.connect({ clientId: 'c', will });
@@ -315,7 +316,7 @@ describe('a session that ends while meta or storage says no', () => {
 
 describe('expiry and limits', () => {
   // [MQTT-3.3.2-5]
-  it('drops expired messages and rewrites what is left of the lifetime', async () => {
+  it('drops expired messages and rewrites the remaining expiry interval', async () => {
     const publisher = await run.connect({ clientId: 'p' });
     const away = await run.connect(durable('s'));
     away.subscribe('a');
@@ -334,7 +335,7 @@ describe('expiry and limits', () => {
   });
 
   // [MQTT-3.1.2-25]
-  it('never sends a packet larger than the client takes', async () => {
+  it('never sends a packet larger than the client accepts', async () => {
     const publisher = await run.connect({ clientId: 'p' });
     const small = await run.connect(durable('s', { maximumPacketSize: 40 }));
     small.subscribe('a');
@@ -346,7 +347,7 @@ describe('expiry and limits', () => {
     expect(run.engine.stats.messagesDropped.tooLarge).toBe(1);
   });
 
-  it('has no more under way than the client takes, after one that it takes no more [MQTT-3.3.4-9]', async () => {
+  it("stays within the client's Receive Maximum after a message that the client no longer accepts [MQTT-3.3.4-9]", async () => {
     const publisher = await run.connect({ clientId: 'p' });
     const first = await run.connect(durable('s', { acks: 'manual' }));
     first.subscribe('a', { qos: 2 });
@@ -365,7 +366,7 @@ describe('expiry and limits', () => {
   });
 
   // [MQTT-4.3.3-8] [MQTT311-4.8.0-2]
-  it('does not acknowledge what storage did not take: a reason code in MQTT 5, a close in MQTT 3', async () => {
+  it('does not acknowledge a message that storage rejected: a reason code in MQTT 5, a close in MQTT 3', async () => {
     const five = await run.connect({ clientId: 'five' });
     const four = await run.connect({ clientId: 'four', version: 4 });
     const watcher = await run.connect(durable('s'));
@@ -385,7 +386,7 @@ describe('expiry and limits', () => {
     expect(watcher.payloads).toEqual(['kept']);
   });
 
-  it('pushes back on publishers while too many bytes wait for storage', async () => {
+  it('applies backpressure to publishers while too many bytes wait for storage', async () => {
     await run.killAndRestart({ ...ENGINE_OPTIONS, appendingBytesMax: 1000 });
     const watcher = await run.connect(durable('s'));
     watcher.subscribe('a');
@@ -424,7 +425,7 @@ describe('expiry and limits', () => {
     expect(await starts()).toEqual([[2, 2]]);
   });
 
-  it('hands out many retained messages in pages, one per turn', async () => {
+  it('sends many retained messages in pages, one per event-loop iteration', async () => {
     await run.killAndRestart({ ...ENGINE_OPTIONS, retainedPageMessages: 100 });
     for (let i = 0; i < 3000; i++)
       void run.engine.publish({ topicName: `r/${i % 100}/${i}`, payload: Buffer.from('x'), qos: 0, retain: true });
@@ -441,7 +442,7 @@ describe('expiry and limits', () => {
   });
 });
 
-describe('a message of QoS 0 that waits behind the storage', () => {
+describe('a QoS 0 message that is queued behind a storage write', () => {
   it('is not overtaken by the next one of its publisher', async () => {
     const turn = () => new Promise((resolve) => setImmediate(resolve));
     const subscriber = await run.connect(durable('s'));
@@ -449,7 +450,7 @@ describe('a message of QoS 0 that waits behind the storage', () => {
     const publisher = await run.connect(durable('p'));
     const other = await run.connect(durable('q'));
     publisher.publish('a', 'stored', { qos: 1 });
-    await turn(); // it is on its way to storage
+    await turn(); // its append is in flight
     let release = () => {};
     run.storage.appendsWaitFor = new Promise((resolve) => {
       release = resolve;

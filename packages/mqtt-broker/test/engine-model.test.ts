@@ -1,16 +1,16 @@
-// Random histories against a model: clients that keep to the protocol, connections that break, a broker that is
-// killed in the middle of anything or closed, storage and meta that fail for a while, and what must hold all the same.
+// Checks random histories against a model. Clients follow the protocol, connections break, the broker is killed or
+// closed at any point, and storage and metadata fail temporarily. These guarantees must hold:
 //
-//   acknowledged        → delivered to every durable session that matches
-//   one publisher        → in order; where topics are spread over several message shards, by topic
-//   QoS 2               → once
-//   retained            → the last acknowledged, or a later one
-//   shared              → at least one member
-//   delayed             → after its time, at QoS 2 once, whatever happens meanwhile
-//   a will              → once for a lost connection, never after DISCONNECT
-//   a client id         → one owner: who is taken over hears 0x8E, and gets no message after it
+//   acknowledged  → delivered to every matching persistent session
+//   one publisher → in order; per topic if topics are spread over several message shards
+//   QoS 2         → once
+//   retained      → the last acknowledged message, or a later one
+//   shared        → at least one member
+//   delayed       → after its due time, and once at QoS 2
+//   a will        → once for a lost connection, never after DISCONNECT
+//   a client id   → one owner: the old connection gets 0x8E, and no message after it
 //
-// A failing seed prints its number; run one with SEEDS=17 (environment of the test, not of the product).
+// A failing seed prints its number; run one with SEEDS=17 (a variable of the test, not of the product).
 
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
@@ -44,14 +44,14 @@ interface Sent {
   times: number;
 }
 
-/** Everything one client does, on whatever connection it has. */
+/** One client, across all its connections. */
 class Actor {
   readonly clientId: string;
   readonly filters: readonly { readonly filter: string; readonly qos: QoS }[];
   readonly topics: readonly string[];
   client: ScriptedClient | undefined;
   subscribed: 'no' | 'asked' | 'yes' = 'no';
-  /** In order of arrival; QoS 2 repeats by packet id are taken out, as a client does. */
+  /** In arrival order. QoS 2 duplicates are removed by packet id, as a client does. */
   readonly arrived: { readonly payload: string; readonly topic: string; readonly qos: QoS }[] = [];
   readonly acked: Sent[] = [];
   readonly unacked = new Map<number, Sent>();
@@ -78,7 +78,7 @@ class Actor {
     world.loseWill(this.clientId); // of the connection that this one takes over
     const old = this.isConnected ? this.client : undefined;
     if (old === undefined) this.client?.breakOff();
-    this.#leaving = old; // it may be told something until it is taken over
+    this.#leaving = old; // it may receive packets until it is taken over
     const willId = `${this.clientId}/${this.wills}`;
     const client = new ScriptedClient(
       world.clock,
@@ -104,7 +104,7 @@ class Actor {
     this.#leaving = undefined;
     if (world.generation !== generation || client.state !== 'open') {
       old?.breakOff();
-      if (this.topics.length > 0) world.maybeWills.add(willId); // nobody knows how far CONNECT came
+      if (this.topics.length > 0) world.maybeWills.add(willId); // the outcome of CONNECT is unknown
       this.wills++;
       client.breakOff();
       return;
@@ -139,7 +139,7 @@ class Actor {
     this.client.publish(topic, payload, { qos, retain, packetId, terms });
   }
 
-  /** Answers some of what came, in order. */
+  /** Acknowledges some received packets, in order. */
   answer(most: number): void {
     if (!this.isConnected) return;
     for (const answer of this.#pending.splice(0, most)) answer();
@@ -155,7 +155,7 @@ class Actor {
     const { generation } = world;
     const faulty = world.isFaulty;
     await Promise.race([client[how](), world.killed()]);
-    // Killed in the middle, or without meta: a discarded will may not have been noted as such.
+    // After a crash or a metadata outage, the removal of a will may not have been recorded.
     if ((world.generation !== generation || faulty) && willId !== undefined && how === 'disconnect')
       world.maybeWills.add(willId);
   }
@@ -218,7 +218,7 @@ class Actor {
     }
   }
 
-  /** SUBACKs that came. */
+  /** Processes the received SUBACKs. */
   noteSubscribed(): void {
     if (this.subscribed !== 'asked' || !this.isConnected) return;
     const subacks = this.client?.log.filter((line) => line.startsWith('suback')).length ?? 0;
@@ -235,17 +235,17 @@ class World {
   readonly armedWills = new Map<string, string>();
   readonly dueWills = new Set<string>();
   readonly maybeWills = new Set<string>();
-  /** Delayed messages, by when each is due at the earliest. */
+  /** The earliest due time of each delayed message. */
   readonly delayed = new Map<string, number>();
   readonly early: string[] = [];
-  /** Connections whose session another one has claimed. */
+  /** Connections whose session was taken over. */
   readonly takenOver: ScriptedClient[] = [];
   engine!: SessionEngine; // set by start(), before anything else
   generation = 0;
   #storage!: KillableStorage; // as above
   #metaClient!: KillableMeta; // as above
   #onKill: (() => void)[] = [];
-  /** Every other history has the default, which is one for all topics. */
+  /** Every second history uses the default, which is one shard for all topics. */
   readonly messageShards: number | undefined;
 
   constructor(seed: number) {
@@ -308,7 +308,7 @@ class World {
     return this.#storage.failAppends !== undefined || this.#metaClient.answers !== 'given';
   }
 
-  /** Storage or meta says no for a while. What is due meanwhile may get lost, if it is not promised to anybody. */
+  /** Makes storage or metadata fail for a while. Messages due meanwhile may be lost unless they are guaranteed. */
   break(): void {
     if (this.prng.chance(0.5)) this.#storage.failAppends = this.prng.pick(['DISK_FULL', 'UNAVAILABLE']);
     else this.#metaClient.answers = this.prng.pick(['refused', 'lost']);
@@ -329,14 +329,14 @@ class World {
     if (this.isFaulty) this.maybeWills.add(willId);
   }
 
-  /** Everybody is back and answers until nothing moves. */
+  /** Reconnects all clients and acknowledges until the broker is idle. */
   async quiesce(): Promise<void> {
     this.repair();
     await this.settle(10);
     for (const actor of this.actors) if (!actor.isConnected) await actor.connect();
     for (let second = 0; second < 5; second++) {
       for (const actor of this.actors) actor.answer(1000);
-      await this.clock.advanceAndSettle(1000); // what was delayed is due
+      await this.clock.advanceAndSettle(1000); // the delayed messages are due
     }
     for (let still = 0; still < 30; still++) {
       const before = this.actors.map(({ arrived }) => arrived.length).join();
@@ -356,10 +356,10 @@ async function step(world: World): Promise<void> {
   else if (dice < 0.82)
     await (actor.isConnected ? actor.leave(prng.pick(['drop', 'drop', 'disconnect'])) : actor.connect());
   else if (dice < 0.84)
-    void actor.leave('drop'); // and the broker may die meanwhile
+    void actor.leave('drop'); // and the broker may crash meanwhile
   else if (dice < 0.9) await (actor.isConnected ? Promise.resolve() : actor.connect());
   else if (dice < 0.92)
-    await actor.connect(); // takes over where there is a connection
+    await actor.connect(); // takes over any existing connection
   else if (dice < 0.94) world.clock.advance(prng.between(100, 1500));
   else if (dice < 0.95) world.break();
   else if (dice < 0.98) await world.kill();
@@ -425,8 +425,8 @@ function checkDeliveries(world: World): void {
       .filter(({ qos, topic }) => qos === 2 && topic !== 'wills')
       .map(({ payload }) => payload);
     expect(once.filter((payload, i) => once.indexOf(payload) !== i)).toEqual([]);
-    // The protocol asks for an order per topic and QoS [MQTT-4.6.0-6]. QoS 0 does not wait for a window that is full;
-    // QoS 1 and 2 stay together but for a restart, which resends what is in flight at QoS 2 first.
+    // The protocol requires ordering per topic and QoS [MQTT-4.6.0-6]. QoS 0 does not wait for a full window. QoS 1 and
+    // 2 stay in order except after a restart, which resends in-flight QoS 2 messages first.
     const ordered = subscriber.arrived.filter(({ qos, topic }) => qos > 0 && !topic.startsWith('later/'));
     const keyOf = ({ topic, payload, qos }: Actor['arrived'][number]) =>
       `${world.messageShards === undefined ? 'all topics' : topic} ${payload.split(':')[0]} ${qos}`;
@@ -442,7 +442,7 @@ function checkDeliveries(world: World): void {
   }
 }
 
-/** Over all histories: else they would show nothing of delayed messages. */
+/** Counted over all histories, to prove that they exercise delayed messages. */
 let delayedInAll = 0;
 
 function checkDelayed(world: World): void {
@@ -450,7 +450,9 @@ function checkDelayed(world: World): void {
   delayedInAll += world.delayed.size;
 }
 
-/** Each message of a share group reaches one of its members; more than one only after a connection or broker died. */
+/**
+ * Checks that each message of a share group reaches one member, or several only after a connection or broker failed.
+ */
 function checkShares(world: World): void {
   const members = world.actors.filter(({ clientId }) => clientId.startsWith('job'));
   const arrived = new Set(members.flatMap((member) => member.arrived.map(({ payload }) => payload)));
@@ -465,10 +467,11 @@ async function checkRetained(world: World): Promise<void> {
   const retained = new Map(reader.received.map(({ topic, payload }) => [topic, payload]));
   for (const { acked } of world.actors)
     for (const topic of new Set(acked.map((sent) => sent.topic))) {
-      if (topic === 'shared' || topic.startsWith('later/')) continue; // several publishers: whose is last is nobody's to say
+      // with several publishers, the last message is undefined
+      if (topic === 'shared' || topic.startsWith('later/')) continue;
       const own = acked.filter((sent) => sent.topic === topic && sent.retain);
       const last = own.at(-1);
-      // One of QoS 1 that is sent again is a message again, behind one of QoS 2 that is not.
+      // A resent QoS 1 message is a new message, and so can follow a QoS 2 message, which is deduplicated.
       if (last?.qos === 2 && own.some(({ qos, times }) => qos === 1 && times > 1)) continue;
       if (last) expect(sequenceOf(retained.get(topic))).toBeGreaterThanOrEqual(sequenceOf(last.payload));
     }
@@ -496,7 +499,7 @@ describe('any history', () => {
   afterAll(() => expect(delayedInAll).toBeGreaterThanOrEqual(seeds.length > 1 ? 1 : 0));
 
   // [MQTT-3.1.2-10] [MQTT-4.3.3-10] [MQTT-4.5.0-1] [MQTT-4.6.0-5] [MQTT-4.6.0-6]
-  it.each(seeds)('keeps its promises (seed %i)', async (seed) => {
+  it.each(seeds)('keeps the delivery guarantees (seed %i)', async (seed) => {
     const world = await run(seed);
     checkDeliveries(world);
     checkWills(world);

@@ -38,7 +38,7 @@ describe('live messages', () => {
       expect(await run.disk.describeShard(shard)).toMatchObject({ end: 0 });
   });
 
-  it('wait in a bounded queue for a client without a durable session whose window is full', async () => {
+  it('wait in a bounded queue for a clean session whose window is full', async () => {
     const publisher = await run.connect({ clientId: 'p' });
     const slow = await run.connect({ clientId: 's', receiveMaximum: 2, acks: 'manual' });
     slow.subscribe('a');
@@ -52,7 +52,7 @@ describe('live messages', () => {
     expect(run.engine.stats.messagesDropped.queueFull).toBe(0);
   });
 
-  it('reach many subscribers of one topic in one batch, in the order of their other packets', async () => {
+  it('reach many subscribers of one topic in one batch, in order with their other packets', async () => {
     const publisher = await run.connect({ clientId: 'p' });
     const many = await Promise.all(Array.from({ length: 12 }, (_, i) => run.connect({ clientId: `s${i}` })));
     for (const client of many) client.subscribe('wide', { qos: 0 });
@@ -63,9 +63,9 @@ describe('live messages', () => {
   });
 });
 
-describe('a durable session', () => {
+describe('a persistent session', () => {
   // [MQTT-4.3.2-4]
-  it('gets what was published while it was away, in order, and acknowledged only once it is kept', async () => {
+  it('gets messages published while it was offline, in order; they are acknowledged only once stored', async () => {
     const publisher = await run.connect({ clientId: 'p' });
     const away = await run.connect(durable('s'));
     away.subscribe('a/#', { qos: 1 });
@@ -84,7 +84,7 @@ describe('a durable session', () => {
     expect(back.payloads.at(-1)).toBe('live');
   });
 
-  it('gets everything acknowledged after the broker was killed', async () => {
+  it('gets every acknowledged message after the broker was killed', async () => {
     const publisher = await run.connect({ clientId: 'p' });
     const away = await run.connect(durable('s'));
     away.subscribe('a/#', { qos: 1 });
@@ -105,7 +105,7 @@ describe('a durable session', () => {
   });
 
   // [MQTT-4.1.0-1] [MQTT-4.3.2-3] [MQTT-4.3.3-3] [MQTT-4.6.0-4] [MQTT-4.4.0-1]
-  it('is sent again what it has not acknowledged: same packet ids, DUP, in order', async () => {
+  it('gets unacknowledged messages again: same packet ids, DUP, in order', async () => {
     const publisher = await run.connect({ clientId: 'p' });
     const first = await run.connect(durable('s', { acks: 'manual' }));
     first.subscribe('a', { qos: 2 });
@@ -129,7 +129,7 @@ describe('a durable session', () => {
     );
   });
 
-  it('falls back to the log when its window is full, and returns to live', async () => {
+  it('falls back to the log when its window is full, and then returns to live delivery', async () => {
     const publisher = await run.connect({ clientId: 'p' });
     const slow = await run.connect(durable('s', { receiveMaximum: 3, acks: 'manual' }));
     slow.subscribe('a');
@@ -147,7 +147,7 @@ describe('a durable session', () => {
   });
 
   // [MQTT-3.1.2-23] [MQTT-4.1.0-2]
-  it('ends with its expiry interval, and leaves nothing behind [alone: counts keys]', async () => {
+  it('ends after its expiry interval, and leaves no state [alone: counts keys]', async () => {
     const client = await run.connect(durable('s', { expirySeconds: 60 }));
     client.subscribe('a');
     await settle();
@@ -161,7 +161,7 @@ describe('a durable session', () => {
     expect((await run.meta.range({ prefix: 'mqtt/' })).count).toBe(0);
   });
 
-  it('is taken over: the old connection is told 0x8E and touches nothing any more', async () => {
+  it('is taken over: the old connection gets 0x8E and has no further effect', async () => {
     const old = await run.connect(durable('s'));
     old.subscribe('a');
     await settle();
@@ -176,7 +176,7 @@ describe('a durable session', () => {
     expect(taker.payloads).toEqual(['m']);
   });
 
-  it('is taken over after a second where packets of the old connection wait', async () => {
+  it('is taken over after a second if packets of the old connection are pending', async () => {
     const old = await run.connect(durable('s'));
     old.isBehind = true;
     const taker = run.connect(durable('s'));
@@ -189,7 +189,7 @@ describe('a durable session', () => {
 });
 
 describe('a subscriber that does not read', () => {
-  it('slows nobody: QoS 0 is dropped for it and counted, QoS 1 waits in the log or in its own queue', async () => {
+  it('slows no other client: its QoS 0 messages are dropped and counted, and QoS 1 waits in the log or in its own queue', async () => {
     await run.killAndRestart({ ...ENGINE_OPTIONS, queuedMessagesMax: 1000 });
     const publisher = await run.connect({ clientId: 'p' });
     const frozen = await run.connect(durable('frozen'));
@@ -215,7 +215,7 @@ describe('a subscriber that does not read', () => {
     expect(queued.payloads).toEqual(Array.from({ length: 1000 }, (_, i) => `m${i}`));
   });
 
-  it('and holds most of its window still gets what fits the rest', async () => {
+  it('and has a nearly full window still gets the messages that fit', async () => {
     const publisher = await run.connect({ clientId: 'p' });
     const slow = await run.connect(durable('s', { receiveMaximum: 10, acks: 'manual' }));
     slow.subscribe('a');
@@ -231,7 +231,7 @@ describe('a subscriber that does not read', () => {
 
 describe('retained messages', () => {
   // [MQTT-3.3.1-9] [MQTT-3.3.1-10] [MQTT-3.3.1-11]
-  it('are sent to new subscriptions as their retain handling says, after SUBACK, and survive a restart', async () => {
+  it('are sent to new subscriptions according to Retain Handling, after SUBACK, and survive a restart', async () => {
     const publisher = await run.connect({ clientId: 'p' });
     publisher.publish('r/1', 'one', { retain: true });
     publisher.publish('r/2', 'two', { qos: 0, retain: true });
@@ -260,7 +260,7 @@ describe('retained messages', () => {
     ['clean', 'a/#'],
     ['durable', 'a/#'],
     ['durable', '$exclusive/a/#'],
-  ])('are sent once where a filter is subscribed to twice without waiting for SUBACK: %s, %s', async (kind, second) => {
+  ])('are sent once if a filter is subscribed to twice without waiting for SUBACK: %s, %s', async (kind, second) => {
     (await run.connect({ clientId: 'p' })).publish('a/1', 'state', { retain: true });
     await settle();
     for (const retainHandling of [1, 2] as const) {
@@ -276,7 +276,7 @@ describe('retained messages', () => {
   });
 
   // [MQTT-3.3.1-12] [MQTT-3.3.1-13]
-  it('are kept without being sent on when nobody listens, and flagged for who asked for it', async () => {
+  it('are stored even without subscribers, and keep the flag for Retain As Published', async () => {
     const publisher = await run.connect({ clientId: 'p' });
     const plain = await run.connect({ clientId: 'plain' });
     const asPublished = await run.connect({ clientId: 'rap' });
@@ -291,7 +291,7 @@ describe('retained messages', () => {
 });
 
 describe('subscriptions', () => {
-  it('that overlap deliver once: the highest QoS, all identifiers; without No Local where one asks for it', async () => {
+  it('that overlap deliver once, with the highest QoS and all identifiers; No Local excludes only its own subscription', async () => {
     const both = await run.connect({ clientId: 'both' });
     both.subscribe('a/+', { qos: 0, identifier: 1, noLocal: true });
     both.subscribe('a/#', { qos: 2, identifier: 2 });
@@ -315,7 +315,7 @@ describe('subscriptions', () => {
   });
 
   // [MQTT-3.8.4-1] [MQTT-3.8.4-6] [MQTT-3.8.4-7]
-  it('are answered one by one, and refused aloud', async () => {
+  it('get one reason code each, and rejections are reported', async () => {
     await run.killAndRestart({ ...ENGINE_OPTIONS, subscriptionsMax: 2, maximumQoS: 1 });
     const client = await run.connect({ clientId: 'c' });
     client.subscribe('a', { qos: 2 });
@@ -341,14 +341,14 @@ describe('subscriptions', () => {
     expect(client.closedWith).toBe(0x82); // [MQTT-3.8.3-4]
   });
 
-  it('that are refused are answered also where the filter is as long as can be [MQTT-3.8.4-1]', async () => {
+  it('that are rejected get a response even for a filter of maximum length [MQTT-3.8.4-1]', async () => {
     const client = await run.connect({ clientId: 'c' });
     client.subscribe(`#/${'"'.repeat(65_000)}`);
     await settle();
     expect(client.log).toEqual(['suback 1 0x8f']);
   });
 
-  it('of MQTT 3.1 are answered with their QoS, also where they are refused: it has no other code', async () => {
+  it('of MQTT 3.1 are answered with their QoS even if rejected, because it has no failure code', async () => {
     const client = await run.connect(durable('old', { version: 3 }));
     client.subscribe('a/#/b', { qos: 2 });
     await settle();
@@ -359,7 +359,7 @@ describe('subscriptions', () => {
     expect([client.log.length, client.closedWith]).toEqual([1, 0x80]);
   });
 
-  it('of a durable session are kept before SUBACK, and refused when they cannot be', async () => {
+  it('of a persistent session are stored before SUBACK, and rejected if that fails', async () => {
     const client = await run.connect(durable('c'));
     run.metaClient.answers = 'refused';
     client.subscribe('a');
@@ -421,7 +421,7 @@ describe('subscriptions', () => {
 
 describe('a publisher', () => {
   // [MQTT-4.6.0-2] [MQTT-4.6.0-3]
-  it('gets its answers in the order of its packets, whatever they wait for', async () => {
+  it('gets its acknowledgements in packet order, whatever they wait for', async () => {
     const watcher = await run.connect(durable('s'));
     watcher.subscribe('kept');
     await settle();
@@ -455,7 +455,7 @@ describe('a publisher', () => {
   });
 
   // [MQTT-3.3.4-7]
-  it('is held to its receive maximum and to topic names of a sane depth', async () => {
+  it('is limited by the receive maximum and the maximum topic depth', async () => {
     await run.killAndRestart({ ...ENGINE_OPTIONS, receiveMaximum: 2, topicLevelsMax: 4 });
     const deep = await run.connect({ clientId: 'deep' });
     const id = deep.publish('a/b/c/d/e', 'm');
@@ -469,7 +469,7 @@ describe('a publisher', () => {
     expect(greedy.closedWith).toBe(0x93);
   });
 
-  it('in this process waits for durable subscribers, and listeners here get every message', async () => {
+  it('in this process waits until messages for persistent sessions are stored, and local listeners get every message', async () => {
     const heard: string[] = [];
     const stop = run.engine.subscribe('a/+', ({ payload }) => heard.push(payload.toString()));
     const watcher = await run.connect(durable('s'));
@@ -491,13 +491,13 @@ describe('a publisher', () => {
   });
 });
 
-describe('a client that cannot be claimed in meta', () => {
-  it('is refused, and finds its session as it was', async () => {
+describe('a client whose session cannot be claimed in the metadata', () => {
+  it('is refused, and its session is unchanged', async () => {
     const first = await run.connect(durable('s'));
     first.subscribe('a');
     await settle();
     await first.drop();
-    run.clock.advance('1s'); // it is noted as away
+    run.clock.advance('1s'); // it is recorded as offline
     await settle();
     run.metaClient.answers = 'refused';
     await expect(run.connect(durable('s'))).rejects.toMatchObject({ code: 'UNAVAILABLE' });

@@ -1,4 +1,4 @@
-// Enhanced authentication: SCRAM-SHA-256 by the vectors of its RFC, AUTH before CONNACK and on a live connection.
+// Enhanced authentication: SCRAM-SHA-256 with the RFC test vectors, and AUTH before CONNACK and on a live connection.
 
 import { once } from 'node:events';
 import { connect } from 'node:net';
@@ -19,7 +19,7 @@ const scram = (authenticationData: Buffer | undefined, authenticationMethod = SC
 const AGAIN = ReasonCode.reAuthenticate;
 const CONTINUE = ReasonCode.continueAuthentication;
 
-/** A broker where ann has a password. */
+/** Starts a broker on which ann has a password. */
 async function start(options: Partial<TestBrokerOptions> = {}) {
   const meta = createMemoryMeta();
   await new AccessStore(meta).setUser('ann', 'pencil');
@@ -38,7 +38,7 @@ async function start(options: Partial<TestBrokerOptions> = {}) {
   return { broker, meta, seen, [Symbol.asyncDispose]: () => broker.close() };
 }
 
-/** The whole conversation; returns what ended it. */
+/** Runs the whole exchange, and returns its final packet. */
 async function login(client: TestClient, { username = 'ann', password = 'pencil', ...fields } = {}) {
   const side = new ScramClient(username, password);
   client.sendConnect({ clientId: 'c', properties: scram(side.first()), ...fields });
@@ -60,7 +60,7 @@ describe('SCRAM-SHA-256', () => {
   const first = Buffer.from('n,,n=user,r=rOprNGfwEbeRWgbNEkqO');
   const final = Buffer.from(`c=biws,r=${both},p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=`);
 
-  it('is the conversation of RFC 7677 §3', async () => {
+  it('reproduces the exchange of RFC 7677 §3', async () => {
     const exchange = (await open()).begin();
     const challenge = await exchange.next(first);
     expect(String(challenge.kind === 'continue' && challenge.data)).toBe(`r=${both},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096`);
@@ -78,7 +78,7 @@ describe('SCRAM-SHA-256', () => {
     ['no proof', first, Buffer.from(`c=biws,r=${both}`), 'pencil'],
     ['nothing', first, undefined, 'pencil'],
     ['too much', first, Buffer.alloc(5000, 'x'), 'pencil'],
-  ])('refuses %s', async (_, one, two, password) => {
+  ])('rejects %s', async (_, one, two, password) => {
     const exchange = (await open(password)).begin();
     expect((await exchange.next(one)).kind).toBe('continue');
     expect((await exchange.next(two)).kind).toBe('refused');
@@ -86,19 +86,19 @@ describe('SCRAM-SHA-256', () => {
 
   it.each([
     'p=tls-unique,,n=user,r=abc', // channel binding
-    'n,a=admin,n=user,r=abc', // for somebody else
-    'n,,m=ext,n=user,r=abc', // an extension that is mandatory
+    'n,a=admin,n=user,r=abc', // for another user
+    'n,,m=ext,n=user,r=abc', // a mandatory extension
     'n,,n=us=er,r=abc',
     'n,,n=,r=abc',
     'n,,n=user',
     'n,,n=user,r=a b',
     'n,,n=us\u0007er,r=abc',
     '',
-  ])('refuses "%s" at once', async (text) => {
+  ])('rejects "%s" immediately', async (text) => {
     expect((await (await open()).begin().next(Buffer.from(text))).kind).toBe('refused');
   });
 
-  it('says of a user who does not exist what it says of one who does, every time', async () => {
+  it('responds for an unknown user as for an existing one, consistently', async () => {
     const scram = await open();
     const challenge = async () => {
       const step = await scram.begin().next(Buffer.from('n,,n=nobody,r=abc'));
@@ -108,7 +108,7 @@ describe('SCRAM-SHA-256', () => {
     expect(await challenge()).toBe(await challenge());
   });
 
-  it('keeps a verifier in the form of RFC 5803, and reads no other', async () => {
+  it('stores a verifier in the format of RFC 5803, and parses no other', async () => {
     const verifier = await scramVerifierOf('pencil', { salt, iterations: 4096 });
     const text = formatScramVerifier(verifier);
     expect(text).toBe(
@@ -135,7 +135,7 @@ describe('SCRAM-SHA-256', () => {
     for (const [text, prepared] of examples) expect(saslPrep(text)).toBe(prepared);
   });
 
-  it('refuses more marks on one character than any language has', () => {
+  it('rejects more combining marks on one character than any language uses', () => {
     const most = `a${'\u0316\u0316\u0301'.repeat(10)}`;
     expect(saslPrep(`${most} ${most}`)).toBe(`${most} ${most}`.normalize('NFKC'));
     const tooMany = [
@@ -148,7 +148,7 @@ describe('SCRAM-SHA-256', () => {
   });
 });
 
-describe('A user whose password is older than SCRAM', () => {
+describe('A user whose password predates SCRAM', () => {
   async function startWith(record: (hash: string) => object) {
     const at = await start();
     const { value } = (await at.meta.get('mqtt/default/users/ann')) ?? { value: Buffer.alloc(0) };
@@ -158,12 +158,12 @@ describe('A user whose password is older than SCRAM', () => {
     return { ...at, stored: async () => JSON.parse(String((await at.meta.get('mqtt/default/users/old'))?.value)) };
   }
 
-  /** The derivations run on threads, which idle() does not know of. */
+  /** Hashing runs on threads, which idle() does not wait for. */
   async function connack(client: TestClient, fields: object): Promise<number> {
     return (await client.connect({ clientId: 'c', username: 'old', ...fields })).reasonCode;
   }
 
-  it('can use it after the next login with the password', async () => {
+  it('can use SCRAM after the next password login', async () => {
     await using at = await startWith((hash) => ({ hash }));
     expect((await login(at.broker.open(), { username: 'old' })).connack.reasonCode).toBe(ReasonCode.notAuthorized);
     expect(await connack(at.broker.open(), { password: 'wrong' })).toBe(ReasonCode.badUserNameOrPassword);
@@ -174,7 +174,7 @@ describe('A user whose password is older than SCRAM', () => {
     expect((await login(at.broker.open(), { username: 'old' })).connack.reasonCode).toBe(0);
   });
 
-  it('does not get it where it was declined', async () => {
+  it('gets no verifier if SCRAM was declined', async () => {
     await using at = await startWith((hash) => ({ hash, scram: 'none' }));
     expect(await connack(at.broker.open(), { password: 'pencil' })).toBe(0);
     await at.broker.idle();
@@ -183,7 +183,7 @@ describe('A user whose password is older than SCRAM', () => {
 });
 
 describe('A client that authenticates with AUTH', () => {
-  it('is let in by its proof, and the server proves itself [MQTT-4.12.0-2] [MQTT-4.12.0-5]', async () => {
+  it('is accepted by its proof, and the server authenticates itself [MQTT-4.12.0-2] [MQTT-4.12.0-5]', async () => {
     await using started = await start();
     const client = started.broker.open();
     const { side, connack } = await login(client);
@@ -194,7 +194,7 @@ describe('A client that authenticates with AUTH', () => {
     expect(started.seen).toEqual(['ann']);
   });
 
-  it('does so over a socket, with the password that users have', async () => {
+  it('can do so over a socket, with the password of a user', async () => {
     await using started = await start({ listeners: [{ kind: 'tcp', host: '127.0.0.1', port: 0 }] });
     const socket = connect(started.broker.broker.addresses[0]?.port ?? 0, '127.0.0.1');
     const closed = once(socket, 'close').then(() => {});
@@ -210,7 +210,7 @@ describe('A client that authenticates with AUTH', () => {
     await closed;
   });
 
-  it('is refused when its proof is wrong, or nobody is called so: 0x87 [MQTT-4.12.0-4]', async () => {
+  it('is refused if its proof is wrong or the user is unknown: 0x87 [MQTT-4.12.0-4]', async () => {
     await using started = await start();
     for (const wrong of [{ password: 'pen' }, { username: 'bob' }]) {
       const client = started.broker.open();
@@ -219,7 +219,7 @@ describe('A client that authenticates with AUTH', () => {
     }
   });
 
-  it('is refused when CONNECT names somebody else', async () => {
+  it('is refused if CONNECT names another user', async () => {
     await using started = await start();
     const client = started.broker.open();
     const side = new ScramClient('ann', 'pencil');
@@ -229,7 +229,7 @@ describe('A client that authenticates with AUTH', () => {
     expect((await client.receive('connack')).reasonCode).toBe(ReasonCode.notAuthorized);
   });
 
-  it('is refused when nobody has what the method needs, or the method is unknown: 0x8C [MQTT-4.12.0-1]', async () => {
+  it('is refused if no user has credentials for the method, or the method is unknown: 0x8C [MQTT-4.12.0-1]', async () => {
     await using started = await start();
     const connectWith = async (broker: TestBroker, method: string) =>
       (await broker.open().connect({ properties: scram(undefined, method) })).reasonCode;
@@ -240,7 +240,7 @@ describe('A client that authenticates with AUTH', () => {
     expect(await connectWith(without, SCRAM)).toBe(ReasonCode.badAuthenticationMethod);
   });
 
-  it('sends nothing but AUTH and DISCONNECT before CONNACK [MQTT-3.1.2-30]', async () => {
+  it('may send only AUTH and DISCONNECT before CONNACK [MQTT-3.1.2-30]', async () => {
     await using started = await start();
     const begin = async () => {
       const client = started.broker.open();
@@ -267,7 +267,7 @@ describe('A client that authenticates with AUTH', () => {
   });
 
   // [MQTT5 §4.12.1]
-  it('names one method in every packet, and answers with 0x18 [MQTT-4.12.0-3] [MQTT-4.12.0-5]', async () => {
+  it('must use the same method in every packet, and respond with 0x18 [MQTT-4.12.0-3] [MQTT-4.12.0-5]', async () => {
     await using started = await start();
     for (const wrong of [
       { reasonCode: CONTINUE, properties: scram(Buffer.from('x'), 'SCRAM-SHA-1') },
@@ -281,7 +281,7 @@ describe('A client that authenticates with AUTH', () => {
     }
   });
 
-  it('has so many messages, and so much time', async () => {
+  it('is limited in messages and time', async () => {
     const endless: EnhancedAuthenticator = { method: 'X', begin: () => ({ next: () => ({ kind: 'continue' }) }) };
     const silent: EnhancedAuthenticator = { method: 'Y', begin: () => ({ next: () => new Promise(() => {}) }) };
     await using started = await start({ hooks: { enhancedAuthenticators: [endless, silent] } });
@@ -339,8 +339,8 @@ describe('A client that authenticates with AUTH', () => {
     ['no time that there is', { kind: 'accepted', username: 'ann', expiresAtMs: Number.NaN }],
     ['more than fits a packet', { kind: 'continue', data: Buffer.alloc(65_536) }],
     ['a text for data', { kind: 'continue', data: 'x' }],
-  ])('is refused by an authenticator that answers %s', async (_, answer) => {
-    const next = () => answer as EnhancedStep; // as a program without types has it
+  ])('is refused by an authenticator that returns %s', async (_, answer) => {
+    const next = () => answer as EnhancedStep; // as in untyped JavaScript
     await using started = await start({
       hooks: { enhancedAuthenticators: [{ method: 'X', begin: () => ({ next }) }] },
     });
@@ -348,15 +348,15 @@ describe('A client that authenticates with AUTH', () => {
     expect(reasonCode).toBe(ReasonCode.notAuthorized);
   });
 
-  it('is refused at once by an authenticator that begins nothing', async () => {
-    const begin = () => undefined as never; // as a program without types has it
+  it('is refused immediately by an authenticator that starts no exchange', async () => {
+    const begin = () => undefined as never; // as in untyped JavaScript
     await using started = await start({ hooks: { enhancedAuthenticators: [{ method: 'X', begin }] } });
     const { reasonCode } = await started.broker.open().connect({ properties: scram(undefined, 'X') });
     expect(reasonCode).toBe(ReasonCode.notAuthorized);
   });
 });
 
-describe('A client that is connected', () => {
+describe('A connected client', () => {
   async function loggedIn(options: Partial<TestBrokerOptions> = {}) {
     const started = await start(options);
     const client = started.broker.open();
@@ -364,7 +364,7 @@ describe('A client that is connected', () => {
     return { ...started, client };
   }
 
-  it('authenticates again while messages flow', async () => {
+  it('reauthenticates while messages flow', async () => {
     await using started = await loggedIn();
     const { client } = started;
     const side = new ScramClient('ann', 'pencil', 'another');
@@ -376,11 +376,11 @@ describe('A client that is connected', () => {
     const end = await client.receive('auth');
     expect(end).toMatchObject({ reasonCode: 0, properties: { authenticationMethod: SCRAM } });
     expect(side.verify(end.properties?.authenticationData)).toBe(true);
-    await started.broker.advance('1m'); // no deadline is left behind
+    await started.broker.advance('1m'); // no deadline remains
     expect(client.isOpen).toBe(true);
   });
 
-  it('is disconnected when it fails: 0x87 [MQTT-4.12.1-2]', async () => {
+  it('is disconnected when reauthentication fails: 0x87 [MQTT-4.12.1-2]', async () => {
     await using started = await loggedIn();
     const { client } = started;
     const side = new ScramClient('ann', 'wrong', 'another');
@@ -391,7 +391,7 @@ describe('A client that is connected', () => {
     await client.closed;
   });
 
-  it('hears a reason that DISCONNECT has, whatever the authenticator says [MQTT-3.14.2-1]', async () => {
+  it('gets a reason code that is valid in DISCONNECT, whatever the authenticator returns [MQTT-3.14.2-1]', async () => {
     const steps: EnhancedStep[] = [
       { kind: 'accepted', username: 'ann' },
       { kind: 'refused', why: 'no more', reasonCode: ReasonCode.badAuthenticationMethod },
@@ -407,7 +407,7 @@ describe('A client that is connected', () => {
     expect((await client.receive('disconnect')).reasonCode).toBe(ReasonCode.unspecifiedError);
   });
 
-  it('is disconnected when it does not go on in time', async () => {
+  it('is disconnected when reauthentication times out', async () => {
     await using started = await loggedIn();
     const { client } = started;
     client.auth({ reasonCode: AGAIN, properties: scram(new ScramClient('ann', 'pencil').first()) });
@@ -417,7 +417,7 @@ describe('A client that is connected', () => {
   });
 
   // [attack 21]
-  it('stays who it is: another user may not take over its session', async () => {
+  it('keeps its identity: another user may not take over its session', async () => {
     await using started = await loggedIn();
     const { client, meta, broker } = started;
     await new AccessStore(meta).setUser('bob', 'pencil');
@@ -433,7 +433,7 @@ describe('A client that is connected', () => {
   it.each([
     ['with another method [MQTT-4.12.1-1]', { reasonCode: AGAIN, properties: scram(undefined, 'X') }],
     ['without having begun', { reasonCode: CONTINUE, properties: scram(Buffer.from('x')) }],
-  ])('breaks the protocol with AUTH %s', async (_, packet) => {
+  ])('violates the protocol with AUTH %s', async (_, packet) => {
     await using started = await loggedIn();
     started.client.auth(packet);
     expect((await started.client.receive('disconnect')).reasonCode).toBe(ReasonCode.protocolError);
@@ -447,7 +447,7 @@ describe('A client that is connected', () => {
     expect((await client.receive('disconnect')).reasonCode).toBe(ReasonCode.protocolError);
   });
 
-  it('renews a proof that ends, and is disconnected when it does not', async () => {
+  it('renews expiring credentials, and is disconnected if it does not', async () => {
     const renewing: EnhancedAuthenticator = {
       method: 'T',
       begin: () => ({

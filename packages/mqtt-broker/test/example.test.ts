@@ -7,7 +7,7 @@ beforeEach(async () => {
 });
 afterEach(() => broker.close());
 
-it('tells the others when a sensor falls silent', async () => {
+it('notifies other clients when a sensor stops responding', async () => {
   const watcher = await broker.connect();
   await watcher.subscribe('sensors/+/state');
 

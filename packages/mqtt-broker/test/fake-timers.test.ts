@@ -8,7 +8,7 @@ afterEach(() => {
   jest.useRealTimers();
 });
 
-it('The test broker runs under the fake timers of the program that is tested, and leaves them alone', async () => {
+it('The test broker runs under the fake timers of the application under test, and does not change them', async () => {
   jest.useFakeTimers();
   const { setImmediate: faked } = globalThis;
   const fired = jest.fn();

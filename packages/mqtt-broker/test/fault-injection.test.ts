@@ -1,4 +1,4 @@
-// What @robustmq/mqtt-broker/testing can do to packets, to storage, and to the broker.
+// The packet, storage and broker faults that @robustmq/mqtt-broker/testing can inject.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -9,7 +9,7 @@ const start = () => TestBroker.start({ meta: createMemoryMeta() });
 const stays = (clientId: string) => ({ clientId, cleanStart: false, properties: { sessionExpiryInterval: 600 } });
 
 describe('A packet fault', () => {
-  it('drops a PUBACK: the message comes again with the next connection', async () => {
+  it('drops a PUBACK: the message is resent on the next connection', async () => {
     await using broker = await start();
     const reader = await broker.connect(stays('r'));
     await reader.subscribe('t', { qos: 1 });
@@ -38,7 +38,7 @@ describe('A packet fault', () => {
     expect(watcher.pending.filter(({ type }) => type === 'publish')).toHaveLength(1);
   });
 
-  it('holds one packet back behind others, in either direction, and splits what came in one piece', async () => {
+  it('reorders a packet in either direction, and splits packets that arrived in one chunk', async () => {
     await using broker = await start();
     const client = await broker.connect();
     await client.subscribe('t');
@@ -76,7 +76,7 @@ describe('A packet fault', () => {
 });
 
 describe('A test broker', () => {
-  it('that is killed keeps what it acknowledged, and nobody stays connected', async () => {
+  it('that is killed keeps acknowledged messages, and drops all connections', async () => {
     await using broker = await start();
     const reader = await broker.connect(stays('r'));
     await reader.subscribe('t', { qos: 1 });
@@ -92,7 +92,7 @@ describe('A test broker', () => {
     expect((await back.receive('publish')).payload.toString()).toBe('kept');
   });
 
-  it('whose disk is full refuses, and goes on when it is not', async () => {
+  it('rejects messages while its disk is full, and recovers afterwards', async () => {
     await using broker = await start();
     const reader = await broker.connect(stays('r'));
     await reader.subscribe('t', { qos: 1 });

@@ -1,4 +1,4 @@
-// A message shard that others append to as well: several brokers on one log will.
+// A message shard with several writers, as when brokers share one log.
 
 import { describe, expect, it } from '@jest/globals';
 import type { ShardId } from '@robustmq/storage-adapter';
@@ -9,7 +9,7 @@ import type { ScriptedClient } from './scripted-client.js';
 const run = useEngine();
 const PREFIX = 'mqtt/default/messages/';
 
-/** Published by another broker, which this one does not hear of. */
+/** Appends a message as another broker would, without notifying this one. */
 async function appendForeign(shard: ShardId, payload: string): Promise<void> {
   const message = {
     topicName: 't',
@@ -24,7 +24,7 @@ async function appendForeign(shard: ShardId, payload: string): Promise<void> {
   await run.disk.append(shard, [record]);
 }
 
-/** The shard that the topic lies in, which holds one message after this. */
+/** Returns the shard of the topic, which afterwards contains one message. */
 async function findShard(publisher: ScriptedClient): Promise<ShardId> {
   publisher.publish('t', 'own 0', { qos: 1 });
   await settle();
@@ -33,8 +33,8 @@ async function findShard(publisher: ScriptedClient): Promise<ShardId> {
   throw new Error('nothing was stored');
 }
 
-describe('Messages that others have stored', () => {
-  it('reach whoever reads the log in the order of offsets, and are read once for all [alone: counts reads]', async () => {
+describe('Messages stored by other brokers', () => {
+  it('reach all log readers in offset order, and are read only once [alone: counts reads]', async () => {
     const readers = await Promise.all(['a', 'b', 'c'].map((clientId) => run.connect(durable(clientId))));
     for (const reader of readers) reader.subscribe('t');
     const member = await run.connect(durable('member'));
@@ -61,10 +61,10 @@ describe('Messages that others have stored', () => {
     const all = ['own 0', 'foreign 1', 'foreign 2', 'own 3', 'own 4', 'own 5'];
     for (const reader of [...readers, member]) expect(reader.payloads).toEqual(all);
     expect(live.payloads).toEqual(all.filter((payload) => payload.startsWith('own'))); // it reads no log
-    expect(reads).toBeLessThanOrEqual(2); // of four who read the log
+    expect(reads).toBeLessThanOrEqual(2); // with four log readers
   });
 
-  it('wait for a session that leaves before they are read', async () => {
+  it('are queued for a session that disconnects before they are read', async () => {
     const reader = await run.connect(durable('a'));
     reader.subscribe('t');
     const publisher = await run.connect({ clientId: 'p' });

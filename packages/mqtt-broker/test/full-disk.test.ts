@@ -1,4 +1,4 @@
-// What the broker does when storage takes nothing new, so that it has room again.
+// How the broker frees space when storage rejects new writes.
 
 import { afterEach, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -12,7 +12,7 @@ afterEach(() => broker.close());
 
 const durable = (clientId: string) => ({ clientId, cleanStart: false, properties: { sessionExpiryInterval: 1000 } });
 
-/** Takes and acknowledges the messages that have come, and returns their payloads. */
+/** Consumes and acknowledges the received messages, and returns their payloads. */
 function payloads(client: TestClient): string[] {
   return client.take().flatMap((packet) => {
     if (packet.type !== 'publish') return [];
@@ -21,7 +21,7 @@ function payloads(client: TestClient): string[] {
   });
 }
 
-it('Messages that everybody has go from a full disk, up to a packet of QoS 2 that its client has not released', async () => {
+it('Fully delivered messages are trimmed from a full disk, up to an unreleased QoS 2 packet', async () => {
   const storage = new TroubledStorage({ clock: new ManualClock() });
   broker = await TestBroker.start({ meta: createMemoryMeta(), storage, engine: { trimIntervalMs: 1000 } });
   const seen = await broker.connect(durable('seen'));
@@ -48,7 +48,7 @@ it('Messages that everybody has go from a full disk, up to a packet of QoS 2 tha
   expect(payloads(await broker.connect(durable('seen')))).toEqual([]);
 });
 
-it('Messages go from a full disk after a restart, too, when one of before has a packet that is not released', async () => {
+it('Messages are trimmed from a full disk after a restart too, when an earlier one has an unreleased packet', async () => {
   const storage = new TroubledStorage({ clock: new ManualClock() });
   broker = await TestBroker.start({ meta: createMemoryMeta(), storage, engine: { trimIntervalMs: 10_000 } });
   const seen = await broker.connect(durable('seen'));

@@ -1,4 +1,4 @@
-// The hooks of an embedding program, at packet level.
+// The hooks of an embedding application, at packet level.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -12,7 +12,7 @@ const start = (hooks: BrokerHooks, options: Partial<Parameters<typeof TestBroker
 const seenBy = (client: TestClient) =>
   client.pending.map((packet) => (packet.type === 'publish' ? `${packet.topicName} ${packet.payload}` : packet.type));
 
-/** What the broker warns of. */
+/** Records the broker's warnings. */
 function logOf() {
   const seen: object[] = [];
   const say = (fields: object | string) => void seen.push(Object(fields));
@@ -22,7 +22,7 @@ function logOf() {
 const later = <T>(value: T) => new Promise<T>((resolve) => setImmediate(() => resolve(value)));
 
 describe('onConnect', () => {
-  it('sees who connects and may refuse; onConnected and onDisconnected tell the rest', async () => {
+  it('sees the connecting client and may refuse it; onConnected and onDisconnected report later events', async () => {
     const told: string[] = [];
     await using broker = await start({
       onConnect: ({ clientId }, { cleanStart, userProperties }) => {
@@ -51,7 +51,7 @@ describe('onConnect', () => {
     ]);
   });
 
-  it('that fails refuses, also a resumed session, which stays as it was', async () => {
+  it('that fails refuses the client, and leaves a resumed session unchanged', async () => {
     let fails = false;
     await using broker = await start({
       onConnect: async () => {
@@ -64,13 +64,13 @@ describe('onConnect', () => {
     fails = true;
     expect((await broker.open().connect(stays)).reasonCode).toBe(0x87);
     fails = false;
-    expect(first.isOpen).toBe(true); // nothing of its session was touched
+    expect(first.isOpen).toBe(true); // its session is unchanged
     expect((await broker.connect(stays)).connack.sessionPresent).toBe(true);
   });
 });
 
-describe('A hook that has nothing to answer', () => {
-  it('may throw, and reject: the log says so, and everybody stays', async () => {
+describe('A hook without a return value', () => {
+  it('may throw or reject: the error is logged, and all clients stay connected', async () => {
     const failures = logOf();
     const fails = async () => {
       throw new TypeError('no database');
@@ -89,7 +89,7 @@ describe('A hook that has nothing to answer', () => {
 
 describe('A listener of broker.subscribe()', () => {
   it.each([0, 1] as const)(
-    'that fails at QoS %i costs no publisher its connection, and no other its message',
+    'that fails at QoS %i disconnects no publisher, and other listeners still get the message',
     async (qos) => {
       const failures = logOf();
       await using broker = await start({}, { logger: failures.logger });
@@ -116,7 +116,7 @@ describe('A listener of broker.subscribe()', () => {
     },
   );
 
-  it('may publish, and everybody hears everything once', async () => {
+  it('may publish, and every subscriber gets each message once', async () => {
     await using broker = await start({});
     const { broker: inside } = broker;
     const seen: string[] = [];
@@ -133,7 +133,7 @@ describe('A listener of broker.subscribe()', () => {
 
 describe('onPublish', () => {
   it.each(['at once', 'with a promise'])(
-    'answers %s: passes, refuses, and changes, in the order of the packets',
+    'answers %s: passes, rejects and modifies messages in packet order',
     async (how) => {
       const onPublish: BrokerHooks['onPublish'] = ({ topicName, payload }) => {
         const answer =
@@ -157,7 +157,7 @@ describe('onPublish', () => {
   );
 
   // [attack 18]
-  it('is no way around permission: it is asked for the changed topic (attack 18)', async () => {
+  it('cannot bypass permissions, which are checked for the changed topic (attack 18)', async () => {
     await using broker = await start(
       { onPublish: ({ payload }) => ({ topicName: payload.toString() }) },
       { auth: { acl: { rules: ['allow publish open/#'] } } },
@@ -176,7 +176,7 @@ describe('onPublish', () => {
   });
 
   // [attack 38]
-  it('that answers nonsense refuses (attack 38)', async () => {
+  it('that returns an invalid value rejects the message (attack 38)', async () => {
     const answers: Record<string, () => unknown> = {
       odd: () => 'yes',
       no: () => false,
@@ -206,24 +206,27 @@ describe('onPublish', () => {
     ['throws', 4],
     ['rejects', 4],
     ['is late', 5],
-  ] as const)('that %s leaves the message with an MQTT %i client, which sends it again', async (how, version) => {
-    let state: 'away' | 'back' = 'away';
-    const answer = () => {
-      if (how === 'throws') throw new TypeError('no');
-      return how === 'rejects' ? Promise.reject(new TypeError('no')) : new Promise<never>(() => {});
-    };
-    await using broker = await start({ onPublish: () => (state === 'away' ? answer() : 'allow') });
-    const device = await broker.connect({ version });
-    device.publish({ topicName: 't', qos: 1 });
-    await broker.advance('5s');
-    expect([device.isOpen, device.pending.filter(({ type }) => type === 'puback')]).toEqual([false, []]);
-    state = 'back';
-    const again = await broker.connect({ version });
-    again.publish({ topicName: 't', qos: 1 });
-    await again.receive('puback');
-  });
+  ] as const)(
+    'that %s leaves the message unacknowledged for an MQTT %i client, which resends it',
+    async (how, version) => {
+      let state: 'away' | 'back' = 'away';
+      const answer = () => {
+        if (how === 'throws') throw new TypeError('no');
+        return how === 'rejects' ? Promise.reject(new TypeError('no')) : new Promise<never>(() => {});
+      };
+      await using broker = await start({ onPublish: () => (state === 'away' ? answer() : 'allow') });
+      const device = await broker.connect({ version });
+      device.publish({ topicName: 't', qos: 1 });
+      await broker.advance('5s');
+      expect([device.isOpen, device.pending.filter(({ type }) => type === 'puback')]).toEqual([false, []]);
+      state = 'back';
+      const again = await broker.connect({ version });
+      again.publish({ topicName: 't', qos: 1 });
+      await again.receive('puback');
+    },
+  );
 
-  it('may answer with the whole message, changed', async () => {
+  it('may return the whole modified message', async () => {
     await using broker = await start({
       onPublish: (message) => ({ ...message, properties: { ...message.properties, contentType: 'text' } }),
     });
@@ -237,7 +240,7 @@ describe('onPublish', () => {
 
 describe('onSubscribe', () => {
   it.each(['at once', 'with a promise'])(
-    'answers %s: refuses a filter, and sets the options of another',
+    'answers %s: rejects a filter, and sets the options of another',
     async (how) => {
       const onSubscribe: BrokerHooks['onSubscribe'] = ({ topicFilter }) => {
         const answer =
@@ -260,8 +263,8 @@ describe('onSubscribe', () => {
   );
 });
 
-describe('onSubscribe that names another filter', () => {
-  it('subscribes the client to it, where the access rules allow that', async () => {
+describe('onSubscribe that returns another filter', () => {
+  it('subscribes the client to it if the access rules allow that', async () => {
     const onSubscribe: BrokerHooks['onSubscribe'] = ({ topicFilter }, { clientId }) => ({
       topicFilter: topicFilter.replace('my', clientId),
     });
@@ -278,7 +281,7 @@ describe('onSubscribe that names another filter', () => {
   });
 });
 
-describe('onSubscribe that answers nonsense', () => {
+describe('onSubscribe that returns an invalid value', () => {
   it.each([
     { allow: false },
     { topicFilter: 'other/#/filter' },
@@ -287,15 +290,15 @@ describe('onSubscribe that answers nonsense', () => {
     { retainHandling: 3 },
     { noLocal: 1 },
     { then: (settle: (answer: unknown) => void) => settle('deny') },
-  ])('refuses: %j', async (answer) => {
-    await using broker = await start({ onSubscribe: () => answer as never }); // what a program without types may answer
+  ])('rejects the subscription: %j', async (answer) => {
+    await using broker = await start({ onSubscribe: () => answer as never }); // possible in untyped JavaScript
     const client = await broker.connect();
     expect((await client.subscribe('a', { qos: 1 })).reasonCodes).toEqual([0x87]);
   });
 });
 
 describe('onDeliver', () => {
-  it('sends one client something else, also when it is sent again', async () => {
+  it('modifies the message for one client, also when it is resent', async () => {
     const onDeliver: BrokerHooks['onDeliver'] = ({ topicName }, { clientId }) =>
       clientId === 'guest' ? { topicName: `shown/${topicName}`, payload: Buffer.from('***') } : 'send';
     await using broker = await start({ onDeliver });
@@ -332,9 +335,9 @@ describe('onDeliver', () => {
     expect(seenBy(third)).toEqual(['t 2', 't 3']);
   });
 
-  it('that answers with no message keeps the message back', async () => {
+  it('that returns no message suppresses the delivery', async () => {
     const answers = [{ payload: 'text' }, { topicName: 'a/#' }, { allow: true }, { retain: 1 }];
-    await using broker = await start({ onDeliver: () => answers.pop() as never }); // what a program without types may do
+    await using broker = await start({ onDeliver: () => answers.pop() as never }); // possible in untyped JavaScript
     const client = await broker.connect();
     await client.subscribe('t');
     for (let i = 0; i < 4; i++) client.publish({ topicName: 't' });
@@ -342,10 +345,10 @@ describe('onDeliver', () => {
     expect([answers.length, client.pending]).toEqual([0, []]);
   });
 
-  it('that answers with a promise keeps the message back, and its rejection ends nothing', async () => {
+  it('that returns a promise suppresses the delivery, and the rejection of the promise is harmless', async () => {
     const onDeliver = (async () => {
       throw new TypeError('no');
-    }) as never; // what a program without types may do
+    }) as never; // possible in untyped JavaScript
     await using broker = await start({ onDeliver });
     const client = await broker.connect();
     await client.subscribe('t');
@@ -354,7 +357,7 @@ describe('onDeliver', () => {
     expect([client.isOpen, client.pending]).toEqual([true, []]);
   });
 
-  it('keeps a message from a client at every QoS, live, retained, from the log and from a stream', async () => {
+  it('withholds a message from a client at every QoS: live, retained, from the log and from a stream', async () => {
     const onDeliver: BrokerHooks['onDeliver'] = ({ payload }, { clientId }) => {
       if (payload.toString() === 'throw') throw new TypeError('no');
       return clientId === 'watched' && payload.toString().startsWith('secret') ? 'drop' : undefined;
@@ -402,7 +405,7 @@ describe('An authorizer that throws', () => {
     return { state, authorizer: { mayPublish: answer, maySubscribe: answer } };
   };
 
-  it('leaves a message with its publisher', async () => {
+  it('leaves the message unacknowledged', async () => {
     const { state, authorizer } = failing();
     await using broker = await start({ authorizer });
     const device = await broker.connect({ version: 4 });

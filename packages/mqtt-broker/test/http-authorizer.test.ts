@@ -1,4 +1,4 @@
-// What clients may do, asked from a service over HTTP.
+// Authorization by an HTTP service.
 
 import type { ServerResponse } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
@@ -20,7 +20,7 @@ const newClient = (clientId = 'c'): ClientIdentity => ({
   version: 5,
 });
 
-/** Pauses of less than a second are over at the next turn; deadlines wait. */
+/** A clock on which pauses under a second end in the next iteration, while deadlines do not fire. */
 class ImpatientClock extends ManualClock {
   override setTimer(delayMs: number, fire: () => void): Timer {
     if (delayMs < 1000) this.setImmediate(() => this.advance(delayMs));
@@ -49,7 +49,7 @@ function open(served: Served, options: Partial<HttpAuthorizerOptions> = {}) {
 }
 
 describe('An HTTP authorizer', () => {
-  it('is asked once per client, action and topic, and its answer holds for the time of the cache', async () => {
+  it('is queried once per client, action and topic, and its response is cached until it expires', async () => {
     const asked: unknown[] = [];
     await using served = await serve(async (request, response) => {
       const question = await questionOf(request);
@@ -60,7 +60,7 @@ describe('An HTTP authorizer', () => {
     const client = newClient();
     const both = [authorizer.mayPublish(client, 'a'), authorizer.mayPublish(client, 'a')];
     expect(await Promise.all(both)).toEqual(['allow', 'allow']);
-    expect(authorizer.mayPublish(client, 'a')).toBe('allow'); // at once: no promise
+    expect(authorizer.mayPublish(client, 'a')).toBe('allow'); // synchronous: no promise
     expect(await authorizer.mayPublish(client, 'no')).toBe('deny');
     expect(authorizer.mayPublish(client, 'no')).toBe('deny');
     expect(await authorizer.maySubscribe(client, 'a')).toBe('allow');
@@ -79,7 +79,7 @@ describe('An HTTP authorizer', () => {
     expect([count('allow'), count('deny'), count('failed')]).toEqual([4, 1, 0]);
   });
 
-  it('that answers otherwise than agreed is a no, aloud, and is asked again', async () => {
+  it('with an invalid response denies, is logged, and is queried again', async () => {
     const answers: readonly ((response: ServerResponse) => void)[] = [
       (response) => response.writeHead(404).end('{"result":"allow"}'),
       (response) => response.writeHead(302, { location: '/allow' }).end(),
@@ -101,7 +101,7 @@ describe('An HTTP authorizer', () => {
     }
   });
 
-  it('that does not answer has decided nothing, after three questions', async () => {
+  it('that does not respond leaves the request undecided after three attempts', async () => {
     const answers: readonly ((response: ServerResponse) => void)[] = [
       (response) => response.writeHead(503).end('{"result":"allow"}'),
       (response) => response.writeHead(429).end(),
@@ -121,7 +121,7 @@ describe('An HTTP authorizer', () => {
     }
   });
 
-  it('that is away for a moment is asked again', async () => {
+  it('that is briefly unavailable is retried', async () => {
     let asked = 0;
     await using served = await serve((_request, response) => {
       asked++;
@@ -133,7 +133,7 @@ describe('An HTTP authorizer', () => {
     expect([asked, count('allow'), count('failed')]).toEqual([3, 1, 0]);
   });
 
-  it('that does not answer in time has decided nothing, and is asked once', async () => {
+  it('that times out leaves the request undecided, and is not retried', async () => {
     const clockOf: { clock?: ManualClock } = {};
     await using served = await serve(() => clockOf.clock?.advance(2001));
     const { authorizer, clock, count } = open(served);
@@ -142,7 +142,7 @@ describe('An HTTP authorizer', () => {
     expect(count('failed')).toBe(1);
   });
 
-  it('is asked a bounded number of questions at once; others wait, and beyond the bound are not decided', async () => {
+  it('gets a bounded number of concurrent requests; others are queued, and undecided beyond the queue limit', async () => {
     const held: ServerResponse[] = [];
     let most = 0;
     let release: 'at once' | 'held' = 'held';
@@ -161,8 +161,8 @@ describe('An HTTP authorizer', () => {
     expect(most).toBe(2);
     release = 'at once';
     for (const response of held.splice(0)) response.end('{"result":"allow"}');
-    expect(await verdicts[2]).toBe('allow'); // one that waited
-    clock.advance(2001); // too late to ask for the others again
+    expect(await verdicts[2]).toBe('allow'); // one that was queued
+    clock.advance(2001); // too late to retry the others
     await served.close();
     await Promise.allSettled(verdicts);
   });
@@ -182,18 +182,18 @@ describe('An HTTP authorizer', () => {
         version === 5 ? [0, ReasonCode.notAuthorized, ReasonCode.notAuthorized] : [0, 0x80, 0x80],
       );
       client.publish({ topicName: 'no', qos: 1, packetId: 7 });
-      client.publish({ topicName: 'yes', qos: 0, payload: 'behind' }); // what follows keeps its place
+      client.publish({ topicName: 'yes', qos: 0, payload: 'behind' }); // later packets stay in order
       const refused = await client.receive('puback');
       expect(refused.reasonCode).toBe(version === 5 ? ReasonCode.notAuthorized : 0);
       expect((await client.receive('publish')).payload.toString()).toBe('behind');
     }
-    expect(topics).not.toContain('secret/1'); // the rules said no
+    expect(topics).not.toContain('secret/1'); // the rules denied it
     const will = { topicName: 'no', payload: Buffer.alloc(0), qos: 0, retain: false, properties: undefined } as const;
     expect((await broker.open().connect({ will })).reasonCode).toBe(ReasonCode.notAuthorized);
   });
 
   it.each([4, 5] as const)(
-    'that is away costs a client of version %i no message: it is not acknowledged, and accepted later',
+    'that is unavailable loses no message of a version %i client: it is unacknowledged, and accepted later',
     async (version) => {
       const service: { state: 'away' | 'there' } = { state: 'away' };
       await using served = await serve((_request, response) =>
@@ -203,7 +203,7 @@ describe('An HTTP authorizer', () => {
         meta: createMemoryMeta(),
         auth: { acl: { http: { url: served.url }, rules: [] } },
       });
-      /** Lets the pauses between two questions pass. */
+      /** Advances the clock through the retry delays. */
       const until = async (isDone: () => boolean) => {
         while (!isDone()) await broker.advance('100ms');
       };
@@ -213,7 +213,7 @@ describe('An HTTP authorizer', () => {
       expect((await subscribed).reasonCodes).toEqual([0x80]);
       patient.publish({ topicName: 't', qos: 0 });
       await broker.advance('10s');
-      expect(patient.isOpen).toBe(true); // nobody would send it again
+      expect(patient.isOpen).toBe(true); // it would never be resent
       for (const qos of [1, 2] as const) {
         service.state = 'away';
         const device = await broker.connect({ version });
@@ -230,11 +230,11 @@ describe('An HTTP authorizer', () => {
       const withWill = broker.open({ version });
       withWill.sendConnect({ will });
       await until(() => !withWill.isOpen);
-      expect(withWill.pending).toEqual([]); // it connects again, as after a refusal it might not
+      expect(withWill.pending).toEqual([]); // it reconnects, which it might not do after a refusal
     },
   );
 
-  it('with options that are not legal stops the start', async () => {
+  it('with invalid options fails startup', async () => {
     for (const http of [
       { url: 'file:///etc/passwd' },
       { url: 'http://127.0.0.1/', timeoutMs: 0 },
@@ -248,7 +248,7 @@ describe('An HTTP authorizer', () => {
   });
 });
 
-it('The log says that a service may take longer than a client waits for its answer', async () => {
+it('The log warns that a service may take longer than a client waits for a response', async () => {
   const lines: unknown[] = [];
   const warn = (fields: object | string, text = '') => void lines.push({ ...Object(fields), text });
   const http = { url: 'http://service.invalid/', timeoutMs: 60_000 };

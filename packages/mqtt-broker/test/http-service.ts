@@ -5,7 +5,7 @@ export interface Served extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/** A service on this machine that answers as it is told. */
+/** Starts a local HTTP service that responds through `answer`. */
 export async function serve(answer: (request: IncomingMessage, response: ServerResponse) => void): Promise<Served> {
   const server = createServer(answer);
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -21,7 +21,7 @@ export async function serve(answer: (request: IncomingMessage, response: ServerR
   };
 }
 
-/** The question of a request, as JSON. */
+/** Parses the request body as JSON. */
 export async function questionOf(request: IncomingMessage): Promise<Record<string, unknown>> {
   let text = '';
   for await (const chunk of request) text += chunk;

@@ -1,4 +1,4 @@
-// Durable sessions for which nothing comes: a fleet has tens of thousands of them, most of the time.
+// Persistent sessions that receive no messages. A fleet has tens of thousands of them most of the time.
 
 import { describe, expect, it } from '@jest/globals';
 import type { ShardId } from '@robustmq/storage-adapter';
@@ -7,7 +7,7 @@ import { durable, ENGINE_OPTIONS, settle, useEngine, will } from './engine-fixtu
 const run = useEngine();
 const TRIM_MS = 60_000;
 
-/** Messages that are still kept. */
+/** Counts the messages that are still stored. */
 async function kept(): Promise<number> {
   const shards = await run.disk.listShards('mqtt/default/messages/');
   const found = await Promise.all(shards.map((id: ShardId) => run.disk.describeShard(id)));
@@ -23,8 +23,8 @@ async function publishToOthers(count: number): Promise<void> {
   expect(other.payloads).toHaveLength(count);
 }
 
-describe('a durable session for which nothing comes', () => {
-  it('does not hold the log while its client is away, and one for which something waits does', async () => {
+describe('an idle persistent session', () => {
+  it('does not pin the log while its client is offline, unlike a session with queued messages', async () => {
     const away = await run.connect(durable('away'));
     away.subscribe('mine');
     await away.drop();
@@ -41,7 +41,7 @@ describe('a durable session for which nothing comes', () => {
     expect(back.payloads).toEqual(['at last']);
   });
 
-  it('does not hold it after a kill either, although its place was never committed [alone: a cluster trims later]', async () => {
+  it('does not pin the log after a crash either, although its cursor was never committed [alone: a cluster trims later]', async () => {
     for (const [clientId, filter] of [
       ['idle', 'none'],
       ['waiting', 'mine'],
@@ -55,7 +55,7 @@ describe('a durable session for which nothing comes', () => {
     publisher.publish('mine', 'at last');
     await settle();
     await run.killAndRestart();
-    await run.clock.advanceAndSettle(1000); // for the search, which rests between its pages
+    await run.clock.advanceAndSettle(1000); // for the scan, which pauses between pages
     await run.clock.advanceAndSettle(TRIM_MS);
     expect(await kept()).toBe(1);
     const back = await run.connect(durable('waiting'));
@@ -64,27 +64,30 @@ describe('a durable session for which nothing comes', () => {
   });
 
   // Depending on when the scan reads the shard during an append, it may see a message that is not dispatched yet.
-  it.each([0, 1, 2, 3])('gets what is published while a start looks for what waits, %i turns apart', async (turns) => {
-    const away = await run.connect(durable('away'));
-    away.subscribe('mine/#');
-    await away.drop();
-    await publishToOthers(200);
-    await run.killAndRestart();
-    const publisher = await run.connect({ clientId: 'p' });
-    const sent = Array.from({ length: 40 }, (_, i) => `${i}`);
-    for (const payload of sent) {
-      publisher.publish(`mine/${payload}`, payload);
-      for (let turn = 0; turn < turns; turn++) await new Promise((resolve) => setImmediate(resolve));
-      run.clock.advance(2);
-    }
-    await run.clock.advanceAndSettle(1000);
-    await settle();
-    const back = await run.connect(durable('away'));
-    expect(back.payloads.sort()).toEqual(sent.sort());
-  });
+  it.each([0, 1, 2, 3])(
+    'gets messages published during the startup scan for queued messages, %i iterations apart',
+    async (turns) => {
+      const away = await run.connect(durable('away'));
+      away.subscribe('mine/#');
+      await away.drop();
+      await publishToOthers(200);
+      await run.killAndRestart();
+      const publisher = await run.connect({ clientId: 'p' });
+      const sent = Array.from({ length: 40 }, (_, i) => `${i}`);
+      for (const payload of sent) {
+        publisher.publish(`mine/${payload}`, payload);
+        for (let turn = 0; turn < turns; turn++) await new Promise((resolve) => setImmediate(resolve));
+        run.clock.advance(2);
+      }
+      await run.clock.advanceAndSettle(1000);
+      await settle();
+      const back = await run.connect(durable('away'));
+      expect(back.payloads.sort()).toEqual(sent.sort());
+    },
+  );
 
   it.each(['at QoS 0', 'in a share group'])(
-    'does not hold it after a kill when it subscribed %s [alone: a cluster trims later]',
+    'does not pin the log after a crash when it subscribed %s [alone: a cluster trims later]',
     async (how) => {
       const idle = await run.connect(durable('idle'));
       if (how === 'at QoS 0') idle.subscribe('other/#', { qos: 0 });
@@ -98,7 +101,7 @@ describe('a durable session for which nothing comes', () => {
     },
   );
 
-  it('gets nothing again that it had at QoS 0 before it asked for more', async () => {
+  it('does not get messages again that it received at QoS 0 before it raised the QoS', async () => {
     const one = await run.connect(durable('one'));
     one.subscribe('other/#', { qos: 0 });
     await publishToOthers(20);
@@ -110,7 +113,7 @@ describe('a durable session for which nothing comes', () => {
     expect((await run.connect(durable('one'))).payloads).toEqual([]);
   });
 
-  it('is not committed with every message of others: only where something was acknowledged', async () => {
+  it('commits its cursor only after an acknowledgement, not for messages of other sessions', async () => {
     const one = await run.connect(durable('one'));
     one.subscribe('mine');
     await publishToOthers(200);
@@ -122,7 +125,7 @@ describe('a durable session for which nothing comes', () => {
     expect(await run.disk.committedOffsets('mqtt/default/sessions/one')).toHaveLength(1);
   });
 
-  it('gets nothing that was published before it subscribed, although a kill sets its place far back', async () => {
+  it('gets nothing published before it subscribed, although a crash rewinds its cursor', async () => {
     const one = await run.connect(durable('one'));
     one.subscribe('mine');
     await publishToOthers(20);
@@ -135,10 +138,10 @@ describe('a durable session for which nothing comes', () => {
   });
 });
 
-it('a session whose client was connected for longer than it may be away does not end while the client leaves [alone: hours pass]', async () => {
+it('a session that was connected for longer than its expiry interval does not expire during the disconnect [alone: hours pass]', async () => {
   const hourMs = 3_600_000;
   const options = durable('dev', { expirySeconds: 7200, will: { ...will('gone'), retain: true } });
-  await (await run.connect(options)).drop(); // the time of the session is set, and looked at once an hour
+  await (await run.connect(options)).drop(); // the session's expiry timer is set, and checked once an hour
   const device = await run.connect(options);
   await run.clock.advanceAndSettle(3 * hourMs - 100);
   let store = () => {};
@@ -164,20 +167,20 @@ it('a session with an expiry interval of several hours is removed when the inter
   expect(sessions).toEqual([1, 1, 1, 0]);
 });
 
-describe('a durable session that has had its messages of QoS 2', () => {
-  /** How long the session log is after its next snapshot. */
+describe('a persistent session that has received its QoS 2 messages', () => {
+  /** Returns the length of the session log after its next snapshot. */
   async function entriesOfSnapshot(): Promise<number> {
-    await run.clock.advanceAndSettle(1000); // places are committed
+    await run.clock.advanceAndSettle(1000); // cursors are committed
     await run.clock.advanceAndSettle(10_000); // a snapshot is due
     const [log] = await run.disk.listShards('mqtt/default/session-log');
-    const { logStart, end } = await run.disk.describeShard(log as ShardId); // made by the first start
+    const { logStart, end } = await run.disk.describeShard(log as ShardId); // created by the first start
     return end - logStart;
   }
 
   it.each([
     ['stays away', 1000],
     ['is back, and its place was not committed', 0],
-  ])('is not in the session log any more after a kill: its client %s', async (_, committedMs) => {
+  ])('is no longer in the session log after a crash: its client %s', async (_, committedMs) => {
     const options = { ...ENGINE_OPTIONS, sessionLogEntriesMax: 100 };
     const idle = await run.connect(durable('idle'));
     idle.subscribe('mine', { qos: 2 });
@@ -197,7 +200,7 @@ describe('a durable session that has had its messages of QoS 2', () => {
     expect([await entriesOfSnapshot(), idle.payloads, back?.payloads ?? []]).toEqual([1, ['first', 'second'], []]);
   });
 
-  it('is not in the session log any more when PUBCOMP comes after its place was committed', async () => {
+  it('is no longer in the session log when PUBCOMP arrives after its cursor was committed', async () => {
     await run.killAndRestart({ ...ENGINE_OPTIONS, sessionLogEntriesMax: 100 });
     const idle = await run.connect(durable('idle', { acks: 'manual' }));
     idle.subscribe('mine', { qos: 2 });
@@ -208,7 +211,7 @@ describe('a durable session that has had its messages of QoS 2', () => {
     await settle();
     for (const { packetId } of idle.received) {
       idle.link.onPubcomp(packetId, 0);
-      await run.clock.advanceAndSettle(1000); // its place is committed
+      await run.clock.advanceAndSettle(1000); // its cursor is committed
     }
     const busy = await run.connect(durable('busy'));
     busy.subscribe('elsewhere', { qos: 2 }); // in another shard

@@ -342,13 +342,13 @@ describe('the plan of an import', () => {
     expect(decodeSessionRecord('b', stored?.value as Buffer).record.imported?.ranges).toEqual([[0, 2]]);
   });
 
-  it('refuses queues that retention would delete', () => {
+  it('rejects queues that retention would delete', () => {
     const source = sourceOf([message('t', 'x'.repeat(2000))], [session('c', [], [delivery(0)])]);
     const engine = { messageRetentionTotalBytes: 1000 };
     expect(() => planImport(source, { engine, nowMs: NOW_MS })).toThrow(/raise journal.retention_bytes/);
   });
 
-  it('stores a message once for all sessions, and refuses storage that is in use', async () => {
+  it('stores a message once for all sessions, and rejects storage that is in use', async () => {
     const sessions = ['c', 'd', 'e'].map((clientId) => session(clientId, ['t'], [delivery(1), delivery(0)]));
     const { plan, meta } = await startFrom(sourceOf(numbered(2), sessions));
     const { storage, clock } = broker;

@@ -23,7 +23,7 @@ it.each([
   [{ topicName: 'a', payload: '1', messageExpiryInterval: -1 }, 'INVALID_OPTION'],
   [{ topicName: 'a', payload: '1', properties: { responseTopic: 'a/#' } }, 'INVALID_OPTION'],
   ['a', 'INVALID_OPTION'],
-])('publish(%j) is refused with %s, and nobody hears of it', async (message, code) => {
+])('publish(%j) is rejected with %s, and nothing is delivered', async (message, code) => {
   await using broker = await TestBroker.start({});
   const watcher = await broker.connect();
   await watcher.subscribe('#');
@@ -34,7 +34,7 @@ it.each([
 });
 
 it.each(['', 'a/#/b', 'a+', 'nul\0', '$share/group/a'])(
-  'subscribe(%j) hears nothing, and says so',
+  'subscribe(%j) receives nothing, and logs a warning',
   async (topicFilter) => {
     const warn = jest.fn();
     await using broker = await TestBroker.start({ logger: { ...nullLogger, warn } });
@@ -49,13 +49,13 @@ it.each(['', 'a/#/b', 'a+', 'nul\0', '$share/group/a'])(
   },
 );
 
-it('subscribe() is refused without a topic filter', async () => {
+it('subscribe() is rejected without a topic filter', async () => {
   await using broker = await TestBroker.start({});
   const subscribe = () => broker.broker.subscribe(undefined as unknown as string, () => {}); // as JavaScript may call it
   expect(subscribe).toThrow(expect.objectContaining({ code: 'TOPIC_FILTER_INVALID' }));
 });
 
-it('A refused message ends no program that does not look at the promise, and is in the log', async () => {
+it('A rejected message is logged, and does not crash an application that ignores the promise', async () => {
   const warn = jest.fn();
   await using broker = await TestBroker.start({ logger: { ...nullLogger, warn } });
   const unhandled = jest.fn();
@@ -104,7 +104,7 @@ describe('After close()', () => {
     return { broker, session, lines };
   }
 
-  it('publish() resolves, and storage that is open keeps the message for the next start', async () => {
+  it('publish() resolves, and storage that is still open persists the message for the next start', async () => {
     const { broker, session, lines } = await closedBroker();
     await broker.broker.publish({ topicName: 'kept/0', payload: 'not heard' });
     await broker.broker.publish({ topicName: 'kept/1', payload: 'late', qos: 1 });
@@ -118,7 +118,7 @@ describe('After close()', () => {
     await broker.close();
   });
 
-  it('a message that cannot be kept is refused, and ends no program that handles no rejection', async () => {
+  it('a message that cannot be stored is rejected, without an unhandled rejection', async () => {
     const storage = new MemoryShardStorage({ clock: systemClock });
     Object.assign(storage, { capabilities: { ...storage.capabilities, durability: 'single-fsync' } });
     const { broker } = await closedBroker({ storage });
@@ -131,13 +131,13 @@ describe('After close()', () => {
     });
   });
 
-  it('nothing has to be kept of a broker whose messages were in memory', async () => {
+  it('nothing needs to be stored if the broker kept its messages in memory', async () => {
     const { broker } = await closedBroker();
     await broker.storage.close();
     await broker.broker.publish({ topicName: 'kept/1', payload: '1', qos: 1, retain: true });
   });
 
-  it('subscribe() throws nothing', async () => {
+  it('subscribe() does not throw', async () => {
     const { broker, lines } = await closedBroker();
     broker.broker.subscribe('a', () => {})();
     expect(lines).toEqual([expect.stringMatching(/^subscribe\(\) was called after close\(\)/)]);

@@ -110,7 +110,7 @@ describe('A standalone broker', () => {
     expect(recordsRead).toBeLessThan(FEW);
   });
 
-  it('scans what a release without checkpoints stored in between, and then writes a checkpoint', async () => {
+  it('scans messages that a release without checkpoints stored in between, and then writes a checkpoint', async () => {
     await (await subscribe('valve', 'valve')).disconnect();
     await queueBacklog();
     await restart(WITHOUT_CHECKPOINTS);

@@ -1,5 +1,5 @@
-// Large packets of many clients share a budget: who finds no room is not read for a while, and nothing else happens to
-// it.
+// Large packets of all clients share a budget. A client that does not fit is paused for a while, and is otherwise
+// unaffected.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -31,7 +31,7 @@ function send(client: TestClient, bytes: Buffer): void {
 }
 
 describe('Packets above 1 MiB', () => {
-  it('wait for each other where all would be too much, and each arrives', async () => {
+  it('are queued when together they exceed the budget, and all arrive', async () => {
     await using broker = await start();
     const subscriber = await broker.connect();
     await subscriber.subscribe('large/#', { qos: 0 });
@@ -51,7 +51,7 @@ describe('Packets above 1 MiB', () => {
     for (const client of clients) expect((await client.receive('puback')).reasonCode).toBe(0);
   });
 
-  it('may come in one message of a WebSocket, behind a packet that waits for its permission', async () => {
+  it('may arrive in one WebSocket message, after a packet that awaits authorization', async () => {
     const published: string[] = [];
     const onPublish = async ({ topicName }: { readonly topicName: string }) => {
       await published.push(topicName);
@@ -63,20 +63,20 @@ describe('Packets above 1 MiB', () => {
     expect(published).toEqual(['a', 'b', 'c']);
   });
 
-  it('are read one at a time where a single one is above the budget', async () => {
+  it('are read one at a time if a single one exceeds the budget', async () => {
     await using broker = await start({ packetNodeBytesMax: 0 });
     const clients = await Promise.all(Array.from({ length: 3 }, () => broker.connect()));
     for (const client of clients) send(client, large('t'));
     for (const client of clients) await client.receive('puback');
   });
 
-  it('do not hold their room for ever while others wait', async () => {
+  it('do not hold their reservation indefinitely while others wait', async () => {
     await using broker = await start();
     const [stuck, other] = [await broker.connect(), await broker.connect()];
     send(stuck, large('t').subarray(0, 2 * MIB));
     await broker.idle();
     await broker.advance('5m');
-    expect(stuck.isOpen).toBe(true); // nobody waits
+    expect(stuck.isOpen).toBe(true); // no client is waiting
     send(other, large('t'));
     await broker.advance('20s');
     expect(other.pending).toEqual([]);
@@ -85,7 +85,7 @@ describe('Packets above 1 MiB', () => {
     expect((await other.receive('puback')).reasonCode).toBe(0x10); // no subscribers
   });
 
-  it('give their room back when the client goes in the middle of one', async () => {
+  it('release their reservation when the client disconnects in the middle of one', async () => {
     await using broker = await start();
     const link = broker.openLink();
     const gone = new TestClient(link, 5);
@@ -99,13 +99,13 @@ describe('Packets above 1 MiB', () => {
     await other.receive('puback');
   });
 
-  it('give their room back also where their last bytes had to wait', async () => {
+  it('release their reservation even if their last bytes were deferred', async () => {
     await using broker = await start();
     const [first, second, third] = [await broker.connect(), await broker.connect(), await broker.connect()];
     const packet = large('t');
     send(first, packet.subarray(0, 2 * PIECE_BYTES));
     second.send(packet.subarray(0, PIECE_BYTES));
-    second.send(packet.subarray(PIECE_BYTES)); // read, and decoded when there is room
+    second.send(packet.subarray(PIECE_BYTES)); // read now, and decoded when there is capacity
     await broker.idle();
     expect(second.pending).toEqual([]);
     send(first, packet.subarray(2 * PIECE_BYTES));
@@ -115,10 +115,10 @@ describe('Packets above 1 MiB', () => {
     expect(third.pending).toMatchObject([{ type: 'puback' }]);
   });
 
-  it('have no room behind a DISCONNECT', async () => {
+  it('get no reservation after a DISCONNECT', async () => {
     await using broker = await start();
     const link = broker.openLink();
-    link.transport.pause = () => {}; // WebSocket hands on what has come with CONNECT
+    link.transport.pause = () => {}; // WebSocket delivers the data that arrived with CONNECT
     const gone = new TestClient(link, 5);
     gone.sendConnect();
     gone.disconnect();

@@ -1,4 +1,4 @@
-// Every row of docs/reference/limits.md: what a client hears in both versions, the count, and the line.
+// Tests every row of docs/reference/limits.md: the response in both versions, the counter, and the log line.
 
 import { readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
@@ -17,7 +17,7 @@ import { TestBroker, type TestBrokerOptions } from '../src/testing/index.js';
 const VERSIONS = [4, 5] as const;
 const from = (address: string) => ({ peer: { address, port: 1, scope: 'loopback' } as const });
 
-/** A broker whose lines about limits are kept. */
+/** Starts a broker and records its log lines about limits. */
 async function start(options: Partial<TestBrokerOptions> = {}) {
   const lines: { readonly limit: LimitName; readonly times: number }[] = [];
   const warn = (fields: { limit?: LimitName; times: number }): void => {
@@ -37,14 +37,14 @@ const withLimits = (limits: LimitOptions) => start({ limits });
 describe('docs/reference/limits.md', () => {
   it('has a row for every limit, and no others', async () => {
     const text = await readFile(new URL('../../../docs/reference/limits.md', import.meta.url), 'utf8');
-    const [limits = ''] = text.split('\n## '); // the table of checks is another
+    const [limits = ''] = text.split('\n## '); // the checks have their own table
     const rows = [...limits.matchAll(/^\| `(\w+)` \|/gm)].map(([, name]) => name);
     expect(rows.slice(1).toSorted()).toEqual(Object.keys(LIMIT_SETTINGS).toSorted());
   });
 });
 
 describe('A limit on', () => {
-  it('connections refuses the next, and lets one in when another has gone', async () => {
+  it('connections refuses the next client, and admits one after another has left', async () => {
     await using at = await withLimits({ connectionsMax: 1 });
     const first = await at.broker.connect();
     const connacks = [];
@@ -57,7 +57,7 @@ describe('A limit on', () => {
     await at.broker.connect();
   });
 
-  it('connections hears out 64 at one time, for two seconds, and closes the others', async () => {
+  it('connections reads the CONNECT of 64 excess clients at a time, for two seconds, and closes the others', async () => {
     await using at = await withLimits({ connectionsMax: 1 });
     await at.broker.connect();
     const turnedAway = Array.from({ length: 65 }, () => at.broker.open());
@@ -69,7 +69,7 @@ describe('A limit on', () => {
     at.expectReached('connections', 65);
   });
 
-  it('the connections of a listener does not concern another', async () => {
+  it('the connections of a listener does not affect another listener', async () => {
     const listeners = [
       { kind: 'tcp', host: '127.0.0.1', port: 0, connectionsMax: 1 },
       { kind: 'tcp', host: '127.0.0.1', port: 0 },
@@ -96,7 +96,7 @@ describe('A limit on', () => {
   });
 
   // [attack 29]
-  it('the rate of connections of a node refuses what comes faster', async () => {
+  it('the connection rate of a node refuses excess connections', async () => {
     await using at = await withLimits({ connectsPerSecond: 2 });
     const connect = async (version: 4 | 5) =>
       (await at.broker.open({ version, ...from('192.0.2.1') }).connect()).reasonCode;
@@ -111,7 +111,7 @@ describe('A limit on', () => {
     expect(await connect(5)).toBe(0);
   });
 
-  it('the rate of connections of an address does not concern another', async () => {
+  it('the connection rate of an address does not affect another address', async () => {
     await using at = await withLimits({ connectsPerSecondPerAddress: 1 });
     const connect = async (address: string, version: 4 | 5 = 5) =>
       (await at.broker.open({ version, ...from(address) }).connect()).reasonCode;
@@ -124,7 +124,7 @@ describe('A limit on', () => {
     expect(await connect('192.0.2.1')).toBe(0);
   });
 
-  it.each(VERSIONS)('the rate of messages slows a client of version %i, which loses nothing', async (version) => {
+  it.each(VERSIONS)('the message rate throttles a client of version %i without loss', async (version) => {
     await using at = await withLimits({ messagesPerSecond: 10 });
     const reader = await at.broker.connect();
     await reader.subscribe('t');
@@ -132,10 +132,10 @@ describe('A limit on', () => {
     for (let i = 0; i < 25; i++) writer.publish({ topicName: 't', payload: String(i) });
     await at.broker.idle();
     const count = () => reader.pending.length;
-    expect(count()).toBe(11); // one second's worth, and the one that was too much
+    expect(count()).toBe(11); // one second's worth, plus the one that exceeded it
     writer.ping();
     await at.broker.idle();
-    expect(writer.pending).toEqual([]); // behind what is not read
+    expect(writer.pending).toEqual([]); // after the unread data
     await at.broker.advance('500ms');
     expect(count()).toBeLessThanOrEqual(17);
     for (let i = 0; i < 10; i++) await at.broker.advance('500ms');
@@ -147,7 +147,7 @@ describe('A limit on', () => {
     expect(at.lines[0]).toEqual({ limit: 'message_rate', times: 1 });
   });
 
-  it('the rate of bytes stops reading, whatever they are', async () => {
+  it('the byte rate pauses reading, regardless of the packet type', async () => {
     await using at = await withLimits({ bytesPerSecond: 1024 });
     const client = await at.broker.connect();
     for (let i = 0; i < 4; i++) client.send(Buffer.concat(Array(512).fill(PINGREQ))); // 1,024 bytes in each
@@ -159,7 +159,7 @@ describe('A limit on', () => {
     expect(at.broker.broker.limits.countOf('byte_rate')).toBeGreaterThanOrEqual(3);
   });
 
-  it.each(['slow', 'disconnect'] as const)('the rate of bytes lets a client go: %s', async (rateExceeded) => {
+  it.each(['slow', 'disconnect'] as const)('the byte rate lets a client disconnect: %s', async (rateExceeded) => {
     await using at = await withLimits({ bytesPerSecond: 1024, rateExceeded });
     const client = await at.broker.connect();
     client.send(Buffer.concat([...Array(2000).fill(PINGREQ), Buffer.from([0xe0, 0])]));
@@ -168,7 +168,7 @@ describe('A limit on', () => {
   });
 
   it.each(['messagesPerSecond', 'bytesPerSecond'] as const)(
-    '%s ends the connection where that is configured',
+    '%s closes the connection if so configured',
     async (name) => {
       await using at = await withLimits({ [name]: 1024, rateExceeded: 'disconnect' });
       for (const version of VERSIONS) {
@@ -181,7 +181,7 @@ describe('A limit on', () => {
     },
   );
 
-  it('the size of a packet ends the connection, and is told in CONNACK', async () => {
+  it('the packet size closes the connection, and is announced in CONNACK', async () => {
     await using at = await withLimits({ packetBytesMax: 1024 });
     for (const version of VERSIONS) {
       const client = await at.broker.connect({ version });
@@ -196,7 +196,7 @@ describe('A limit on', () => {
   it.each([
     ['100 KB', 2],
     ['2 MB', 40],
-  ])('the size of CONNECT has a bound of its own, which can be raised: %s', async (_, count) => {
+  ])('the size of CONNECT is separate, and can be raised: %s', async (_, count) => {
     const pair = ['token', 'x'.repeat(50_000)] as const;
     const large = { properties: { userProperties: Array.from({ length: count }, () => pair) } };
     await using at = await withLimits({});
@@ -209,7 +209,7 @@ describe('A limit on', () => {
   it.each([
     ['levels', { topicLevelsMax: 3 }, 'a/b/c/d', 'the topic name has more than 3 levels'],
     ['bytes', { topicBytesMax: 6 }, 'aüüü', 'the topic name is longer than 6 bytes'],
-  ])('the %s of a topic refuses names and filters', async (_, engine, topicName, why) => {
+  ])('the %s of a topic rejects names and filters', async (_, engine, topicName, why) => {
     await using at = await start({ engine });
     const client = await at.broker.connect();
     expect((await client.subscribe(topicName)).reasonCodes).toEqual([ReasonCode.topicFilterInvalid]);
@@ -225,17 +225,17 @@ describe('A limit on', () => {
     old.publish({ topicName, qos: 1 });
     await old.closed;
     at.expectReached('topic', 6);
-    await (await at.broker.connect()).subscribe('a/#/b'); // ill-formed is no limit
+    await (await at.broker.connect()).subscribe('a/#/b'); // ill-formed input is not a limit violation
     at.expectReached('topic', 6);
   });
 
-  it('subscriptions refuses the next filter', async () => {
+  it('subscriptions rejects the next filter', async () => {
     await using at = await start({ engine: { subscriptionsMax: 2 } });
     for (const version of VERSIONS) {
       const client = await at.broker.connect({ version });
       const codes = (await client.subscribe(['a', 'b', 'c'])).reasonCodes;
       expect(codes).toEqual([0, 0, version === 5 ? ReasonCode.quotaExceeded : 0x80]);
-      expect((await client.subscribe(['a'])).reasonCodes).toEqual([0]); // it has that one
+      expect((await client.subscribe(['a'])).reasonCodes).toEqual([0]); // it already has that one
     }
     at.expectReached('subscriptions', 2);
   });
@@ -243,7 +243,7 @@ describe('A limit on', () => {
   it.each([
     ['messages', { queuedMessagesMax: 2 }],
     ['bytes', { queuedBytesMax: 22 }],
-  ])('the %s that wait for one client drops for it alone', async (_, engine) => {
+  ])('the %s queued for one client drops messages only for that client', async (_, engine) => {
     await using at = await start({ engine });
     const slow = await at.broker.connect({ properties: { receiveMaximum: 1 } });
     const quick = await at.broker.connect();
@@ -263,11 +263,11 @@ describe('A limit on', () => {
       slow.puback(packetId);
     }
     await at.broker.idle();
-    expect([got.length, slow.pending.length]).toEqual([3, 0]); // one in flight, two that waited
+    expect([got.length, slow.pending.length]).toEqual([3, 0]); // one in flight, two queued
     at.expectReached('queue', 2);
   });
 
-  it('the bytes that wait for a client that does not read disconnects it', async () => {
+  it('the bytes queued for a client that does not read disconnects it', async () => {
     await using at = await withLimits({ outboxHighWaterBytes: 1024, outboxBytesMax: 2048 });
     const client = await at.broker.connect();
     client.link.freeze();
@@ -279,7 +279,7 @@ describe('A limit on', () => {
     at.expectReached('unread', 1);
   });
 
-  it('the age of messages says what a session has lost by it', async () => {
+  it('the age of messages reports what a session has lost', async () => {
     await using at = await start({ engine: { messageShards: 1 } });
     const durable = { clientId: 'd', cleanStart: false, properties: { sessionExpiryInterval: 100 } };
     const first = await at.broker.connect(durable);
@@ -299,7 +299,7 @@ describe('A limit on', () => {
   it.each([
     ['count', { retainedMessagesMax: 1 }],
     ['bytes', { retainedBytesMax: 80 }],
-  ])('the %s of retained messages keeps no more', async (_, engine) => {
+  ])('the %s of retained messages stores no further ones', async (_, engine) => {
     await using at = await start({ engine });
     const client = await at.broker.connect();
     const old = await at.broker.connect({ version: 4 });
@@ -318,7 +318,7 @@ describe('A limit on', () => {
     at.expectReached('retained', 2);
   });
 
-  it('the bytes of retained messages leave room to replace one, or it goes where a newer one is only delivered', async () => {
+  it('the bytes of retained messages allows a replacement, or removes the old message if the new one is only delivered', async () => {
     await using at = await start({ engine: { retainedBytesMax: 80 } });
     const client = await at.broker.connect({ version: 4 });
     const retained = async () => {
@@ -339,7 +339,7 @@ describe('A limit on', () => {
   });
 
   // [attack 52]
-  it('anything writes one line in ten seconds, with how often', async () => {
+  it('any resource logs one line in ten seconds, with a count', async () => {
     await using at = await start({ engine: { subscriptionsMax: 1 } });
     const client = await at.broker.connect();
     await client.subscribe(['a', 'b', 'c', 'd']);
@@ -348,7 +348,7 @@ describe('A limit on', () => {
     expect(at.lines.map(({ times }) => times)).toEqual([1, 3]);
   });
 
-  it('a rate is refused where it is no number', async () => {
+  it('a rate is rejected if it is not a number', async () => {
     for (const limits of [{ messagesPerSecond: -1 }, { bytesPerSecond: 10 }, { connectsPerSecond: 0.5 }]) {
       await expect(withLimits(limits)).rejects.toMatchObject({ code: 'INVALID_OPTION' });
     }
@@ -356,7 +356,7 @@ describe('A limit on', () => {
 });
 
 describe('A token bucket', () => {
-  it('has one second’s worth, fills with time, and lets a debt be waited off', () => {
+  it('holds one second of tokens, refills over time, and pays off a debt by waiting', () => {
     const clock = new ManualClock();
     const bucket = new TokenBucket(10, clock.now());
     for (let i = 0; i < 10; i++) expect(bucket.take(clock.now())).toBe('taken');

@@ -23,7 +23,7 @@ class ImmediateClock extends ManualClock {
   }
 }
 
-/** A server with one listener process, which listens at a port. */
+/** Starts a server with one listener process, which listens on a port. */
 async function listening() {
   const clock = new ImmediateClock();
   const events = new EventEmitter();
@@ -55,7 +55,7 @@ async function listening() {
 
 // Listener processes share their port, which only Linux supports.
 (process.platform === 'linux' ? describe : describe.skip)('A listener process', () => {
-  it('delivers to each client what the server wrote for it in one turn', async () => {
+  it('delivers to each client what the server wrote for it in one iteration', async () => {
     await using server = await listening();
     const clients = [await server.client(), await server.client()];
     for (const [at, { transport }] of clients.entries()) transport.write(Buffer.from(`for ${at}`));
@@ -63,7 +63,7 @@ async function listening() {
     expect(received.map(String)).toEqual(['for 0', 'for 1']);
   });
 
-  it('is not killed while it reports', async () => {
+  it('is not killed while it sends heartbeats', async () => {
     await using server = await listening();
     for (let reports = 0; reports < 20; reports++) {
       server.clock.advance(ALIVE_EVERY_MS);
@@ -72,7 +72,7 @@ async function listening() {
     expect(server.processes.numbers).toMatchObject([{ restarts: 0, lastEnd: undefined }]);
   });
 
-  it('that ends closes its connections at both ends, and its replacement accepts clients', async () => {
+  it('that exits closes its connections at both ends, and its replacement accepts clients', async () => {
     await using server = await listening();
     const { closed, heard } = await server.client();
     server.kill();
@@ -86,7 +86,7 @@ async function listening() {
   });
 });
 
-it('A listener process of another version of the program is killed', async () => {
+it('A listener process of another version is killed', async () => {
   const [stream, server] = duplexPair();
   const ended = once(server, 'close').then(() => 'killed');
   const start = () => ({ stream, pid: 1, ended, kill: () => void server.destroy() });

@@ -20,7 +20,7 @@ import { newAuthority, toFiles } from './test-certificates.js';
 
 const loopback = { host: '127.0.0.1', port: 0 } as const;
 
-/** A broker that notes who asks to be let in. */
+/** Starts a broker that records the credentials of connecting clients. */
 async function open(options: BrokerOptions & { readonly logger?: Logger }) {
   const seen: Credentials[] = [];
   const authenticate = (credentials: Credentials) => {
@@ -51,7 +51,7 @@ const files = await toFiles({
 });
 const tls = { certificates: [{ cert: files.cert, key: files.key }] };
 
-/** Connects, publishes to itself over QoS 1, and ends. Rejects when it is not let in. */
+/** Connects, publishes to itself at QoS 1, and disconnects. Rejects if the client is refused. */
 async function roundTrip(url: string, options: IClientOptions): Promise<string> {
   const client = await mqtt.connectAsync(url, { ca: authority.cert, reconnectPeriod: 0, ...options }, false);
   const got = new Promise<string>((resolve) => client.on('message', (_topic, payload) => resolve(String(payload))));
@@ -72,7 +72,7 @@ const nameOf = (port: number, servername: string, options: ConnectionOptions = {
   });
 
 describe('TLS', () => {
-  it.each(['tls', 'wss'] as const)('carries MQTT, for clients that trust the authority only: %s', async (kind) => {
+  it.each(['tls', 'wss'] as const)('carries MQTT only for clients that trust the CA: %s', async (kind) => {
     await using rig = await open({ listeners: [{ kind, ...loopback, tls }] });
     const url = (rig.broker.addresses[0]?.url ?? '').replace('127.0.0.1', 'localhost');
     expect(url).toMatch(kind === 'tls' ? /^mqtts:/ : /^wss:.*\/mqtt$/);
@@ -80,7 +80,7 @@ describe('TLS', () => {
     await expect(roundTrip(url, { ca: stranger.cert })).rejects.toThrow(/certificate/);
   });
 
-  it('shows each name its certificate, and the first to all others (SNI)', async () => {
+  it('presents the matching certificate for each name, and the first one otherwise (SNI)', async () => {
     const certificates = [...tls.certificates, { cert: files.otherCert, key: files.otherKey }];
     await using rig = await open({ listeners: [{ kind: 'tls', ...loopback, tls: { certificates } }] });
     const port = rig.broker.addresses[0]?.port ?? 0;
@@ -90,7 +90,7 @@ describe('TLS', () => {
     await expect(nameOf(port, 'nobody.example')).rejects.toThrow(/altnames/);
   });
 
-  it('names a client in the log that speaks without it', async () => {
+  it('logs a client that connects without TLS', async () => {
     const line = new Promise<string>((resolve) => {
       const logger = { ...nullLogger, info: (_fields: object | string, text = '') => resolve(text) };
       void (async () => {
@@ -105,7 +105,7 @@ describe('TLS', () => {
   });
 
   it.each(['tcp', 'ws'] as const)(
-    'names a client in log and events that speaks TLS where there is none: %s',
+    'reports in log and events a client that uses TLS on a plain listener: %s',
     async (kind) => {
       const said: string[] = [];
       const logger = { ...nullLogger, info: (_fields: object | string, text = '') => void said.push(text) };
@@ -119,7 +119,7 @@ describe('TLS', () => {
     },
   );
 
-  it('says what to do about a private key with a passphrase', async () => {
+  it('gives advice for a private key with a passphrase', async () => {
     const key = createPrivateKey(server.key).export({
       type: 'pkcs8',
       format: 'pem',
@@ -132,7 +132,7 @@ describe('TLS', () => {
     await expect(open({ listeners })).rejects.toThrow(/locked.* has a passphrase.*openssl pkey/);
   });
 
-  it('takes certificates in DER, and blocks that `cat` put into one line', async () => {
+  it('accepts DER certificates, and PEM blocks that `cat` joined on one line', async () => {
     const der = new X509Certificate(server.cert).raw;
     const made = await toFiles({ der, glued: server.cert.trimEnd() + authority.cert });
     for (const cert of Object.values(made)) {
@@ -142,7 +142,7 @@ describe('TLS', () => {
     }
   });
 
-  it('names a file whose first certificate is that of an authority', async () => {
+  it('reports a file whose first certificate is a CA certificate', async () => {
     const { turned } = await toFiles({ turned: authority.cert + server.cert });
     const certificates = [{ cert: turned, key: files.key }];
     const listeners = [{ kind: 'tls', ...loopback, tls: { certificates } }] as const;
@@ -165,7 +165,7 @@ describe('TLS', () => {
 
   // [attack 42]
   it.each(['tls', 'wss'] as const)(
-    'gives authenticators what a verified client certificate says, and lets no other in: %s (attack 42)',
+    'passes a verified client certificate to authenticators, and refuses other clients: %s (attack 42)',
     async (kind) => {
       const client = await authority.issue({ commonName: 'sensor-7', hosts: ['sensor-7.example'] });
       const forged = await stranger.issue({ commonName: 'sensor-7', hosts: ['sensor-7.example'] });
@@ -190,7 +190,7 @@ describe('TLS', () => {
   );
 
   // [attack 42]
-  it('takes new files while it runs, and keeps the old ones when the new do not load (attack 42)', async () => {
+  it('reloads files while running, and keeps the old ones if the new ones fail to load (attack 42)', async () => {
     const own = await toFiles({ cert: server.cert, key: server.key });
     const warnings: string[] = [];
     const logger = { ...nullLogger, error: (_fields: unknown, message: string) => warnings.push(message) };
@@ -202,7 +202,7 @@ describe('TLS', () => {
     await writeFile(own.cert, 'no certificate');
     expect(await credentials.reload()).toBe('refused');
     expect(await credentials.reload()).toBe('refused');
-    await writeFile(own.cert, other.cert); // with the key of another
+    await writeFile(own.cert, other.cert); // with a mismatched key
     expect(await credentials.reload()).toBe('refused');
     expect(warnings).toHaveLength(2); // once for each
     expect(standards).toEqual([]);
@@ -213,7 +213,7 @@ describe('TLS', () => {
   });
 
   // [attack 42]
-  it.each(['tls', 'wss'] as const)('refuses TLS 1.2 where 1.3 is asked for, also with new files: %s', async (kind) => {
+  it.each(['tls', 'wss'] as const)('refuses TLS 1.2 if 1.3 is required, also after a reload: %s', async (kind) => {
     const own = await toFiles({ cert: server.cert, key: server.key });
     let onReplaced = () => {};
     const replaced = new Promise<void>((resolve) => {
@@ -224,7 +224,7 @@ describe('TLS', () => {
     const logger = { ...nullLogger, info, child: () => logger };
     await using rig = await TestBroker.start({
       meta: createMemoryMeta(),
-      logger: logger as never, // the methods of a Logger that are called
+      logger: logger as never, // only the Logger methods that are called
       listeners: [{ kind, ...loopback, tls: { certificates: [own], minVersion: 'TLSv1.3' } }],
     });
     const port = rig.broker.addresses[0]?.port ?? 0;
@@ -249,7 +249,7 @@ describe('TLS', () => {
     await new Promise((resolve) => holder.close(resolve));
   });
 
-  it('does not start with files that do not load, and says which', async () => {
+  it('does not start if a file fails to load, and names the file', async () => {
     const certificates = [{ cert: files.cert, key: files.otherKey }];
     await expect(open({ listeners: [{ kind: 'tls', ...loopback, tls: { certificates } }] })).rejects.toMatchObject({
       code: 'INVALID_OPTION',
@@ -266,7 +266,7 @@ describe('The PROXY protocol', () => {
   const header = 'PROXY TCP4 203.0.113.9 198.51.100.1 40000 1883\r\n';
   const trusted = { ...loopback, proxyProtocol: ['127.0.0.0/8'] };
 
-  /** A socket to the broker that has sent `bytes`; `open` is called with it before anything is read. */
+  /** Opens a socket to the broker and sends `bytes`. */
   const through = (port: number, bytes: string | Buffer): Promise<Socket> =>
     new Promise((resolve, reject) => {
       const socket = connectTcp({ host: '127.0.0.1', port }, () => {
@@ -282,7 +282,7 @@ describe('The PROXY protocol', () => {
       socket.removeAllListeners('error').on('error', () => {});
     });
 
-  it('tells whom a load balancer speaks for, before TCP, TLS and WebSocket', async () => {
+  it('supplies the client address behind a load balancer, for TCP, TLS and WebSocket', async () => {
     for (const kind of ['tcp', 'tls', 'ws', 'wss'] as const) {
       const listener = kind === 'tcp' || kind === 'ws' ? { kind, ...trusted } : { kind, ...trusted, tls };
       await using rig = await open({ listeners: [listener], auth: { anonymous: 'everywhere' } });
@@ -311,7 +311,7 @@ describe('The PROXY protocol', () => {
   it.each([
     ['trusted', 'pump-7'],
     ['ignored', undefined],
-  ] as const)('tells the name in a certificate that a load balancer has verified: %s', async (given, commonName) => {
+  ] as const)('supplies the name in a certificate that a load balancer has verified: %s', async (given, commonName) => {
     const name = Buffer.from('pump-7').toString('hex');
     const tls = `20000e0700000000220006${name}`;
     const named = Buffer.from(`0d0a0d0a000d0a515549540a2111001dcb007109c63364019c40075b${tls}`, 'hex');
@@ -322,7 +322,7 @@ describe('The PROXY protocol', () => {
     expect(rig.seen.map(({ peer }) => peer.certificate?.commonName)).toEqual([commonName]);
   });
 
-  it('does not make a client from elsewhere one of this machine', async () => {
+  it('does not make a remote client local', async () => {
     await using rig = await open({ listeners: [{ kind: 'tcp', ...trusted }] });
     const { port } = rig.broker.addresses[0] ?? { port: 0 };
     const raw = await through(port, header);
@@ -333,10 +333,10 @@ describe('The PROXY protocol', () => {
   });
 
   // [attack 44]
-  it('is refused from others, and demanded of those that are trusted (attack 44)', async () => {
+  it('is rejected from untrusted addresses, and required from trusted ones (attack 44)', async () => {
     const connect = Buffer.from('101000044d5154540402003c000474657374', 'hex');
     for (const [proxyProtocol, bytes] of [
-      [['192.0.2.0/24'], header], // not from there
+      [['192.0.2.0/24'], header], // not from a trusted address
       [['127.0.0.1'], connect], // no header
       [['127.0.0.1'], `${'PROXY TCP4 '.padEnd(120, 'x')}`],
       [['127.0.0.1'], Buffer.from('0d0a0d0a000d0a515549540a2111ffff', 'hex')],
@@ -348,13 +348,13 @@ describe('The PROXY protocol', () => {
     }
   });
 
-  it('must come in time', async () => {
+  it('header must arrive in time', async () => {
     await using rig = await open({ listeners: [{ kind: 'tcp', ...trusted }], limits: { connectTimeoutMs: 30 } });
     const { port } = rig.broker.addresses[0] ?? { port: 0 };
     expect(await ended(await through(port, 'PROXY'))).toBe('closed');
   });
 
-  it('is trusted from networks only', async () => {
+  it('accepts only networks as trusted sources', async () => {
     for (const network of ['10.0.0.0/33', 'example.com', '10.0.0.0/8/8', '']) {
       await expect(open({ listeners: [{ kind: 'tcp', ...loopback, proxyProtocol: [network] }] })).rejects.toMatchObject(
         {

@@ -1,4 +1,4 @@
-// No timer below MQTT ends a connection before its keep alive does.
+// No transport-level timer closes a connection before its MQTT keep alive does.
 
 import { once } from 'node:events';
 import { type AddressInfo, Socket } from 'node:net';
@@ -41,7 +41,7 @@ it.each(KINDS)('TCP keepalive is on only for a client with keep alive 0: %s', as
 it.each([
   [65_535, 0],
   [0, 32_767],
-])('A listener process is told a keep alive of %d s and a probe after %d s', async (keepAlive, probeSeconds) => {
+])('A listener process is given a keep alive of %d s and a probe after %d s', async (keepAlive, probeSeconds) => {
   await using broker = await TestBroker.start({ limits: { idleProbeSeconds: 32_767 } });
   const later = (deliver: () => void) => broker.clock.setImmediate(deliver);
   const link = memoryLink({ later });
@@ -75,7 +75,7 @@ it('Progress within one large write is visible over TLS', async () => {
   const { port } = server.address() as AddressInfo;
   const reader = connect({ host: '127.0.0.1', port, rejectUnauthorized: false });
   const [writer] = (await once(server, 'secureConnection')) as [TLSSocket];
-  writer.write(Buffer.alloc(32 * MiB)); // more than the kernel takes
+  writer.write(Buffer.alloc(32 * MiB)); // more than the kernel accepts
   let bytesRead = 0;
   const unsent: number[] = [];
   for await (const chunk of reader) {

@@ -1,5 +1,5 @@
-// Damage costs what is damaged: who comes to messages that no disk has any more goes on behind them, and one session
-// that cannot be read is no reason to refuse the others.
+// Damage affects only the damaged data. A reader continues after permanently lost messages, and an unreadable session
+// does not block other sessions.
 
 import { describe, expect, it } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
@@ -16,7 +16,7 @@ import {
 import { LossStore } from '../src/access/index.js';
 import { TestBroker, type TestBrokerOptions } from '../src/testing/index.js';
 
-/** Messages 3 to 5 of each message shard, and of streams, are lost for good. */
+/** Messages 3 to 5 of each message shard and stream are permanently lost. */
 class DamagedStorage extends MemoryShardStorage {
   damage: 'none' | 'some' = 'none';
 
@@ -47,7 +47,7 @@ async function start(options: Partial<TestBrokerOptions> = {}) {
   return { broker, errors, meta, storage, [Symbol.asyncDispose]: () => broker.close() };
 }
 
-/** Ten messages to the topic `a`, some of which are lost for good when the broker starts again. */
+/** Publishes ten messages to the topic `a`, some of which are permanently lost when the broker restarts. */
 async function publishAndDamage({ broker, storage }: Awaited<ReturnType<typeof start>>): Promise<void> {
   const publisher = await broker.connect();
   for (let n = 0; n < 10; n++) publisher.publish({ topicName: 'a', qos: 1 });
@@ -58,8 +58,8 @@ async function publishAndDamage({ broker, storage }: Awaited<ReturnType<typeof s
 
 const sleeper = { clientId: 's', cleanStart: false, properties: { sessionExpiryInterval: 3600 } } as const;
 
-describe('Behind messages that are lost for good', () => {
-  it.each(['a', '$share/g/a'])('a session goes on, and gets what comes later: %s', async (topicFilter) => {
+describe('After messages are permanently lost', () => {
+  it.each(['a', '$share/g/a'])('a session continues, and gets later messages: %s', async (topicFilter) => {
     await using at = await start();
     const before = await at.broker.connect(sleeper);
     await before.subscribe(topicFilter, { qos: 1 });
@@ -78,7 +78,7 @@ describe('Behind messages that are lost for good', () => {
     expect(got).toEqual(['0', '1', '2', '6', '7', '8', '9', 'new']);
   });
 
-  it('a replay goes on', async () => {
+  it('a replay continues', async () => {
     await using at = await start({ engine: { messageShards: 1, streams: ['s keep=1d a/#'] } });
     const publisher = await at.broker.connect();
     for (let n = 0; n < 10; n++) publisher.publish({ topicName: 'a/b', payload: String(n), qos: 1 });
@@ -91,7 +91,7 @@ describe('Behind messages that are lost for good', () => {
     expect(got).toEqual(['0', '1', '2', '6', '7', '8', '9']);
   });
 
-  it('the log says once what is lost, and it counts until somebody confirms it', async () => {
+  it('the loss is logged once, and counted until an operator confirms it', async () => {
     await using at = await start();
     for (const clientId of ['s1', 's2']) {
       const client = await at.broker.connect({ ...sleeper, clientId });
@@ -115,7 +115,7 @@ describe('Behind messages that are lost for good', () => {
   });
 });
 
-it('A loss that the metadata did not take is noted later', async () => {
+it('A loss that the metadata rejected is recorded later', async () => {
   await using at = await start();
   const client = await at.broker.connect(sleeper);
   await client.subscribe('a', { qos: 1 });
@@ -133,13 +133,13 @@ it('A loss that the metadata did not take is noted later', async () => {
   at.meta.put = put;
   await at.broker.advance('10s');
   expect(await store.list()).toMatchObject([{ kind: 'messages', from: 3, to: 6 }]);
-  expect(at.errors).toHaveLength(1); // it is said once
+  expect(at.errors).toHaveLength(1); // it is logged once
 });
 
-it('A session that cannot be read is set aside and named; its client begins anew, and the others are served', async () => {
+it('An unreadable session is quarantined and logged; its client gets a new session, and other clients are served', async () => {
   await using at = await start();
   for (const clientId of ['odd', 'fine']) (await at.broker.connect({ ...sleeper, clientId })).disconnect();
-  await at.broker.advance('1s'); // they are noted as away
+  await at.broker.advance('1s'); // they are recorded as offline
   await at.meta.put('mqtt/default/sessions/odd', Buffer.from('{"v":1,'));
   await at.broker.restart();
   expect(at.errors).toMatchObject([{ clientId: 'odd', text: expect.stringContaining('a session cannot be read') }]);

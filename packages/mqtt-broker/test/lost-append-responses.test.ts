@@ -1,4 +1,4 @@
-// QoS 2 exactly once where storage says less than it did: answers that are lost, and appends that fail in part.
+// Exactly-once delivery at QoS 2 when append responses are lost or appends fail partially.
 
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -24,8 +24,8 @@ const durable = (clientId: string, version: 4 | 5 = 5) => ({
 });
 
 /**
- * Takes and acknowledges the messages that have come, and returns their payloads: a message comes again only when it
- * was published again.
+ * Consumes and acknowledges the received messages, and returns their payloads. A payload repeats only if it was
+ * republished.
  */
 function payloads(client: TestClient): string[] {
   return client.take().flatMap((packet) => {
@@ -41,7 +41,7 @@ async function subscriber(clientId: string, topicFilter = 't'): Promise<TestClie
   return client;
 }
 
-/** PUBREL of packet 7, and another message with its id. */
+/** Sends PUBREL for packet 7, and another message with the same id. */
 async function goOn(publisher: TestClient): Promise<void> {
   publisher.ack(PacketType.pubrel, 7);
   await broker.idle();
@@ -64,14 +64,14 @@ async function endBroker(end: (typeof ends)[number]): Promise<void> {
   else if (end !== 'no end') await broker.restart();
 }
 
-describe('A QoS 2 message whose append ended without an answer', () => {
+describe('A QoS 2 message whose append got no response', () => {
   const cases = versions.flatMap((version) =>
     (['stored, answer lost', 'stored later, answer lost', 'not stored, answer lost'] as const).flatMap((trouble) =>
       ends.map((end) => ({ version, trouble, end })),
     ),
   );
 
-  it.each(cases)('is published once when its client repeats it: $trouble, MQTT $version, $end', async (given) => {
+  it.each(cases)('is published once when its client resends it: $trouble, MQTT $version, $end', async (given) => {
     const { version, trouble, end } = given;
     await start();
     const seen = await subscriber('seen');
@@ -98,7 +98,7 @@ describe('A QoS 2 message whose append ended without an answer', () => {
     ['stored, answer lost', 0],
     ['stored later, answer lost', 0],
     ['not stored, answer lost', 0x83],
-  ] as const)('is answered as it is: %s', async (trouble, reasonCode) => {
+  ] as const)('is acknowledged according to the actual outcome: %s', async (trouble, reasonCode) => {
     await start();
     const seen = await subscriber('seen');
     const publisher = await broker.connect(durable('p'));
@@ -116,7 +116,7 @@ describe('A QoS 2 message whose append ended without an answer', () => {
     expect(payloads(seen)).toEqual(['next']);
   });
 
-  it('waits while storage cannot be asked, and what comes behind it waits too', async () => {
+  it('waits while storage cannot be queried, and so do later messages', async () => {
     await start();
     const seen = await subscriber('seen');
     const publisher = await broker.connect(durable('p'));
@@ -134,7 +134,7 @@ describe('A QoS 2 message whose append ended without an answer', () => {
     expect(publisher.take().map(({ type }) => type)).toEqual(['pubrec', 'puback']);
   });
 
-  it('is found out about also when the one before it is answered later', async () => {
+  it('is resolved even if the previous append gets its response later', async () => {
     await start();
     const seen = await subscriber('seen');
     const publisher = await broker.connect(durable('p'));
@@ -177,7 +177,7 @@ describe('A QoS 2 message whose append ended without an answer', () => {
   });
 });
 
-describe('Several appends that ended without an answer', () => {
+describe('Several appends that got no response', () => {
   const loseThree = async (trouble: Trouble) => {
     const publisher = await broker.connect(durable('p'));
     storage.reads = 'refused';
@@ -206,14 +206,14 @@ describe('Several appends that ended without an answer', () => {
     storage.timesRead = 0;
     publisher.publish({ topicName: 't', payload: 'next', qos: 1 });
     await broker.idle();
-    expect(storage.timesRead).toBe(0); // no session takes the fence for messages that it was not handed
+    expect(storage.timesRead).toBe(0); // no session mistakes the fence for undispatched messages
     expect(payloads(seen)).toEqual([...(reasonCodes[0] === 0 ? ['1', '2', '3'] : []), 'next']);
     const shards = (await storage.listShards()).filter((id) => id.includes('/messages'));
     const ends = await Promise.all(shards.map(async (id) => (await storage.describeShard(id)).end));
     expect(ends.reduce((sum, end) => sum + end, 0)).toBe(records);
   });
 
-  it('are asked for once when the broker closes while storage is away', async () => {
+  it('are queried once if the broker closes while storage is unavailable', async () => {
     await start();
     await subscriber('seen');
     await loseThree('stored, answer lost');
@@ -225,7 +225,7 @@ describe('Several appends that ended without an answer', () => {
   });
 });
 
-it('A QoS 2 message of which an orderly end could not find out is not published again, also when later ones were stored', async () => {
+it('A QoS 2 message that a graceful shutdown could not resolve is not republished, even if later ones were stored', async () => {
   await start();
   await subscriber('seen');
   const publisher = await broker.connect(durable('p'));
@@ -233,7 +233,7 @@ it('A QoS 2 message of which an orderly end could not find out is not published 
   const giveUp = storage.fallSilent();
   publisher.publish(once);
   await broker.idle();
-  const behind = Array.from({ length: 1000 }, (_, n) => `${n}`); // worth a snapshot of the session log
+  const behind = Array.from({ length: 1000 }, (_, n) => `${n}`); // enough for a snapshot of the session log
   for (const payload of behind)
     void broker.broker.publish({ topicName: 't', payload: Buffer.from(payload), qos: 1, retain: false });
   await broker.idle();
@@ -253,7 +253,7 @@ it('A QoS 2 message of which an orderly end could not find out is not published 
   expect(come).toEqual(['once', ...behind, 'next']);
 });
 
-describe('What a client has sent behind a message that turns out not to be stored', () => {
+describe('A packet sent after a message that turns out not to be stored', () => {
   it.each(versions)('is not stored before it: MQTT %s', async (version) => {
     await start();
     const seen = await subscriber('seen');
@@ -277,7 +277,7 @@ describe('What a client has sent behind a message that turns out not to be store
 });
 
 describe('While a retained message waits for storage', () => {
-  it('others reach a new subscriber after a second', async () => {
+  it('other retained messages reach a new subscriber after a second', async () => {
     await start();
     const publisher = await broker.connect();
     publisher.publish({ topicName: 'r/old', payload: 'old', qos: 1, retain: true });
@@ -299,7 +299,7 @@ describe('While a retained message waits for storage', () => {
 describe('A QoS 2 message that is stored and could not be retained', () => {
   const cases = versions.flatMap((version) => ends.map((end) => ({ version, end })));
 
-  it.each(cases)('is published once and retained when its client repeats it: MQTT $version, $end', async (given) => {
+  it.each(cases)('is published once and retained when its client resends it: MQTT $version, $end', async (given) => {
     const { version, end } = given;
     await start();
     const seen = await subscriber('seen');
@@ -329,7 +329,7 @@ describe('A QoS 2 message that is stored and could not be retained', () => {
       { end, newer: 'nothing', expected: ['second'] },
       { end, newer: 'another', expected: ['another'] },
     ]),
-  )('is retained unless something newer is, also when it has gone from its shard: $newer, $end', async (given) => {
+  )('is retained unless a newer one is, even after it was trimmed from its shard: $newer, $end', async (given) => {
     const { end, newer, expected } = given;
     await start({ engine: { trimIntervalMs: 1000 } });
     const publisher = await broker.connect(durable('p'));
@@ -356,7 +356,7 @@ describe('A QoS 2 message that is stored and could not be retained', () => {
     expect(payloads(late)).toEqual(expected);
   });
 
-  it('reaches a connected client once, also where no kept session wants it', async () => {
+  it('reaches a connected client once, even if no persistent session subscribes to it', async () => {
     await start();
     const live = await broker.connect();
     await live.subscribe('t', { qos: 1 });
@@ -373,8 +373,8 @@ describe('A QoS 2 message that is stored and could not be retained', () => {
   });
 });
 
-describe('A message whose retained copy lands after its answer was lost', () => {
-  it('is answered as it is, and is retained', async () => {
+describe('A message whose retained copy is stored after its response was lost', () => {
+  it('is acknowledged according to the actual outcome, and is retained', async () => {
     await start();
     const publisher = await broker.connect();
     Object.assign(storage, { shards: '/retained', trouble: 'stored later, answer lost' });
@@ -388,7 +388,7 @@ describe('A message whose retained copy lands after its answer was lost', () => 
 
 describe('A retained message that a later one has replaced before it was known to be stored', () => {
   it.each(['one append', 'two appends'])(
-    'is not refused, or its client would put it over the later one: %s',
+    'is not rejected, because a resend would overwrite the later one: %s',
     async (how) => {
       await start();
       const publisher = await broker.connect(durable('p'));
@@ -408,10 +408,10 @@ describe('A retained message that a later one has replaced before it was known t
   );
 });
 
-describe('A retained QoS 2 message that is repeated after a restart', () => {
+describe('A retained QoS 2 message that is resent after a restart', () => {
   const on = { ...once, payload: 'on', retain: true };
 
-  /** Publishes a message whose answer is lost, and starts the broker again: messages from here on are newer. */
+  /** Publishes a message whose response is lost, and restarts the broker. Later messages are newer. */
   const publishOn = async () => {
     await start();
     await subscriber('away');
@@ -432,7 +432,7 @@ describe('A retained QoS 2 message that is repeated after a restart', () => {
   it.each([
     ['off', ['off']],
     ['', []],
-  ])('leaves alone what was retained meanwhile: %j', async (newer, expected) => {
+  ])('does not overwrite a message retained meanwhile: %j', async (newer, expected) => {
     await publishOn();
     const other = await broker.connect();
     other.publish({ topicName: 't', payload: newer, qos: 1, retain: true });
@@ -446,7 +446,7 @@ describe('A retained QoS 2 message that is repeated after a restart', () => {
   it.each([
     ['off', ['off']],
     ['', []],
-  ])('leaves alone what was retained in the same millisecond: %j', async (newer, expected) => {
+  ])('does not overwrite a message retained in the same millisecond: %j', async (newer, expected) => {
     await start();
     await subscriber('away');
     const [first, other] = [await broker.connect(durable('p')), await broker.connect()];
@@ -464,7 +464,7 @@ describe('A retained QoS 2 message that is repeated after a restart', () => {
   it.each([
     ['off', ['off']],
     ['', []],
-  ])('leaves alone what comes while it waits: %j', async (newer, expected) => {
+  ])('does not overwrite a message that arrives while it waits: %j', async (newer, expected) => {
     await publishOn();
     const [other, again] = [await broker.connect(), await broker.connect(durable('p'))];
     const releaseFirst = broker.holdAppends();
@@ -483,7 +483,7 @@ describe('A retained QoS 2 message that is repeated after a restart', () => {
     expect(await retainedNow()).toEqual(expected);
   });
 
-  it('does not come back when the newer one has expired', async () => {
+  it('is not restored when the newer one has expired', async () => {
     await publishOn();
     const other = await broker.connect();
     const properties = { messageExpiryInterval: 1 };
@@ -498,7 +498,7 @@ describe('A retained QoS 2 message that is repeated after a restart', () => {
   });
 });
 
-describe('A retained QoS 2 message that was stored where the one before it was refused, and its client has heard nothing of both', () => {
+describe('A retained QoS 2 message that was stored after the previous one was rejected, with neither response received', () => {
   const retained = (payload: string, packetId: number, dup = true) => ({
     ...once,
     payload,
@@ -540,7 +540,7 @@ describe('A retained QoS 2 message that was stored where the one before it was r
     { sent: 'a third, and it again', messages: [third, second], expected: 'third' },
   ].flatMap((one) => (['no end', 'a kill'] as const).map((end) => ({ ...one, end })));
 
-  it.each(cases)('stays behind it when its client sends $sent: $end', async ({ messages, expected, end }) => {
+  it.each(cases)('stays ordered after it when its client sends $sent: $end', async ({ messages, expected, end }) => {
     const first = await refuseFirst();
     first.publish({ ...second, dup: false });
     await broker.idle();
@@ -553,7 +553,7 @@ describe('A retained QoS 2 message that was stored where the one before it was r
     expect(await retainedNow()).toEqual([expected]);
   });
 
-  it('stays behind it also when it is still being stored', async () => {
+  it('stays ordered after it even while it is still being stored', async () => {
     const first = await refuseFirst();
     let release = () => {};
     storage.held = new Promise((resolve) => {
@@ -568,14 +568,14 @@ describe('A retained QoS 2 message that was stored where the one before it was r
     release();
     await broker.idle();
     expect(again.take()).toMatchObject([
-      { packetId: 7, reasonCode: 0 }, // in the order in which they came again [MQTT-4.6.0-3]
+      { packetId: 7, reasonCode: 0 }, // in the order of the resends [MQTT-4.6.0-3]
       { packetId: 8, reasonCode: 0 },
     ]);
     expect(await retainedNow()).toEqual(['second']);
   });
 });
 
-it('A will whose append had no answer reaches who is connected, also behind what others have stored meanwhile', async () => {
+it('A will whose append got no response reaches connected subscribers, even after messages that peers stored meanwhile', async () => {
   await start();
   await subscriber('seen');
   const connected = await broker.connect();

@@ -1,5 +1,5 @@
-// A storage that comes back without its newest messages, as a stream with store=relaxed may after a kill: what is
-// remembered of their places is not taken for that of the messages which get them next.
+// A storage restarts without its newest messages, as a stream with store=relaxed may after a crash. State that refers
+// to their offsets must not be applied to the messages that reuse those offsets.
 
 import { describe, expect, it } from '@jest/globals';
 import type { Offset } from '@robustmq/storage-adapter';
@@ -9,7 +9,7 @@ import { ScriptedClient } from './scripted-client.js';
 
 const run = useEngine();
 
-/** Kills the broker; when it is back, the message shards have only so many messages each. */
+/** Kills the broker, and restarts it with only `leaving` messages in each message shard. */
 async function killAndLose(leaving: number, options: EngineOptions = ENGINE_OPTIONS): Promise<void> {
   run.storage.kill();
   run.metaClient.kill();
@@ -40,7 +40,7 @@ async function publish(topicName: string, payloads: readonly string[]): Promise<
 }
 
 describe('After a storage has lost its newest messages', () => {
-  it.each([1, 2] as const)('delivers all that is published after it, at QoS %i', async (qos) => {
+  it.each([1, 2] as const)('all later messages are delivered at QoS %i', async (qos) => {
     const held = new Set<number>();
     const before = await new ScriptedClient(run.clock, durable('s', { acks: 'manual' }), held).connect(run.engine);
     const { link } = before;
@@ -68,7 +68,7 @@ describe('After a storage has lost its newest messages', () => {
     expect(held.size).toBe(0);
   });
 
-  it('a replay goes on with what is published then', async () => {
+  it('a replay continues with later messages', async () => {
     const options = { ...ENGINE_OPTIONS, streams: ['st st/#'] };
     await run.killAndRestart(options);
     const before = await run.connect(durable('s'));
@@ -89,7 +89,7 @@ describe('After a storage has lost its newest messages', () => {
     expect(after.payloads.slice(-fresh.length)).toEqual(fresh);
   });
 
-  it('a QoS 2 message in the place of a released one is still published once', async () => {
+  it('a QoS 2 message at the offset of a released one is still published once', async () => {
     const subscriber = await run.connect(durable('s'));
     subscriber.subscribe('a');
     const before = await run.connect(durable('p'));

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { BROKER_KEYS } from '../src/cluster/broker-list.js';
 import { Cluster } from './cluster-fixture.js';
 
-it('A broker that the others take off the list while it waits for them fails to start, and nothing of it stays', async () => {
+it('A broker that its peers remove from the list while it waits for them fails to start, and leaves no state', async () => {
   const cluster = new Cluster();
   const first = await cluster.start(1);
   const timers = cluster.clock.pendingTimers;

@@ -3,9 +3,9 @@
 import { expect, it } from '@jest/globals';
 import { TestBroker } from '../src/testing/index.js';
 
-it('A message that is too large for a batch in one version only comes once to everybody', async () => {
+it('A message that is too large for a batch in only one protocol version reaches every subscriber once', async () => {
   await using broker = await TestBroker.start({});
-  const versions = [4, 4, 4, 4, 5, 5, 5, 5] as const; // as many as make a batch
+  const versions = [4, 4, 4, 4, 5, 5, 5, 5] as const; // enough for a batch
   const readers = await Promise.all(versions.map((version) => broker.connect({ version })));
   for (const reader of readers) await reader.subscribe('t');
   const writer = await broker.connect();

@@ -5,8 +5,8 @@ import { TestBroker } from '../src/testing/index.js';
 
 const durable = { clientId: 'reader', cleanStart: false, properties: { sessionExpiryInterval: 3600 } } as const;
 
-// Each message that waited was compared with every subscription: this took the broker half a minute in one turn.
-it('A session with very many subscriptions gets what waited for it', async () => {
+// Comparing each queued message with every subscription would block the event loop for half a minute.
+it('A session with very many subscriptions gets its queued messages', async () => {
   await using broker = await TestBroker.start();
   const filters = Array.from({ length: 8000 }, (_, i) => `own/${i}/+`);
   const reader = await broker.connect(durable);
@@ -32,14 +32,14 @@ it('A session with very many subscriptions gets what waited for it', async () =>
   expect(again.pending).toEqual([]);
 });
 
-it('Very many subscriptions end in portions, and others have their turns in between', async () => {
+it('Very many subscriptions are removed in time slices, and other work runs in between', async () => {
   await using broker = await TestBroker.start();
   const reader = await broker.connect({ clientId: 'reader' });
   await reader.subscribe(Array.from({ length: 2000 }, (_, i) => `own/${i}/+`));
   const { clock } = broker;
   const now = clock.now.bind(clock);
   let looks = 0;
-  clock.now = () => now() + 0.1 * looks++; // every look takes a tenth of a millisecond
+  clock.now = () => now() + 0.1 * looks++; // each read advances 0.1 ms
   await reader.disconnect();
   const left: number[] = [];
   while (left.at(-1) !== 0) {

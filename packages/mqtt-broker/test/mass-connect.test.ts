@@ -1,5 +1,5 @@
-// More clients that come or go in one turn than the metadata service takes writes of one client.
-// [alone: thousands of clients; cluster-mass-failover.test.ts does that in a cluster]
+// More clients connect or disconnect at once than the metadata service accepts writes from one client. [alone:
+// thousands of clients; cluster-mass-failover.test.ts does that in a cluster]
 
 import { describe, expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -11,7 +11,7 @@ const run = useEngine();
 
 const CROWD = 2000;
 
-/** Clients with a will, so many in one turn. */
+/** Connects clients with a will, `together` in each iteration. */
 async function arrive(together: number): Promise<ScriptedClient[]> {
   const clients = Array.from(
     { length: CROWD },
@@ -29,15 +29,15 @@ async function connectedByRecord(): Promise<number> {
   return connected;
 }
 
-describe('A crowd of clients', () => {
-  it('is let in when it comes at once, and is noted as away when it is lost at once', async () => {
+describe('A large number of clients', () => {
+  it('is accepted when all connect at once, and recorded as offline when all are lost at once', async () => {
     const clients = await arrive(CROWD);
     expect(await connectedByRecord()).toBe(CROWD);
     await Promise.all(clients.map((client) => client.drop()));
     expect(await connectedByRecord()).toBe(0);
   });
 
-  it('that gives up while the metadata writes costs it nothing more, and is let in when it comes again', async () => {
+  it('that times out during the metadata write causes no further writes, and is accepted when it reconnects', async () => {
     const { transact } = run.metaClient;
     let go = () => {};
     const held = new Promise<void>((resolve) => {
@@ -56,7 +56,7 @@ describe('A crowd of clients', () => {
     for (const client of first) client.breakOff();
     go();
     await answers;
-    expect(written.size).toBeLessThan(150); // what was on its way
+    expect(written.size).toBeLessThan(150); // the writes in flight
     const second = await Promise.all(
       crowd().map((options) => new ScriptedClient(run.clock, options).connect(run.engine)),
     );
@@ -64,7 +64,7 @@ describe('A crowd of clients', () => {
     expect(await connectedByRecord()).toBe(300);
   });
 
-  it('that says DISCONNECT at once leaves no will for the next start [MQTT-3.14.4-3]', async () => {
+  it('that sends DISCONNECT at once leaves no will for the next start [MQTT-3.14.4-3]', async () => {
     const clients = await arrive(500);
     await Promise.all(clients.map((client) => client.disconnect()));
     const watcher = await run.connect(durable('watcher'));

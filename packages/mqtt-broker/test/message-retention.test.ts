@@ -5,7 +5,7 @@ import { MemoryShardStorage, parseShardId } from '@robustmq/storage-adapter';
 import { createEngine } from '../src/engine/engine.js';
 import { resolveEngineOptions } from '../src/engine-api/engine-options.js';
 
-it('gives message shards the retention that is set, also those that were there before', async () => {
+it('applies the configured retention to new and existing message shards', async () => {
   const clock = new ManualClock();
   const storage = new MemoryShardStorage({ clock });
   const shard = parseShardId('mqtt/default/messages/0');

@@ -39,7 +39,7 @@ function payloads(client: TestClient): string[] {
   return client.take().flatMap((packet) => (packet.type === 'publish' ? [packet.payload.toString()] : []));
 }
 
-/** Away from now on. */
+/** Subscribes a client and leaves it offline. */
 async function subscribeAndLeave(clientId: string, ...filters: string[]): Promise<void> {
   const client = await broker.connect(durable(clientId));
   for (const filter of filters) await client.subscribe(filter, { qos: 1 });
@@ -60,7 +60,7 @@ async function publish(topics: readonly string[]): Promise<void> {
 
 const crowd = (count: number, topic = 'others/x') => Array.from({ length: count }, () => topic);
 
-describe('A client that was away', () => {
+describe('A client that was offline', () => {
   it('gets the messages of a publisher in order, whatever their topics', async () => {
     await subscribeAndLeave('home', 'home/#');
     const topics = ['door/open', 'motion/hall', 'alarm/armed', 'door/closed', 'light/on', 'alarm/off', 'light/off'];
@@ -78,7 +78,7 @@ describe('A client that was away', () => {
       await publish(['valve', ...crowd(1500), 'valve', ...crowd(1500)]);
       if (when === 'after a restart') await broker.restart();
       if (when === 'after a kill') await broker.kill();
-      await broker.advance('1s'); // after a start the log is searched once for everybody
+      await broker.advance('1s'); // after a start the log is scanned once for all sessions
       storage.records = 0;
       const back = await broker.connect(durable('valve'));
       await broker.idle();
@@ -87,7 +87,7 @@ describe('A client that was away', () => {
     },
   );
 
-  it('gets what is for it also when it is back before the log was searched', async () => {
+  it('gets its messages even if it reconnects before the log was scanned', async () => {
     await subscribeAndLeave('recorder', 'others/#');
     await subscribeAndLeave('valve', 'valve');
     await publish(['valve', ...crowd(3000), 'valve']);
@@ -97,7 +97,7 @@ describe('A client that was away', () => {
     expect(payloads(back)).toEqual(['0', '3001']);
   });
 
-  it('does not read the log for itself when a fleet is back before it was searched', async () => {
+  it('does not scan the log itself when a fleet reconnects before the shared scan', async () => {
     await subscribeAndLeave('recorder', 'others/#');
     const fleet = Array.from({ length: 20 }, (_, n) => `valve/${n}`);
     for (const clientId of fleet) await subscribeAndLeave(clientId, clientId);
@@ -105,13 +105,13 @@ describe('A client that was away', () => {
     await broker.kill();
     storage.records = 0;
     const back = await Promise.all(fleet.map((clientId) => broker.connect(durable(clientId))));
-    await publish(fleet); // what comes meanwhile stays behind what waits
+    await publish(fleet); // new messages stay ordered after queued ones
     await broker.advance('1s');
     for (const [n, client] of back.entries()) expect(payloads(client)).toEqual([`${n}`, `${3020 + n}`, `${n}`]);
     expect(storage.records).toBeLessThan(2 * 3040);
   });
 
-  it('need not wait for the search of a long log when it was nearly up to date', async () => {
+  it('does not wait for the scan of a long log if it was nearly caught up', async () => {
     await subscribeAndLeave('away for long', 'others/#');
     await publish(crowd(5000));
     await subscribeAndLeave('recorder', '#');
@@ -124,7 +124,7 @@ describe('A client that was away', () => {
     expect(storage.records).toBeLessThan(2500);
   });
 
-  it('leaves nothing out, whatever its filters are and whenever it comes and goes', async () => {
+  it('misses no message, with any filters and any reconnect times', async () => {
     const prng = createPrng(7);
     const names = ['a', 'b', 'c'];
     const filters = ['a/+', 'b/#', '+/c', 'c/c', 'a/a', '#'];
@@ -172,8 +172,8 @@ describe('A client that was away', () => {
   });
 });
 
-describe('Messages that wait in several message shards', () => {
-  it('come before new ones, which go to one shard and keep their order', async () => {
+describe('Messages queued in several message shards', () => {
+  it('are delivered before new ones, which go to one shard and keep their order', async () => {
     await broker.close();
     const stores = { meta: createMemoryMeta(), storage: new CountingStorage({ clock: new ManualClock() }) };
     broker = await TestBroker.start({ ...stores, engine: { messageShards: 4 } });

@@ -14,7 +14,7 @@ const FILTERS = ['a/+', 'b/#', '+/c', 'c/c', 'a/a', '#'] as const;
 const NAMES = ['a', 'b', 'c'] as const;
 
 const { arrive } = UnreadOffsetTracker.prototype;
-/** What the session had not been handed that came back last. */
+/** The undispatched ranges of the session that reconnected last. */
 let noted: UnreadRange[] = [];
 let broker: TestBroker;
 
@@ -35,7 +35,7 @@ const matches = (filter: string, topic: string) => {
   return ['#', `${first}/#`, `${first}/+`, `+/${second}`, topic].includes(filter);
 };
 
-/** Offsets of the one message shard with a message for these filters. */
+/** Returns the offsets in the single message shard that match these filters. */
 async function scan(filters: Iterable<string>): Promise<number[]> {
   const found: number[] = [];
   const [shard] = (await broker.storage.listShards()).filter((id) => id.includes('/messages/'));
@@ -57,7 +57,7 @@ async function endOfLog(): Promise<number> {
   return shard === undefined ? 0 : (await broker.storage.describeShard(shard)).end;
 }
 
-/** Some topics are rare, so that places lie far apart. */
+/** Some topics are rare, so that their offsets are far apart. */
 async function publishSome(prng: Prng): Promise<void> {
   const publisher = await broker.connect();
   const common = `${prng.pick(NAMES)}/b`;
@@ -70,7 +70,7 @@ async function publishSome(prng: Prng): Promise<void> {
   await broker.idle();
 }
 
-/** Comes back, reads all that waits, changes its subscriptions, and leaves. */
+/** Reconnects, reads all queued messages, changes its subscriptions, and disconnects. */
 async function passBy(clientId: string, filters: Set<string>, prng: Prng): Promise<void> {
   noted = [];
   const properties = { sessionExpiryInterval: 100_000 };
@@ -90,31 +90,33 @@ async function passBy(clientId: string, filters: Set<string>, prng: Prng): Promi
   await broker.idle();
 }
 
-it.each([1, 2])('of random subscriptions, messages, absences, trims and restarts: seed %i', async (seed) => {
-  const prng = createPrng(seed);
-  const clients = Array.from({ length: 5 }, (_, n) => ({ clientId: `c${n}`, filters: new Set<string>(), since: 0 }));
-  let compared = 0;
-  await passBy('recorder', new Set(), createPrng('recorder')); // somebody wants some of them at all times
-  for (let round = 0; round < 40; round++) {
-    await publishSome(prng);
-    if (prng.chance(0.3)) await broker.advance('2s'); // what nobody needs is trimmed
-    if (prng.chance(0.2)) {
-      await (prng.chance(0.5) ? broker.restart() : broker.kill());
-      await broker.advance('2s'); // the log is searched for all
+it.each([1, 2])(
+  'the offline index matches the log after random subscriptions, messages, disconnects, trims and restarts: seed %i',
+  async (seed) => {
+    const prng = createPrng(seed);
+    const clients = Array.from({ length: 5 }, (_, n) => ({ clientId: `c${n}`, filters: new Set<string>(), since: 0 }));
+    let compared = 0;
+    await passBy('recorder', new Set(), createPrng('recorder')); // some of them always have a subscriber
+    for (let round = 0; round < 40; round++) {
+      await publishSome(prng);
+      if (prng.chance(0.3)) await broker.advance('2s'); // unneeded messages are trimmed
+      if (prng.chance(0.2)) {
+        await (prng.chance(0.5) ? broker.restart() : broker.kill());
+        await broker.advance('2s'); // the log is scanned for all sessions
+      }
+      const client = prng.pick(clients);
+      const wanted = await scan(client.filters);
+      await passBy(client.clientId, client.filters, prng);
+      const waits = wanted.filter((offset) => offset >= client.since);
+      client.since = await endOfLog();
+      const isNoted = (offset: number) => noted.some(({ offset: from, to }) => from <= offset && offset < to);
+      expect(waits.filter((offset) => !isNoted(offset))).toEqual([]);
+      // An uncommitted cursor is recovered at a lower offset, before messages that this client has already read.
+      const isNear = (offset: number) => wanted.some((own) => Math.abs(own - offset) < GAP);
+      const all = noted.flatMap(({ offset: from, to }) => Array.from({ length: to - from }, (_, i) => from + i));
+      expect(all.filter((offset) => !isNear(offset))).toEqual([]);
+      compared += waits.length;
     }
-    const client = prng.pick(clients);
-    const wanted = await scan(client.filters);
-    await passBy(client.clientId, client.filters, prng);
-    const waits = wanted.filter((offset) => offset >= client.since);
-    client.since = await endOfLog();
-    const isNoted = (offset: number) => noted.some(({ offset: from, to }) => from <= offset && offset < to);
-    expect(waits.filter((offset) => !isNoted(offset))).toEqual([]);
-    // A place of which nothing was written is found again lower: what lies there is passed, and is for this client all
-    // the same.
-    const isNear = (offset: number) => wanted.some((own) => Math.abs(own - offset) < GAP);
-    const all = noted.flatMap(({ offset: from, to }) => Array.from({ length: to - from }, (_, i) => from + i));
-    expect(all.filter((offset) => !isNear(offset))).toEqual([]);
-    compared += waits.length;
-  }
-  expect(compared).toBeGreaterThan(100);
-});
+    expect(compared).toBeGreaterThan(100);
+  },
+);

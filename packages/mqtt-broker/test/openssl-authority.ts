@@ -1,5 +1,5 @@
-// A certificate authority as operators have one: a root, an intermediate that signs devices, and revocation lists, all
-// made by openssl.
+// A typical certificate authority, created with openssl: a root, an intermediate that signs devices, and revocation
+// lists.
 
 import { execFile } from 'node:child_process';
 import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
@@ -49,7 +49,7 @@ export class OpensslAuthority {
     return readFile(this.path(name), 'utf8');
   }
 
-  /** Both authorities, as clients' certificates are checked against. */
+  /** Returns both CA certificates, for verifying client certificates. */
   async chain(): Promise<string> {
     return (await this.text('intermediate.pem')) + (await this.text('root.pem'));
   }
@@ -63,7 +63,7 @@ export class OpensslAuthority {
     await this.#ca('intermediate', '-revoke', this.path(`${name}.pem`));
   }
 
-  /** A new revocation list, good from `from` to `until`. */
+  /** Creates a revocation list that is valid from `from` to `until`. */
   async list(signer: 'root' | 'intermediate', { from, until }: { readonly from: Date; readonly until: Date }) {
     const out = this.path('list.pem');
     const dates = ['-crl_lastupdate', dateOf(from), '-crl_nextupdate', dateOf(until)];

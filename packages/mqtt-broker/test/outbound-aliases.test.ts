@@ -1,4 +1,4 @@
-// Topic aliases towards clients that take them.
+// Outbound topic aliases for clients that accept them.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -7,7 +7,7 @@ import { TestBroker, type TestBrokerOptions, type TestClient } from '../src/test
 
 const start = (options: Partial<TestBrokerOptions> = {}) => TestBroker.start({ meta: createMemoryMeta(), ...options });
 
-/** What a client makes of the messages that have come: real topic and payload, and what was on the wire. */
+/** Decodes the received messages as a client would: the resolved topic, the payload, and the wire form. */
 async function read(client: TestClient, bound = new Map<number, string>()) {
   const messages = [];
   while (client.pending.length > 0) {
@@ -28,7 +28,7 @@ async function read(client: TestClient, bound = new Map<number, string>()) {
 
 describe('The broker', () => {
   // [MQTT-3.3.2-11]
-  it('binds as many topics as the client takes [MQTT-3.1.2-26]', async () => {
+  it('binds as many topic aliases as the client accepts [MQTT-3.1.2-26]', async () => {
     await using broker = await start();
     const client = await broker.connect({ properties: { topicAliasMaximum: 2 } });
     await client.subscribe('sensors/#');
@@ -49,7 +49,7 @@ describe('The broker', () => {
     ]);
   });
 
-  it('sends names only to a client that takes none [MQTT-3.1.2-27]', async () => {
+  it('sends only topic names to a client that accepts no aliases [MQTT-3.1.2-27]', async () => {
     await using broker = await start();
     await using none = await start({ limits: { outboundTopicAliasMaximum: 0 } });
     const plain = await broker.connect();
@@ -72,7 +72,7 @@ describe('The broker', () => {
     ['without a session of its own', {}, 1],
     ['with a durable session', { cleanStart: false, properties: { sessionExpiryInterval: 3600 } }, 1],
     ['with a durable session, at QoS 2', { cleanStart: false, properties: { sessionExpiryInterval: 3600 } }, 2],
-  ] as const)('keeps topics apart for a client %s, also across connections', async (_, fields, qos) => {
+  ] as const)('does not confuse topics for a client %s, also across connections', async (_, fields, qos) => {
     await using broker = await start();
     const properties = { ...('properties' in fields ? fields.properties : {}), topicAliasMaximum: 3 };
     const connect = () => broker.connect({ clientId: 'reader', ...fields, properties });
@@ -103,7 +103,7 @@ describe('The broker', () => {
     }
   });
 
-  it('binds nothing where the client would take the name, and not the name with its alias', async () => {
+  it("binds no alias if that would exceed the client's maximum packet size", async () => {
     await using broker = await start();
     const topicName = 'sensors/and/a/long/name';
     const plain = 2 + 2 + topicName.length + 1 + 10;
@@ -120,7 +120,7 @@ describe('The broker', () => {
     ]);
   });
 
-  it('mixes names and aliases in a wide fan-out, where everybody gets the same bytes', async () => {
+  it('mixes names and aliases in a wide fan-out with shared frames', async () => {
     await using broker = await start();
     const readers = [];
     for (let i = 0; i < 10; i++) readers.push(await broker.connect({ properties: { topicAliasMaximum: i % 2 } }));

@@ -5,10 +5,10 @@ import { TestBroker, type TestClient } from '../src/testing/index.js';
 const COUNT = 400;
 const sleeper = { clientId: 's', cleanStart: false, properties: { sessionExpiryInterval: 3600 } } as const;
 
-it('A client that never acknowledges one message is disconnected before too many later ones are remembered', async () => {
+it('A client that never acknowledges one message is disconnected before too many later ones are tracked', async () => {
   await using broker = await TestBroker.start({ engine: { inflightMax: 4, messageShards: 1 } });
   const taken: string[] = [];
-  /** Takes all that comes, but for one message. */
+  /** Acknowledges all received messages except one. */
   const takeAll = async (client: TestClient, leftOut?: string) => {
     for (let come = client.take(); come.length > 0; come = client.take()) {
       for (const packet of come) {

@@ -36,7 +36,7 @@ async function startSoleBroker(clock: ManualClock, storage: MemoryShardStorage) 
     broker.accept(link.transport);
     return new TestClient(link, 5);
   };
-  /** A client that comes, hears whether it may, and leaves. */
+  /** Connects a client, disconnects it, and returns its CONNACK. */
   const passBy = async () => {
     const client = open();
     const properties = { sessionExpiryInterval: 100_000 };
@@ -51,7 +51,7 @@ it.each([
   ['time has passed', (clock: ManualClock) => clock.advance(SOLE_UNTIL_MS)],
   ['the machine was suspended', (clock: ManualClock) => clock.suspend(SOLE_UNTIL_MS)],
 ])(
-  'a message that nobody durable wants is stored only while another broker may have taken over: %s',
+  'a message without persistent subscribers is stored only while another broker may have taken over: %s',
   async (_, pass) => {
     const clock = new ManualClock();
     const storage = new MemoryShardStorage({ clock });
@@ -61,7 +61,7 @@ it.each([
       await client.connect({ clientId });
       return client;
     };
-    const display = await connect('display'); // its session ends with the connection: it wants no disk
+    const display = await connect('display'); // its session ends with the connection, so it needs no disk
     await display.subscribe('line/#', { qos: 1 });
     const press = await connect('press');
 
@@ -75,7 +75,7 @@ it.each([
     clock.advance(1);
     pass(clock);
     expect(await storedAfter(1)).toBe(1);
-    expect(await storedAfter(0)).toBe(1); // nothing is promised of it
+    expect(await storedAfter(0)).toBe(1); // it has no delivery guarantee
   },
 );
 
@@ -87,12 +87,12 @@ it('a session that another broker has taken over is not given to its client', as
   const { passBy } = await startSoleBroker(clock, storage);
   await passBy();
   clock.advance(SOLE_UNTIL_MS);
-  expect(await passBy()).toMatchObject({ reasonCode: 0, sessionPresent: true }); // storage takes what it writes
+  expect(await passBy()).toMatchObject({ reasonCode: 0, sessionPresent: true }); // storage accepts its writes
   await new MemoryShardStorage({ clock, shards }).claim(2);
   expect(await passBy()).toMatchObject({ reasonCode: 0x80 });
 });
 
-it('that a client is away is written also when it was refused meanwhile', async () => {
+it('a client is recorded as offline even if it was refused meanwhile', async () => {
   const clock = new ManualClock();
   const storage = new TroubledStorage({ clock });
   const { meta, passBy } = await startSoleBroker(clock, storage);

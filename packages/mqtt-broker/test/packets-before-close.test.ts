@@ -1,4 +1,4 @@
-// What a client sends just before it closes, on real sockets: it is served, however long that takes.
+// Packets that a client sends just before it closes are processed, however long that takes. Uses real sockets.
 
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
@@ -35,12 +35,12 @@ const LAST = Buffer.concat([publish('a', 'last'), DISCONNECT]);
 const authority = await newAuthority('test authority');
 const tls = { certificates: [await toFiles(await authority.issue({ commonName: 'server', hosts: ['localhost'] }))] };
 
-/** Long enough for the process to read all that has arrived, which on one machine is all that was sent. */
+/** Waits until the process has read all received data, which on one machine is all that was sent. */
 async function turns(count = 20) {
   for (let i = 0; i < count; i++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** What the broker waits for before it answers, and what it says. */
+/** The promises that the broker awaits before it responds. */
 interface Waits {
   readonly login?: Promise<unknown>;
   readonly permission?: Promise<unknown>;
@@ -64,12 +64,12 @@ async function start(listeners: readonly ListenerOptions[], { login, permission 
       onDisconnected: (_client, end) => onEnded(end),
     },
   });
-  const own = createServer(broker.acceptStream); // of an embedding program
+  const own = createServer(broker.acceptStream); // of an embedding application
   await once(own.listen(0, '127.0.0.1'), 'listening');
   const published: string[] = [];
   broker.subscribe('#', ({ topicName }) => void published.push(topicName));
   return {
-    /** Topics of the messages that came by the end of the client, and how it ended. */
+    /** The topics published by the time the client ended, and how it ended. */
     result: async () => ({ end: await ended, published }),
     port: broker.addresses[0]?.port ?? 0,
     own,
@@ -81,7 +81,7 @@ async function start(listeners: readonly ListenerOptions[], { login, permission 
   };
 }
 
-/** A promise, and how it is kept. */
+/** Creates a promise and its resolver. */
 function event() {
   let happens = () => {};
   const promise = new Promise<void>((resolve) => {
@@ -90,9 +90,9 @@ function event() {
   return { promise, happens };
 }
 
-describe('What a client sends just before it closes is served, and its will is not published [MQTT-3.14.4-3]', () => {
+describe('Packets sent just before a client closes are processed, and its will is not published [MQTT-3.14.4-3]', () => {
   // [MQTT-3.14.4-3]
-  it.each(['tcp', 'tls', 'stream'] as const)('where its permission takes time: %s', async (kind) => {
+  it.each(['tcp', 'tls', 'stream'] as const)('when authorization is slow: %s', async (kind) => {
     const answer = event();
     const listener = kind === 'tls' ? { kind, ...loopback, tls } : { kind: 'tcp' as const, ...loopback };
     await using rig = await start([listener], { permission: answer.promise });
@@ -110,7 +110,7 @@ describe('What a client sends just before it closes is served, and its will is n
     expect(await rig.result()).toEqual({ end: 'disconnect', published: ['a'] });
   });
 
-  it('where it is cut off, and Node had read more than it handed on', async () => {
+  it('when the connection is cut, and Node has buffered more than it delivered', async () => {
     const answer = event();
     await using rig = await start([], { permission: answer.promise });
     const accepted = once(rig.own, 'connection');
@@ -119,17 +119,17 @@ describe('What a client sends just before it closes is served, and its will is n
     socket.write(CONNECT);
     await once(socket, 'data');
     socket.write(publish('a'));
-    while (theirs?.isPaused() === false) await turns(1); // nothing more is served before this is permitted
+    while (theirs?.isPaused() === false) await turns(1); // nothing more is processed until this is authorized
     const rest = [publish('b'), DISCONNECT];
     for (const packet of rest) socket.write(packet);
     while (theirs?.readableLength !== Buffer.concat(rest).length) await turns(1);
     socket.resetAndDestroy();
-    await new Promise((resolve) => theirs.once('close', resolve)); // behind an error
+    await new Promise((resolve) => theirs.once('close', resolve)); // after an error
     answer.happens();
     expect(await rig.result()).toEqual({ end: 'disconnect', published: ['a', 'b'] });
   });
 
-  it('where its permission takes time: ws', async () => {
+  it('when authorization is slow: ws', async () => {
     const answer = event();
     await using rig = await start([{ kind: 'ws', ...loopback }], { permission: answer.promise });
     const socket = new WebSocket(`ws://127.0.0.1:${rig.port}/mqtt`, ['mqtt']);
@@ -137,13 +137,13 @@ describe('What a client sends just before it closes is served, and its will is n
     socket.send(CONNECT);
     await once(socket, 'message');
     socket.send(LAST);
-    socket.close(); // the broker may read the close frame only when it reads on
+    socket.close(); // the broker may read the close frame only when it resumes
     await turns();
     answer.happens();
     expect(await rig.result()).toEqual({ end: 'disconnect', published: ['a'] });
   });
 
-  it('where it waited for no answer, and is gone when it is let in', async () => {
+  it('when it waited for no response, and has closed by the time it is accepted', async () => {
     const login = event();
     const answer = event();
     await using rig = await start([{ kind: 'tcp', ...loopback }], { login: login.promise, permission: answer.promise });
@@ -158,7 +158,7 @@ describe('What a client sends just before it closes is served, and its will is n
     expect(await rig.result()).toEqual({ end: 'disconnect', published: ['a'] });
   });
 
-  it('where it sent more than is read in a turn', async () => {
+  it('when it sent more than is read in one iteration', async () => {
     await using rig = await start([{ kind: 'tcp', ...loopback }], {});
     const socket = connect({ port: rig.port, host: '127.0.0.1' });
     socket.write(CONNECT);
@@ -169,7 +169,7 @@ describe('What a client sends just before it closes is served, and its will is n
     expect([end, published.length]).toEqual(['disconnect', burst.length]);
   });
 
-  it('where it sent more than is read in a turn, and is back before that is served', async () => {
+  it('when it sent more than is read in one iteration, and reconnects before that is processed', async () => {
     await using rig = await start([{ kind: 'tcp', ...loopback }], {});
     const socket = connect({ port: rig.port, host: '127.0.0.1' });
     socket.write(CONNECT);
@@ -184,7 +184,7 @@ describe('What a client sends just before it closes is served, and its will is n
     expect([end, published.length]).toEqual(['disconnect', burst.length]);
   });
 
-  it('where its permission takes time, and it is back twice meanwhile', async () => {
+  it('when authorization is slow, and it reconnects twice meanwhile', async () => {
     const answer = event();
     await using rig = await start([{ kind: 'tcp', ...loopback }], { permission: answer.promise });
     const open = () => connect({ port: rig.port, host: '127.0.0.1' });

@@ -1,4 +1,4 @@
-// A client that may read plant/# and subscribes to # gets plant/#, whatever way a message takes.
+// A client that may read plant/# and subscribes to # gets plant/#, on every delivery path.
 
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -7,7 +7,7 @@ import { TestBroker, type TestClient } from '../src/testing/index.js';
 
 const durable = { clientId: 'reader', cleanStart: false, properties: { sessionExpiryInterval: 3600 } } as const;
 
-/** The topics of what has come; each message is acknowledged. */
+/** Acknowledges the received messages, and returns their topics. */
 async function topicsOf(broker: TestBroker, client: TestClient): Promise<string[]> {
   await broker.idle();
   const topics = client.take().flatMap((packet) => {
@@ -15,11 +15,11 @@ async function topicsOf(broker: TestBroker, client: TestClient): Promise<string[
     if (packet.qos > 0) client.puback(packet.packetId);
     return [packet.topicName];
   });
-  await broker.idle(); // the acknowledgements have come
+  await broker.idle(); // the acknowledgements have arrived
   return topics;
 }
 
-it('A subscription beyond what a client may read brings what it may read', async () => {
+it("A subscription wider than the client's permissions delivers only the readable topics", async () => {
   const meta = createMemoryMeta();
   const rules = new AccessStore(meta);
   await rules.setRules('10', [

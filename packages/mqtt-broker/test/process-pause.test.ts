@@ -1,4 +1,4 @@
-// A broker whose process was paused: what clients sent in time is read late.
+// After a process pause, the broker reads packets late that clients sent in time.
 
 import { expect, it } from '@jest/globals';
 import { durable, settle, useEngine, will } from './engine-fixture.js';
@@ -11,7 +11,7 @@ it.each([
   ['its session', 60, 600, 90_000],
   ['both', 60, 60, 90_000],
   ['its session, of which nobody had to think yet', 10_000, 20_000, 3 * HOUR_MS],
-])('A client that is back when %s came due in a standstill was in time', async (_, expirySeconds, delay, pausedMs) => {
+])('A client reconnects in time if %s became due during a process pause', async (_, expirySeconds, delay, pausedMs) => {
   const watcher = await run.connect(durable('watcher', { expirySeconds: 1e6 }));
   watcher.subscribe('wills');
   const options = durable('c', { expirySeconds, will: will('gone', { willDelayInterval: delay }) });
@@ -27,7 +27,7 @@ it.each([
   expect([again.sessionPresent, again.payloads, watcher.payloads]).toEqual([true, ['x'], []]);
 });
 
-it('The session of a client that is not back soon after a standstill ends, after its will', async () => {
+it('The session of a client that does not reconnect soon after a process pause ends, after its will', async () => {
   const watcher = await run.connect(durable('watcher'));
   watcher.subscribe('wills');
   const properties = { willDelayInterval: 30 };

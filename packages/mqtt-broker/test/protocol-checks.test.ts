@@ -1,4 +1,5 @@
-// Rules that devices break without harm: enforced, or told to warn, and counted either way.
+// Protocol rules that devices break harmlessly. Each check is enforced or only warns, and violations are counted either
+// way.
 
 import { readFile } from 'node:fs/promises';
 import { describe, expect, it } from '@jest/globals';
@@ -13,7 +14,7 @@ interface Fault {
   readonly check: ProtocolCheck;
   /** Breaks the rule once. */
   readonly commit: (client: TestClient, broker: TestBroker) => unknown;
-  /** Why the client is disconnected for it. */
+  /** The reason code of the disconnect. */
   readonly reasonCode: ReasonCode;
 }
 
@@ -70,7 +71,7 @@ async function start(check: ProtocolCheck, mode: 'enforce' | 'warn') {
 }
 
 describe.each(FAULTS)('The check $check', ({ check, commit, reasonCode }) => {
-  it('disconnects a client where it is enforced', async () => {
+  it('disconnects a client if it is enforced', async () => {
     await using at = await start(check, 'enforce');
     const client = await at.broker.connect({ keepAlive: 10 });
     await commit(client, at.broker);
@@ -79,7 +80,7 @@ describe.each(FAULTS)('The check $check', ({ check, commit, reasonCode }) => {
     expect(at.counts()).toEqual([0, check === 'keep_alive' ? 0 : 1]); // how most lost connections end
   });
 
-  it('serves it where it only warns, and names it', async () => {
+  it('serves and logs the client if it only warns', async () => {
     await using at = await start(check, 'warn');
     const client = await at.broker.connect({ clientId: 'pump', keepAlive: 10 });
     await commit(client, at.broker);
@@ -100,7 +101,7 @@ it('docs/reference/limits.md has a row for every check, and no others', async ()
   expect(rows.slice(1).toSorted()).toEqual(PROTOCOL_CHECKS.toSorted());
 });
 
-it('A client that stays silent is disconnected also where late keep alives only warn', async () => {
+it('A client that stays silent is disconnected even if late keep alives only warn', async () => {
   await using at = await start('keep_alive', 'warn');
   const client = await at.broker.connect({ keepAlive: 10 });
   await at.broker.advance('29s');

@@ -1,4 +1,4 @@
-// Publishers that fill a bounded queue are held back before anything is dropped; but not for long, and in order.
+// Publishers that fill a bounded queue are paused before anything is dropped. The pause is short and preserves order.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -33,12 +33,12 @@ function packets(
   );
 }
 
-/** In one chunk of bytes, so that what is held back waits in the broker and not on the way. */
+/** Publishes in one chunk, so that paused messages wait in the broker and not in the transport. */
 function publish(client: TestClient, times: number, topicName = 't'): void {
   client.send(Buffer.concat(packets(client, times, { topicName })));
 }
 
-/** Acknowledges what has come, until nothing comes. */
+/** Acknowledges received messages until no more arrive. */
 async function catchUp(broker: TestBroker, client: TestClient): Promise<string[]> {
   const payloads = [];
   while (client.pending.length > 0) {
@@ -54,12 +54,12 @@ describe.each([
   ['one client', 't'],
   ['a shared subscription [alone: beside peers its queue is in the log]', '$share/g/t'],
 ])('The queue of %s', (_, topicFilter) => {
-  it('holds back who fills it, until half of it is free, and drops nothing', async () => {
+  it('pauses the publisher that fills it until half of it is free, and drops nothing', async () => {
     await using at = await start(topicFilter);
     const { broker, subscriber, publisher, stats } = at;
     publish(publisher, 3 * PLACES);
     await broker.idle();
-    expect(publisher.pending).toHaveLength(1 + PLACES * 0.75 + 1); // one in flight, and the one that was too many
+    expect(publisher.pending).toHaveLength(1 + PLACES * 0.75 + 1); // one in flight, and the one that exceeded the limit
     expect(stats().publishersHeld).toEqual({ storage: 0, queues: 0, subscriber: 1, elsewhere: 0, brokers: 0 });
 
     const got = await catchUp(broker, subscriber);
@@ -68,14 +68,14 @@ describe.each([
     expect(stats().messagesDropped.queueFull).toBe(0);
   });
 
-  it('keeps the order when the last that waits lets publishers go on', async () => {
+  it('preserves the order when the last queued message resumes publishers', async () => {
     await using at = await start(topicFilter, 1);
     publish(at.publisher, 5);
     await at.broker.idle();
     expect(await catchUp(at.broker, at.subscriber)).toEqual(['0', '1', '2', '3', '4']);
   });
 
-  it('holds nobody back for more than a second, nor again for a subscriber that is stuck [alone: hours pass]', async () => {
+  it('pauses a publisher for at most a second, and only once for a stalled subscriber [alone: hours pass]', async () => {
     await using at = await start(topicFilter);
     const { broker, publisher, stats } = at;
     publish(publisher, 3 * PLACES);
@@ -107,7 +107,7 @@ describe('A publisher of large messages at QoS 0', () => {
     5,
   );
 
-  it('is held back while they are read, and none is dropped', async () => {
+  it('is paused while they are read, and none is dropped', async () => {
     await using at = await start('pictures');
     const { broker, subscriber, publisher, stats } = at;
     subscriber.link.freeze();
@@ -120,7 +120,7 @@ describe('A publisher of large messages at QoS 0', () => {
     expect(stats().messagesDropped.congested).toBe(0);
   });
 
-  it('goes on after a second when nobody reads them, and then they are dropped', async () => {
+  it('resumes after a second if no subscriber reads them, and then they are dropped', async () => {
     await using at = await start('pictures');
     const { broker, subscriber, publisher, stats } = at;
     subscriber.link.freeze();
@@ -132,7 +132,7 @@ describe('A publisher of large messages at QoS 0', () => {
 });
 
 describe('A publisher', () => {
-  it('waits for slow subscribers a second, then a tenth of its time, however many there are', async () => {
+  it('waits for slow subscribers for a second, then for a tenth of its time, however many there are', async () => {
     await using at = await start();
     const { broker, publisher, stats } = at;
     const topics = ['a', 'b', 'c', 'd'];
@@ -145,7 +145,7 @@ describe('A publisher', () => {
     };
     expect(await heldFor('a')).toBe(true);
     await broker.advance('1s');
-    expect(await heldFor('b')).toBe(false); // its patience is spent
+    expect(await heldFor('b')).toBe(false); // its wait allowance is spent
     await broker.advance('1s');
     expect(await heldFor('c')).toBe(true);
     await broker.advance('1s');
@@ -155,7 +155,7 @@ describe('A publisher', () => {
     expect(await heldFor('t')).toBe(true);
   });
 
-  it('is read on while it owes acknowledgements itself: others may wait for them', async () => {
+  it('is not paused while its own acknowledgements are pending, because others may wait for them', async () => {
     await using at = await start();
     const { broker, publisher, stats } = at;
     await publisher.subscribe('own', { qos: 1 });
@@ -166,7 +166,7 @@ describe('A publisher', () => {
     expect(stats().publishersHeld.subscriber).toBe(0);
   });
 
-  it('keeps its order across QoS when storage has room again', async () => {
+  it('keeps its order across QoS levels when storage has capacity again', async () => {
     const engine = { appendingMessagesMax: 1 };
     await using broker = await TestBroker.start({ meta: createMemoryMeta(), engine });
     const durable = await broker.connect({ cleanStart: false, properties: { sessionExpiryInterval: 60 } });
@@ -179,7 +179,7 @@ describe('A publisher', () => {
     expect(pending.map((packet) => packet.type === 'publish' && packet.qos)).toEqual([1, 1, 0]);
   });
 
-  it('is held back also where its messages are stored for somebody else first', async () => {
+  it('is paused even if its messages are first stored for another subscriber', async () => {
     await using at = await start();
     const { broker, publisher, stats } = at;
     const durable = await broker.connect({ cleanStart: false, properties: { sessionExpiryInterval: 60 } });
@@ -201,7 +201,7 @@ describe('While storage hangs', () => {
     ['that is retained', { topicName: 'r', qos: 0, retain: true }],
     ['that is delayed', { topicName: '$delayed/60/t', qos: 0 }],
     ['that is kept for somebody', { topicName: 'kept', qos: 1 }],
-  ] as const)('who publishes what waits %s is not read from, until half of it is kept', async (_, fields) => {
+  ] as const)('a publisher whose messages wait %s is paused until half of them are stored', async (_, fields) => {
     const broker = await TestBroker.start({ meta: createMemoryMeta(), engine: { appendingBytesMax: 100 * KB } });
     const durable = { clientId: 'd', cleanStart: false, properties: { sessionExpiryInterval: 100 } };
     await (await broker.connect(durable)).subscribe('kept', { qos: 1 });
@@ -224,7 +224,7 @@ describe('While storage hangs', () => {
     await broker.close();
   });
 
-  it('an answer of MQTT 3 that has to wait holds no message', async () => {
+  it('a deferred MQTT 3 acknowledgement does not retain its message', async () => {
     const broker = await TestBroker.start({ meta: createMemoryMeta() });
     const durable = { clientId: 'd', cleanStart: false, properties: { sessionExpiryInterval: 100 } };
     await (await broker.connect(durable)).subscribe('kept', { qos: 1 });
@@ -242,20 +242,21 @@ describe('While storage hangs', () => {
   });
 });
 
-it('A member of a share group that acknowledges nothing holds little', async () => {
+it('A share group member that acknowledges nothing retains little memory', async () => {
   const broker = await TestBroker.start({ meta: createMemoryMeta(), engine: { queuedBytesMax: 5000 } });
   const publisher = await broker.connect();
   const members = [await broker.connect(), await broker.connect({ clientId: 'd', cleanStart: false })];
   for (const member of members) await member.subscribe('$share/g/t', { qos: 1 });
   for (let i = 0; i < 20; i++) publisher.publish({ topicName: 't', qos: 1, payload: Buffer.alloc(1000) });
   await broker.idle();
-  expect(members.map(({ pending }) => pending.length)).toEqual([5, 5]); // what is above 5,000 bytes is the last
+  // the message that exceeds 5,000 bytes is the last
+  expect(members.map(({ pending }) => pending.length)).toEqual([5, 5]);
   for (const member of members) await catchUp(broker, member);
   expect(broker.broker.stats.queuedBytes).toBe(0);
   await broker.close();
 });
 
-it('A worker with much unacknowledged gets what it subscribed to itself', async () => {
+it('A worker with many unacknowledged messages gets the messages of its own subscriptions', async () => {
   const broker = await TestBroker.start({ meta: createMemoryMeta(), engine: { queuedBytesMax: 1000 } });
   const publisher = await broker.connect();
   publisher.publish({ topicName: 'state', qos: 1, retain: true, payload: 'retained' });
@@ -265,7 +266,7 @@ it('A worker with much unacknowledged gets what it subscribed to itself', async 
     await worker.subscribe('control', { qos: 1 });
     for (let i = 0; i < 3; i++) publisher.publish({ topicName: 'jobs', qos: 1, payload: Buffer.alloc(600) });
     publisher.publish({ topicName: 'control', qos: 1, payload: 'stop' });
-    await broker.advance('2s'); // the publisher waits for the group, a second
+    await broker.advance('2s'); // the publisher waits one second for the group
     const packets = worker.take();
     await worker.subscribe('state', { qos: 1 });
     await broker.idle();
@@ -278,7 +279,7 @@ it('A worker with much unacknowledged gets what it subscribed to itself', async 
   await broker.close();
 });
 
-it('A publisher that waits for storage goes on whoever wrote last', async () => {
+it('A publisher that waits for storage resumes, regardless of which client wrote last', async () => {
   const broker = await TestBroker.start({ meta: createMemoryMeta(), engine: { appendingMessagesMax: 10 } });
   const publisher = await broker.connect();
   const release = broker.holdAppends();

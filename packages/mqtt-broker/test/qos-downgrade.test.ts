@@ -1,15 +1,15 @@
-// A client asks for QoS 0 while messages wait that it was granted QoS 1 for: "Application Messages MUST NOT be lost due
-// to replacing the Subscription". [MQTT-3.8.4-4]
+// A client requests QoS 0 while messages are queued for it at QoS 1: "Application Messages MUST NOT be lost due to
+// replacing the Subscription". [MQTT-3.8.4-4]
 
 import { describe, expect, it } from '@jest/globals';
 import { durable, settle, useEngine } from './engine-fixture.js';
 import { ScriptedClient } from './scripted-client.js';
 
-describe('A subscription that is lowered to QoS 0 while messages wait', () => {
+describe('A subscription that is downgraded to QoS 0 while messages are queued', () => {
   const fixture = useEngine();
   const publish = (...payloads: string[]) => fixture.publish(...payloads);
 
-  /** It takes one message at a time, and has `a`. */
+  /** Connects a client that accepts one message at a time and has received `a`. */
   async function slowClient(): Promise<ScriptedClient> {
     const client = await fixture.connect(durable('one', { receiveMaximum: 1, acks: 'manual' }));
     client.subscribe('t');
@@ -32,7 +32,7 @@ describe('A subscription that is lowered to QoS 0 while messages wait', () => {
 
   const got = ({ received }: ScriptedClient) => received.map(({ payload, qos }) => `${payload}${qos}`);
 
-  it('brings them at QoS 1, and what comes later once, at QoS 0', async () => {
+  it('delivers them at QoS 1, and later messages once at QoS 0', async () => {
     const client = await slowClient();
     await subscribe(client, 0);
     await publish('d');
@@ -40,7 +40,7 @@ describe('A subscription that is lowered to QoS 0 while messages wait', () => {
     expect(got(client)).toEqual(['a1', 'd0', 'b1', 'c1']);
   });
 
-  it('brings them also when it is raised again, as often as it is', async () => {
+  it('delivers them even if it is upgraded again, any number of times', async () => {
     const client = await slowClient();
     for (const [low, high] of ['de', 'fg', 'hi']) {
       await subscribe(client, 0);
@@ -52,7 +52,7 @@ describe('A subscription that is lowered to QoS 0 while messages wait', () => {
     expect(got(client)).toEqual(['a1', 'd0', 'f0', 'h0', 'b1', 'c1', 'e1', 'g1', 'i1']);
   });
 
-  it('loses none of many changes', async () => {
+  it('loses no message over many changes', async () => {
     const client = await slowClient();
     const stored: string[] = [];
     for (let i = 0; i < 20; i++) {
@@ -66,7 +66,7 @@ describe('A subscription that is lowered to QoS 0 while messages wait', () => {
     expect(got(client)).toEqual(['a1', 'b1', 'c1', ...stored]);
   });
 
-  it.each(['leaves', 'is there when the broker is killed'])('brings them to a client that %s', async (how) => {
+  it.each(['leaves', 'is there when the broker is killed'])('delivers them to a client that %s', async (how) => {
     const client = await slowClient();
     await subscribe(client, 0);
     if (how === 'leaves') await client.disconnect();
@@ -81,7 +81,7 @@ describe('A subscription that is lowered to QoS 0 while messages wait', () => {
     expect(got(back).sort()).toEqual(['a1', 'b1', 'c1', 'd0']);
   });
 
-  it('brings them to a client that waits for the search of a restarted broker', async () => {
+  it('delivers them to a client that waits for the log scan of a restarted broker', async () => {
     const one = await fixture.connect(durable('one'));
     one.subscribe('t');
     await one.disconnect();
@@ -89,13 +89,13 @@ describe('A subscription that is lowered to QoS 0 while messages wait', () => {
     await publish(...payloads);
     await fixture.killAndRestart();
     const back = await new ScriptedClient(fixture.clock, durable('one')).connect(fixture.engine);
-    expect(back.received).toEqual([]); // more is to be searched than it reads for itself
+    expect(back.received).toEqual([]); // more than a session scans by itself
     await subscribe(back, 0);
     for (let i = 0; i < 20; i++) await fixture.clock.advanceAndSettle(10);
     expect(back.payloads).toEqual(payloads);
   });
 
-  it('keeps nothing of the time before where nothing waits', async () => {
+  it('keeps no state of the earlier QoS if nothing is queued', async () => {
     const client = await fixture.connect(durable('one'));
     client.subscribe('t');
     await publish('a');
@@ -107,7 +107,7 @@ describe('A subscription that is lowered to QoS 0 while messages wait', () => {
   it.each([
     [1, 0],
     [0, 1],
-  ] as const)('brings one that is being stored when it changes from %i to %i', async (before, then) => {
+  ] as const)('delivers a message that is being stored when it changes from %i to %i', async (before, then) => {
     const other = await fixture.connect(durable('other'));
     other.subscribe('t');
     const client = await fixture.connect(durable('one'));

@@ -1,5 +1,4 @@
-// What waits in memory for subscribers is bounded for the whole node, and publishers are slowed before anything is
-// dropped.
+// Subscriber queues share a node-wide memory budget, and publishers are slowed before anything is dropped.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -7,7 +6,7 @@ import { TestBroker } from '../src/testing/index.js';
 
 const KB = 1024;
 
-/** `count` subscribers that acknowledge nothing, so that their windows are full after one message. */
+/** Starts `count` subscribers that acknowledge nothing, so that their windows are full after one message. */
 async function start(count: number, queuedNodeBytesMax: number) {
   const broker = await TestBroker.start({ meta: createMemoryMeta(), engine: { inflightMax: 1, queuedNodeBytesMax } });
   const stuck = [];
@@ -22,7 +21,7 @@ async function start(count: number, queuedNodeBytesMax: number) {
 }
 
 describe('The queues of a node', () => {
-  it('hold publishers back above three quarters, until subscribers have caught up; nothing is dropped', async () => {
+  it('pause publishers above three quarters of the budget until subscribers have caught up; nothing is dropped', async () => {
     const { broker, stuck, publisher, publish } = await start(4, 64 * KB);
     for (let n = 0; n < 20; n++) {
       publish(n);
@@ -49,12 +48,12 @@ describe('The queues of a node', () => {
   });
 
   // [attack 31]
-  it('let publishers go on after a second when subscribers are stuck, and drop what exceeds the budget, counted', async () => {
+  it('resume publishers after a second if subscribers are stalled, and drop and count messages beyond the budget', async () => {
     const { broker, stuck, publisher, publish } = await start(4, 64 * KB);
     for (let n = 0; n < 100; n++) publish(n);
     await broker.idle();
     for (let n = 0; n < 100 && publisher.pending.length < 100; n++) {
-      publisher.ping(); // what comes in chunks of its own
+      publisher.ping(); // each arrives in its own chunk
       await broker.idle();
       await broker.advance('1s');
     }
@@ -63,7 +62,7 @@ describe('The queues of a node', () => {
     expect(queuedBytes).toBeLessThanOrEqual(66 * KB); // exceeded by one message at most
     expect(messagesDropped.queueFull).toBeGreaterThan(300);
     expect(broker.broker.limits.countOf('node_queue')).toBe(messagesDropped.queueFull);
-    // Memory of messages that were queued for clients is given back when the clients go.
+    // The memory of queued messages is released when their clients disconnect.
     for (const client of stuck) client.link.cut();
     await broker.idle();
     expect(broker.broker.stats.queuedBytes).toBe(0);
@@ -73,7 +72,7 @@ describe('The queues of a node', () => {
     await broker.close();
   });
 
-  it('give back what waited for a shared subscription [alone: beside peers its queue is in the log]', async () => {
+  it('release the memory queued for a shared subscription [alone: beside peers its queue is in the log]', async () => {
     const { broker, publisher } = await start(0, 64 * KB);
     const member = await broker.connect();
     await member.subscribe('$share/g/t', { qos: 1 });

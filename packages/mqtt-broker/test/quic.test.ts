@@ -1,4 +1,4 @@
-// MQTT over QUIC, on real datagrams, with a client no one here wrote on each layer: quiche below, MQTT.js above.
+// MQTT over QUIC on real datagrams, with third-party clients on both layers: quiche and MQTT.js.
 
 import { EventEmitter, once } from 'node:events';
 import { connect } from 'node:net';
@@ -18,7 +18,7 @@ import type { ClientTransport } from '../src/transport/transport.js';
 import { WebStreamDuplex } from '../src/transport/web-stream-duplex.js';
 import { newAuthority, toFiles } from './test-certificates.js';
 
-// Three of five platforms have it; the package says so in loadQuic().
+// Available on three of five platforms; see loadQuic().
 const quic = await import('@matrixai/quic').catch(() => undefined);
 const whereQuicRuns = quic === undefined ? describe.skip : describe;
 
@@ -53,7 +53,7 @@ async function dial(port: number, protocol: string, config: DialOptions = {}) {
     serverName: 'localhost',
     crypto: { ops: { randomBytes: async (bytes) => void crypto.getRandomValues(new Uint8Array(bytes)) } },
     config: { applicationProtos: [protocol], verifyPeer: true, ca: authority.cert, maxIdleTimeout: 10_000, ...config },
-    logger: silent as never, // the methods of its Logger that are called
+    logger: silent as never, // only the Logger methods that are called
   });
 }
 
@@ -107,7 +107,7 @@ whereQuicRuns('QUIC', () => {
     await expect(dial(port, 'h3')).rejects.toThrow();
   });
 
-  it('closes a client that does not read, whatever waits for it', async () => {
+  it('closes a client that does not read, regardless of its queued data', async () => {
     await using broker = await open({ outboxBytesMax: 64 * KiB });
     const client = await dial(broker.addresses[0]?.port ?? 0, 'mqtt');
     const { closedP: closed } = client.connection;
@@ -129,13 +129,13 @@ whereQuicRuns('QUIC', () => {
     await client.destroy({ force: true });
   });
 
-  it('asks a quiet client for a sign of life: its keep alive may be longer than QUIC waits', async () => {
+  it('probes an idle client, because its keep alive may exceed the QUIC idle timeout', async () => {
     const sockets = new OpenSocketLimiter(1, () => {});
     const deps = { clock: systemClock, logger: nullLogger, connectTimeoutMs: 60_000, sockets };
     const tls = { certificates: [{ cert: files.cert, key: files.key }] };
     const options = { kind: 'quic', host: '127.0.0.1', port: 0, tls } as const;
     const listener = await listenQuic(options, deps as never, { keepAliveMs: 20 });
-    const client = await dial(listener.port, 'mqtt', { maxIdleTimeout: 3000 }); // the shorter of both counts
+    const client = await dial(listener.port, 'mqtt', { maxIdleTimeout: 3000 }); // the shorter timeout applies
     const { connection } = client;
     const answered = new Promise<string>((resolve) => {
       let datagrams = 0;
@@ -176,18 +176,18 @@ whereQuicRuns('QUIC', () => {
     transport.admitted?.({ keepAliveSeconds: 0, probeSeconds: 100 });
     await Promise.all([once(events, 'bytes'), writer.write(Buffer.from('b'))]);
     clock.advance('100s');
-    expect(clock.pendingTimers).toBe(1); // it was heard, and is probed again
+    expect(clock.pendingTimers).toBe(1); // it responded, and is probed again
     clock.advance('100s');
     expect(await once(events, 'close')).toEqual([expect.stringContaining('idle_probe_seconds')]);
     await client.destroy({ force: true });
     await listener.close();
   });
 
-  it('counts among the connections, and refuses one too many', async () => {
+  it('counts toward the connection limit, and refuses a connection beyond it', async () => {
     await using broker = await open({ connectionsMax: 1 }, [{ kind: 'ws', host: '127.0.0.1', port: 0 }]);
     const [quicAddress, ws] = broker.addresses;
     const sockets = Array.from({ length: 66 }, () => connect(ws?.port ?? 0, '127.0.0.1').resume());
-    await Promise.race(sockets.map((socket) => new Promise((resolve) => socket.on('end', resolve)))); // there is room for 65
+    await Promise.race(sockets.map((socket) => new Promise((resolve) => socket.on('end', resolve)))); // the limit is 65
     const client = await dial(quicAddress?.port ?? 0, 'mqtt', { keepAliveIntervalTime: 50 });
     await client.connection.closedP;
     expect(broker.limits.countOf('connections')).toBe(2);
@@ -195,7 +195,7 @@ whereQuicRuns('QUIC', () => {
     for (const socket of sockets) socket.destroy();
   });
 
-  it('says what to do where the port is taken', async () => {
+  it('gives advice if the port is in use', async () => {
     await using broker = await open();
     const listener = { host: '127.0.0.1', port: broker.addresses[0]?.port ?? 0 };
     const tls = { certificates: [{ cert: files.cert, key: files.key }] };

@@ -1,4 +1,4 @@
-// A client that sends much has a part of each turn of the event loop; the others have theirs.
+// A client that sends heavily gets only a share of each event-loop iteration.
 
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -14,7 +14,7 @@ const publish = (topicName: string) =>
     5,
   );
 
-it('serves others before it has read all that one client sent, and reads all of it', async () => {
+it('serves other clients before it has read all data of one client, and then reads the rest', async () => {
   await using broker = await TestBroker.start({ meta: createMemoryMeta() });
   const flooder = await broker.connect({ keepAlive: 10 });
   const other = await broker.connect();
@@ -32,7 +32,7 @@ it('serves others before it has read all that one client sent, and reads all of 
   expect(received()).toBe(PACKETS);
 });
 
-it('reads no more in a turn of a client whose carrier brings frames without packets, and goes on in the next', async () => {
+it('limits reads per iteration for a transport that delivers frames without packets, and continues in the next', async () => {
   await using broker = await TestBroker.start({ meta: createMemoryMeta() });
   const link = memoryLink({ later: setImmediate });
   const { transport } = link;
@@ -59,11 +59,11 @@ it('reads no more in a turn of a client whose carrier brings frames without pack
   }
 });
 
-it('reads all that a client sent before it was cut off', async () => {
+it('reads everything that a client sent before its connection was cut', async () => {
   await using broker = await TestBroker.start({ meta: createMemoryMeta() });
   const flooder = await broker.connect();
   flooder.send(Buffer.concat(Array(PACKETS).fill(publish('t'))));
-  await new Promise((resolve) => setImmediate(resolve)); // it was read for a turn
+  await new Promise((resolve) => setImmediate(resolve)); // it was read for one iteration
   await new Promise((resolve) => setImmediate(resolve));
   expect(broker.broker.stats.messagesReceived).toBeLessThan(PACKETS);
   flooder.link.cut();
@@ -72,15 +72,15 @@ it('reads all that a client sent before it was cut off', async () => {
   expect(broker.broker.connectionCount).toBe(0);
 });
 
-it('decodes nothing more of a client whose connection was ended', async () => {
+it('decodes nothing more from a client whose connection was closed', async () => {
   await using broker = await TestBroker.start({ meta: createMemoryMeta() });
   const flooder = await broker.connect({ clientId: 'x' });
   flooder.send(Buffer.concat(Array(PACKETS).fill(publish('t'))));
-  await new Promise((resolve) => setImmediate(resolve)); // it was read for a turn
+  await new Promise((resolve) => setImmediate(resolve)); // it was read for one iteration
   await new Promise((resolve) => setImmediate(resolve));
   const next = broker.connect({ clientId: 'x' });
   await new Promise((resolve) => setImmediate(resolve));
-  await broker.clock.advance(1000); // the old connection has so long to say that it leaves
+  await broker.clock.advance(1000); // the time that the old connection has to send DISCONNECT
   await next;
   await broker.idle();
   const { messagesReceived } = broker.broker.stats;
@@ -89,7 +89,7 @@ it('decodes nothing more of a client whose connection was ended', async () => {
   expect(broker.broker.stats.messagesReceived).toBe(messagesReceived);
 });
 
-it('has no turn for what a client sends behind its DISCONNECT', async () => {
+it('schedules no read for data that a client sends after DISCONNECT', async () => {
   await using broker = await TestBroker.start({ meta: createMemoryMeta() });
   const leaving = await broker.connect({ clientId: 'leaving' });
   leaving.send(Buffer.concat([Buffer.from([0xe0, 0]), ...Array(PACKETS).fill(PINGREQ)]));

@@ -1,4 +1,4 @@
-// Every program that README.md and the pages about embedding print is one that runs, letter for letter.
+// Every program in README.md and the embedding guides is a verbatim copy of one that runs.
 
 import { readdir, readFile } from 'node:fs/promises';
 import { describe, expect, it } from '@jest/globals';
@@ -12,23 +12,23 @@ async function programsIn(document: string): Promise<string[]> {
   return [...(await read(document)).matchAll(/```ts\n([\s\S]*?)```/g)].map(([, program = '']) => program);
 }
 
-/** The guide has the package `robustmq`, in which the packages of this repository are. */
+/** The guide imports the package `robustmq`, which bundles the packages of this repository. */
 const withPackages = (program: string) =>
   program.replaceAll("'robustmq'", "'@robustmq/mqtt-broker'").replaceAll("'robustmq/", "'@robustmq/");
 
-/** As it is printed: a word to our linter is not for readers. */
+/** Returns the file as the docs show it, without linter directives. */
 async function fileAsPrinted(path: string): Promise<string> {
   return (await read(path)).replace(/^\/\/ biome-ignore-all .*\n/, '');
 }
 
 describe('README.md', () => {
-  it('prints programs that run', async () => {
+  it('shows programs that run', async () => {
     const [quickStart, ...others] = await programsIn('../README.md');
     expect(quickStart).toContain('await createBroker('); // run by tests/e2e/test/quick-starts.test.ts
     expect(others).toEqual([await fileAsPrinted('./printed/access.ts')]);
   });
 
-  it('shows rules that let nobody read what is another client’s', async () => {
+  it('shows rules that let no client read another client’s topics', async () => {
     await using broker = await TestBroker.start({ meta: createMemoryMeta(), auth });
     const filters = ['devices/7/#', 'devices/+/#', '#'];
     const heardBy = async (who: ConnectFields) => {
@@ -44,12 +44,12 @@ describe('README.md', () => {
   });
 });
 
-it('docs/embed.md and docs/testing.md print programs that run', async () => {
+it('docs/embed.md and docs/testing.md show programs that run', async () => {
   const pages = await Promise.all(['embed', 'testing'].map((page) => programsIn(`../../../docs/${page}.md`)));
   const programs = pages.flat().map(withPackages);
   const durable = programs.findIndex((program) => program.includes('startJournal'));
   expect(durable).toBeGreaterThan(0);
-  programs.splice(durable, 1); // run by tests/e2e/test/quick-starts.test.ts, where the journal is
+  programs.splice(durable, 1); // run by tests/e2e/test/quick-starts.test.ts, which has the journal
   const names = (await readdir(new URL('./printed', import.meta.url))).filter((name) => name !== 'access.ts');
   expect(programs.sort()).toEqual((await Promise.all(names.map((name) => fileAsPrinted(`./printed/${name}`)))).sort());
 });

@@ -1,4 +1,4 @@
-// A start is cut off only when it reports no progress for its deadline: so each page of stored data is reported.
+// Startup times out only if it reports no progress within its deadline, so each page of stored data is reported.
 // [alone: it starts an engine without peers by itself]
 
 import { expect, it } from '@jest/globals';
@@ -8,7 +8,7 @@ import { durable, ENGINE_OPTIONS, settle, useEngine } from './engine-fixture.js'
 
 const fixture = useEngine();
 
-it('after a kill, the sessions and each page of queued messages are reported', async () => {
+it('after a crash, progress is reported for the sessions and for each page of queued messages', async () => {
   const offline = await fixture.connect(durable('offline'));
   offline.subscribe('t');
   await settle();

@@ -1,4 +1,4 @@
-// Clients that are sent to another server, and checks that only warn.
+// Redirecting clients to another server.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -8,8 +8,8 @@ import { TestBroker, type TestBrokerOptions } from '../src/testing/index.js';
 
 const start = (options: Partial<TestBrokerOptions> = {}) => TestBroker.start({ meta: createMemoryMeta(), ...options });
 
-describe('A client that connects', () => {
-  it('is sent elsewhere: 0x9C and 0x9D with the server, 3 in MQTT 3', async () => {
+describe('A connecting client', () => {
+  it('is redirected: 0x9C and 0x9D with the server reference, 3 in MQTT 3', async () => {
     const answers: Record<string, Redirect> = {
       once: { kind: 'now', serverReference: 'b:1883' },
       moved: { kind: 'always', serverReference: 'c:1883 d:1883' },
@@ -28,7 +28,7 @@ describe('A client that connects', () => {
     expect((await connect('stays')).reasonCode).toBe(0);
   });
 
-  it('is known by the name it has proved, and keeps its session for the other server', async () => {
+  it('is identified by its authenticated name, and keeps its session for the other server', async () => {
     const asked: (string | undefined)[] = [];
     let home: Redirect | undefined;
     const hooks = {
@@ -63,13 +63,13 @@ describe('A client that connects', () => {
     ['nothing of known form', { kind: 'later' }],
     ['a URL', { kind: 'now', serverReference: new URL('mqtt://b:1883') }],
     ['more than fits a packet', { kind: 'now', serverReference: 'b'.repeat(65_536) }],
-  ])('is refused, and not sent away, when the hook answers %s', async (_, answer) => {
-    const redirect = () => answer as Redirect; // as a program without types has it
+  ])('is refused, and not redirected, when the hook returns %s', async (_, answer) => {
+    const redirect = () => answer as Redirect; // as in untyped JavaScript
     await using broker = await start({ hooks: { redirect } });
     await expect(broker.open().connect()).rejects.toThrow(/closed/);
   });
 
-  it('is refused when the hook does not answer in time', async () => {
+  it('is refused when the hook times out', async () => {
     const redirect = () => new Promise<undefined>(() => {});
     await using broker = await start({ hooks: { redirect }, limits: { permissionTimeoutMs: 1000 } });
     const client = broker.open();
@@ -80,8 +80,8 @@ describe('A client that connects', () => {
   });
 });
 
-describe('Clients that are connected', () => {
-  it('are sent elsewhere with DISCONNECT, those that are chosen', async () => {
+describe('Connected clients', () => {
+  it('that are selected are redirected with DISCONNECT', async () => {
     await using broker = await start();
     const [a, b, old] = [await broker.connect(), await broker.connect(), await broker.connect({ version: 4 })];
     const sent = broker.broker.redirectClients(({ clientId }) =>
@@ -96,7 +96,7 @@ describe('Clients that are connected', () => {
     expect(b.isOpen).toBe(true);
   });
 
-  it('stay where the program names no server', async () => {
+  it('stay connected if the application names no server', async () => {
     await using broker = await start();
     const client = await broker.connect();
     expect(() => broker.broker.redirectClients(() => false as never)).toThrow(/return undefined to keep the client/);

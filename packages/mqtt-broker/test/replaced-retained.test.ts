@@ -1,5 +1,5 @@
-// Retained messages that are replaced while others are on their way: the last that a client gets on a topic is the one
-// that is retained.
+// Retained messages are replaced while others are in flight. The last message that a client gets on a topic must be the
+// retained one.
 
 import { expect, it } from '@jest/globals';
 import { durable, settle, useEngine } from './engine-fixture.js';
@@ -21,7 +21,7 @@ function holdAppends(): () => void {
 const latest = ({ received }: ScriptedClient) => received.findLast(({ topic }) => topic === last)?.payload;
 
 it.each([0, 1] as const)(
-  'An older state does not follow a new message of QoS %i that storage still takes',
+  'An older state is not delivered after a new QoS %i message that is still being stored',
   async (qos) => {
     await run.killAndRestart({ messageShards: 4, retainedPageMessages: 10 });
     for (const topicName of TOPICS)
@@ -46,7 +46,7 @@ it.each([0, 1] as const)(
   },
 );
 
-/** What a client gets that subscribes now. */
+/** Returns the messages that a new subscriber receives. */
 async function retainedOn(topic: string): Promise<readonly string[]> {
   const reader = await run.connect({ clientId: 'later' });
   reader.subscribe(topic);
@@ -54,7 +54,7 @@ async function retainedOn(topic: string): Promise<readonly string[]> {
   return reader.payloads;
 }
 
-it('A message that needs no storage does not overtake one of another client that is retained before it', async () => {
+it('A message that needs no storage does not overtake an earlier retained message of another client', async () => {
   const kept = await run.connect(durable('kept'));
   kept.subscribe('lamp');
   const viewer = await run.connect({ clientId: 'viewer' });
@@ -72,7 +72,7 @@ it('A message that needs no storage does not overtake one of another client that
 });
 
 it.each([0, 1] as const)(
-  'A delayed message of QoS %i is not retained over one that comes when it is due',
+  'A delayed QoS %i message does not replace a retained message that arrives when it is due',
   async (qos) => {
     const viewer = await run.connect({ clientId: 'viewer' });
     viewer.subscribe('lamp');
@@ -99,7 +99,7 @@ it.each([0, 1] as const)(
   },
 );
 
-it('A client that was away while its retained messages came gets the one that has taken the place of another', async () => {
+it('A client that was offline during its retained delivery gets the message that replaced an earlier one', async () => {
   const publisher = await run.connect({ clientId: 'p' });
   for (const topic of ['r/1', 'r/2', 'r/3']) publisher.publish(topic, 'old', { retain: true });
   await settle();
@@ -117,7 +117,7 @@ it('A client that was away while its retained messages came gets the one that ha
   expect(back.received.findLast(({ topic }) => topic === 'r/3')?.payload).toBe('new');
 });
 
-/** A client that is to get `off`, retained at QoS 2, when the session log has taken its packet id. */
+/** Creates a client that will receive `off`, retained at QoS 2, once the session log has stored its packet id. */
 async function waitingViewer(): Promise<{ viewer: ScriptedClient; publisher: ScriptedClient; store: () => void }> {
   const publisher = await run.connect({ clientId: 'p' });
   publisher.publish('lamp', 'off', { qos: 2, retain: true });
@@ -141,7 +141,7 @@ it.each([true, false])('A message of QoS 0 does not overtake an older state (ret
   expect(viewer.payloads).toEqual(['off', 'on', 'dim']);
 });
 
-it('Messages of QoS 0 do not wait for the session log when they are many, and stay in order', async () => {
+it('Many QoS 0 messages do not wait for the session log, and stay in order', async () => {
   const { viewer, publisher, store } = await waitingViewer();
   const payloads = ['1', '2', '3'].map((digit) => digit.repeat(100_000));
   for (const payload of [...payloads, 'on']) publisher.publish('lamp', payload, { qos: 0 });
@@ -152,7 +152,7 @@ it('Messages of QoS 0 do not wait for the session log when they are many, and st
   expect(viewer.payloads.slice(3)).toEqual(['off', 'on']);
 });
 
-it('A message of QoS 0 that waits for the session log is over with its connection', async () => {
+it('A QoS 0 message that waits for the session log is discarded with its connection', async () => {
   const { viewer, publisher, store } = await waitingViewer();
   publisher.publish('lamp', 'on', { qos: 0 });
   await viewer.drop();

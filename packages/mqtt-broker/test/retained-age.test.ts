@@ -17,7 +17,7 @@ async function retainedAt(life: Life): Promise<string[]> {
   return reader.received.map(({ topic }) => topic).sort();
 }
 
-it('a retained message ends at its age on every node, and a newer one on its topic has its own age', async () => {
+it('a retained message expires at the maximum age on every node, and a newer one on its topic has its own age', async () => {
   cluster = new Cluster(AGE);
   const [a, b] = [await cluster.start(1), await cluster.start(2)];
   for (const topic of ['old', 'renewed']) await retain(a, topic);
@@ -28,7 +28,7 @@ it('a retained message ends at its age on every node, and a newer one on its top
   expect([await retainedAt(a), await retainedAt(b)]).toEqual([['renewed'], ['renewed']]);
 });
 
-it('the age applies to messages from before the setting, and removes them for good without a subscriber', async () => {
+it('the maximum age applies to messages from before the setting, and removes them permanently without a subscriber', async () => {
   cluster = new Cluster({}, 'one');
   const first = await cluster.start(1);
   await retain(first, 'old');

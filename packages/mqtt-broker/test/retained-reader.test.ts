@@ -1,4 +1,4 @@
-// What a turn of the event loop does for new subscriptions over many retained messages, counted and not timed.
+// The work per event-loop iteration for new subscriptions over many retained messages. It is counted, not timed.
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
@@ -10,7 +10,7 @@ import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engi
 import { settle } from './engine-fixture.js';
 import { ScriptedClient } from './scripted-client.js';
 
-/** A clock on which every look at the time takes some: slow code, without waiting for it. */
+/** A clock that advances on every read, to simulate slow code without waiting. */
 class SlowClock extends ManualClock {
   msPerLook = 0;
   #spentMs = 0;
@@ -39,7 +39,7 @@ async function open(options: EngineOptions, topics: readonly string[], payload =
 
 const reader = (clientId: string) => new ScriptedClient(clock, { clientId }).connect(engine);
 
-/** Lets turns pass until all have got so many; returns the most that came to all of them together in one turn. */
+/** Runs until every reader has `each` messages. Returns the most messages delivered in one iteration. */
 async function busiestTurn(readers: readonly ScriptedClient[], each: number): Promise<{ most: number; turns: number }> {
   const count = () => readers.reduce((sum, { received }) => sum + received.length, 0);
   let most = 0;
@@ -67,8 +67,8 @@ afterEach(async () => {
   await disk.close();
 });
 
-describe('A turn', () => {
-  it('sends so many messages to all subscribers together, who come forward alike', async () => {
+describe('One event-loop iteration', () => {
+  it('sends a bounded number of messages to all subscribers together, who progress equally', async () => {
     await open({ retainedPageMessages: 100 }, numbered(2000));
     const readers = await Promise.all(Array.from({ length: 5 }, (_, i) => reader(`r${i}`)));
     for (const each of readers) each.subscribe('#', { qos: 0 });
@@ -79,17 +79,17 @@ describe('A turn', () => {
     for (const { received } of readers) expect(new Set(received.map(({ topic }) => topic)).size).toBe(2000);
   });
 
-  it('ends after two milliseconds, whatever it has done', async () => {
+  it('ends after two milliseconds, regardless of progress', async () => {
     await open({}, numbered(500));
     const one = await reader('one');
-    clock.msPerLook = 0.25; // a message costs one look
+    clock.msPerLook = 0.25; // a message costs one clock read
     one.subscribe('#', { qos: 0 });
     const { most } = await busiestTurn([one], 500);
     expect(most).toBeLessThanOrEqual(8);
     expect(most).toBeGreaterThan(1);
   });
 
-  it('sends one message at least, however slow', async () => {
+  it('sends at least one message, however slow', async () => {
     await open({}, numbered(20));
     const one = await reader('one');
     clock.msPerLook = 50;
@@ -105,13 +105,14 @@ describe('A turn', () => {
   });
 
   // [attack 32]
-  it('visits so many topics for all subscribers together, also when none matches (attack 32)', async () => {
+  it('visits a bounded number of topics for all subscribers together, even if none matches (attack 32)', async () => {
     const topics = [...Array.from({ length: 20_000 }, (_, i) => `r/${i}/x`), 'r/last/y'];
     await open({}, topics);
     const readers = await Promise.all(Array.from({ length: 10 }, (_, i) => reader(`r${i}`)));
     for (const each of readers) each.subscribe('+/+/y', { qos: 0 });
     const { turns } = await busiestTurn(readers, 1);
-    // Each visits more than 40,000 nodes: with 8,192 a turn that is 48 turns and more, and not the 5 of one alone.
+    // Each visits more than 40,000 nodes. At 8,192 per iteration that takes 48 iterations or more, not the 5 of a
+    // single reader.
     expect(turns).toBeGreaterThan(45);
   });
 });

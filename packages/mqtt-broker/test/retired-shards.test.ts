@@ -15,7 +15,7 @@ const FIRST = 'mqtt/default/messages/0';
 const TOPICS = Array.from({ length: 100 }, (_, i) => `topic/${i}`);
 
 describe.each(['one', 'many'] as const)(
-  'Sixteen message shards, with %s as the number of brokers at a time',
+  'Sixteen message shards, with %s as the number of concurrent brokers',
   (mode) => {
     let cluster: Cluster;
     let life: Life;
@@ -55,10 +55,10 @@ describe.each(['one', 'many'] as const)(
       return client.payloads;
     }
 
-    /** Until what everybody has is trimmed. */
+    /** Waits until fully delivered messages are trimmed. */
     const trimmed = () => cluster.during(cluster.clock.advanceAndSettle(120_000));
 
-    it('hold what waits in them, and go when everybody has it', async () => {
+    it('keep their queued messages, and are removed when all are delivered', async () => {
       await subscribeAndLeave('away');
       await publish('old');
       await restart();
@@ -70,11 +70,11 @@ describe.each(['one', 'many'] as const)(
       await trimmed();
       await restart();
       expect(await shards()).toEqual([FIRST]);
-      await restart(); // what sessions remember of the others is no longer looked up
+      await restart(); // session cursors of the other shards are no longer looked up
       expect(await collect('away')).toEqual(TOPICS.map(() => 'newest'));
     });
 
-    it('let a stream that is new then have a number that was theirs', async () => {
+    it('free their numbers for a stream that is created afterwards', async () => {
       await subscribeAndLeave('first');
       await publish('before the session');
       await subscribeAndLeave('away', 'topic/#');
@@ -90,13 +90,13 @@ describe.each(['one', 'many'] as const)(
       expect(await collect('away')).toEqual(TOPICS.map(() => 'in the stream'));
     });
 
-    it('stay where a stream has the number behind them', async () => {
+    it('stay if a stream has the number after theirs', async () => {
       await restart({ ...SIXTEEN, streams: ['kept topic/#'] });
       await restart({ streams: ['kept topic/#'] });
       expect(await shards()).toHaveLength(16);
     });
 
-    it('keep the packet of QoS 2 that a client has not released', async () => {
+    it('keep a QoS 2 packet that a client has not released', async () => {
       const sender = await cluster.connect(life, durable('sender', { acks: 'manual' }));
       await subscribeAndLeave('away');
       const packetIds = TOPICS.map((topicName) => sender.publish(topicName, 'once', { qos: 2 }));
@@ -114,7 +114,7 @@ describe.each(['one', 'many'] as const)(
       expect(await collect('away')).toEqual([]);
     });
 
-    it('are removed to the end by the next start when one is killed between any two writes', async () => {
+    it('are fully removed by the next start after a crash between any two writes', async () => {
       await cluster.stop(life);
       const { clock, disk } = cluster;
       for (let writes = 0; ; writes++) {
@@ -160,7 +160,7 @@ describe.each(['one', 'many'] as const)(
   },
 );
 
-it('Retired shards are looked at together, and removed together: nobody is served meanwhile', async () => {
+it('Retired shards are checked and removed concurrently, because no client is served meanwhile', async () => {
   const cluster = new Cluster();
   await cluster.stop(await cluster.start(1, SIXTEEN));
   const { clock, disk } = cluster;
@@ -183,7 +183,7 @@ it('Retired shards are looked at together, and removed together: nobody is serve
   await cluster.close();
 });
 
-it('Brokers that start together agree how many message shards are left', async () => {
+it('Brokers that start together agree on the number of remaining message shards', async () => {
   const cluster = new Cluster();
   await cluster.stop(await cluster.start(1, SIXTEEN));
   const lives = await Promise.all([1, 2, 3].map((node) => cluster.start(node)));

@@ -1,4 +1,4 @@
-// Revoked client certificates, with an authority as operators have one, made by openssl.
+// Revoked client certificates, with a typical certificate authority created by openssl.
 
 import { writeFile } from 'node:fs/promises';
 import { type ConnectionOptions, connect } from 'node:tls';
@@ -33,7 +33,7 @@ beforeAll(async () => {
   tls = { certificates, ca: authority.path('chain.pem'), crl: authority.path('lists.pem') };
 }, 60_000);
 
-/** Lists of both authorities; that of the intermediate may be over. */
+/** Writes the lists of both authorities. The intermediate's list may be expired. */
 async function writeLists(until: Date, signers: readonly ('root' | 'intermediate')[] = ['root', 'intermediate']) {
   const from = inDays(-3);
   const lists: string[] = [];
@@ -64,10 +64,10 @@ function noting() {
       });
     }
   };
-  return { logger: logger as never, lines, said }; // the methods of a Logger that are called
+  return { logger: logger as never, lines, said }; // only the Logger methods that are called
 }
 
-/** Whether a client comes through the handshake: it hears of a refusal only when it reads. */
+/** Reports whether a client passes the handshake. A client sees a refusal only when it reads. */
 function knock(port: number, client: ConnectionOptions): Promise<'let in' | 'refused'> {
   return new Promise((resolve) => {
     const socket = connect({ host: '127.0.0.1', port, rejectUnauthorized: false, ...client }, () => {
@@ -95,7 +95,7 @@ describe.each(['required', 'optional'] as const)(
       return { ...notes, port: broker.addresses[0]?.port ?? 0, [Symbol.asyncDispose]: () => broker.close() };
     }
 
-    it('of a root and an intermediate let in who is good, and refuse who is revoked', async () => {
+    it('of a root and an intermediate admit valid certificates, and refuse revoked ones', async () => {
       await writeLists(inDays(9));
       await using rig = await start();
       expect(await knock(rig.port, good)).toBe('let in');
@@ -103,7 +103,7 @@ describe.each(['required', 'optional'] as const)(
       await rig.said(/its TLS certificate is revoked/);
     });
 
-    it('that are over are named, and not the device', async () => {
+    it('that have expired are reported as the cause, instead of the device', async () => {
       await writeLists(inDays(-1));
       await using rig = await start();
       expect((await rig.said(/a revocation list has expired: replace the file/)).fields).toMatchObject({
@@ -114,7 +114,7 @@ describe.each(['required', 'optional'] as const)(
       await rig.said(/the revocation list of the CA that signed .* has expired/);
     });
 
-    it('of which one is missing are said to lack it', async () => {
+    it('are reported as incomplete if one is missing', async () => {
       await writeLists(inDays(9), ['intermediate']);
       await using rig = await start();
       expect((await rig.said(/has no revocation list for a CA:/)).fields).toMatchObject({ authority: 'root' });
@@ -124,13 +124,13 @@ describe.each(['required', 'optional'] as const)(
   },
 );
 
-it('A list and a certificate that end soon are said to, once a day', async () => {
+it('A revocation list and a certificate that expire soon are logged once a day', async () => {
   await writeLists(inDays(9));
   const clock = new ManualClock({ wallTimeMs: inDays(5).getTime() });
   const { logger, lines } = noting();
   const credentials = await TlsCredentials.load(tls, { clock, logger });
   const names = () => lines.splice(0).map(({ fields, message }) => `${fields['name']}: ${message.split(':')[0]}`);
-  expect(names()).toEqual(['server: a certificate has expired']); // it is for a day
+  expect(names()).toEqual(['server: a certificate has expired']); // it is valid for a day
   await clock.advance(2 * DAY_MS);
   await credentials.reload();
   await credentials.reload();
@@ -149,7 +149,7 @@ it('A list and a certificate that end soon are said to, once a day', async () =>
   credentials.close();
 });
 
-it('A crl file without a revocation list is named as the cause', async () => {
+it('A crl file without a revocation list is reported as the cause', async () => {
   const options = { ...tls, crl: authority.path('chain.pem') };
   await expect(TlsCredentials.load(options, { clock: new ManualClock(), logger: nullLogger })).rejects.toThrow(
     /^crl .*chain.pem has no valid revocation list/,

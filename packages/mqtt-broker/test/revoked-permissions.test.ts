@@ -1,4 +1,4 @@
-// Attack 16, closer: what is on its way to a client when its rights to read it are gone.
+// Attack 16 in detail: messages in flight to a client when its read permission is revoked.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -33,9 +33,9 @@ async function start() {
 const seenBy = (client: TestClient) =>
   client.pending.map((packet) => (packet.type === 'publish' ? packet.topicName : packet.type));
 
-describe('A message that a client may not read any more', () => {
+describe('A message that a client may no longer read', () => {
   // [attack 16]
-  it('is taken out of what waits for it', async () => {
+  it('is removed from its queue', async () => {
     await using at = await start();
     const reader = await at.broker.connect();
     await reader.subscribe(['secret/#', 'open/#'], { qos: 1 });
@@ -52,7 +52,7 @@ describe('A message that a client may not read any more', () => {
   });
 
   // [attack 16]
-  it('is taken out as well when the client has unsubscribed itself before', async () => {
+  it('is removed even if the client has already unsubscribed', async () => {
     await using at = await start();
     const reader = await at.broker.connect();
     await reader.subscribe('secret/#', { qos: 1 });
@@ -66,7 +66,7 @@ describe('A message that a client may not read any more', () => {
   });
 
   // [attack 16]
-  it.each(['away', 'killed'] as const)('is not sent again at QoS 1 to a client that was %s', async (how) => {
+  it.each(['away', 'killed'] as const)('is not resent at QoS 1 to a client that was %s', async (how) => {
     await using at = await start();
     const reader = await at.broker.connect(durable);
     await reader.subscribe(['secret/#', 'open/#'], { qos: 1 });
@@ -80,7 +80,7 @@ describe('A message that a client may not read any more', () => {
   });
 
   // [attack 16]
-  it('leaves no packet id behind at QoS 2 that would make the next message a repetition', async () => {
+  it('leaves no QoS 2 packet id that would make the next message a duplicate', async () => {
     await using at = await start();
     const reader = await at.broker.connect(durable);
     await reader.subscribe(['secret/#', 'open/#'], { qos: 2 });
@@ -96,7 +96,7 @@ describe('A message that a client may not read any more', () => {
   });
 });
 
-it('A message that is under way is sent again to a client that has unsubscribed itself [MQTT-3.10.4-3]', async () => {
+it('An in-flight message is resent to a client that has unsubscribed [MQTT-3.10.4-3]', async () => {
   await using at = await start();
   const reader = await at.broker.connect(durable);
   await reader.subscribe('secret/#', { qos: 1 });
@@ -108,13 +108,13 @@ it('A message that is under way is sent again to a client that has unsubscribed 
   expect(await back.receive('publish')).toMatchObject({ topicName: 'secret/1', dup: true });
 });
 
-describe('What the authorizer of a program takes back', () => {
+describe("A permission that the application's authorizer revokes", () => {
   // [attack 16]
-  it('ends with recheckPermissions(), with what waits; for a client that is away when it comes back', async () => {
+  it('ends with recheckPermissions(), including queued messages; for an offline client, when it reconnects', async () => {
     let denied = '';
     const authorizer: Authorizer = {
       mayPublish: () => 'allow',
-      maySubscribe: (_client, topicFilter) => (topicFilter === denied ? 'deny' : 'allow'), // knows filters by heart
+      maySubscribe: (_client, topicFilter) => (topicFilter === denied ? 'deny' : 'allow'), // matches filters literally
     };
     await using broker = await TestBroker.start({
       meta: createMemoryMeta(),
@@ -142,9 +142,9 @@ describe('What the authorizer of a program takes back', () => {
     }
   });
 
-  it('is a will, too, when the answer is of no known form', async () => {
+  it('also applies to a will when the result is invalid', async () => {
     let answer: unknown = 'allow';
-    const mayPublish = () => answer as 'allow'; // what a program without types may answer
+    const mayPublish = () => answer as 'allow'; // possible in untyped JavaScript
     const authorizer: Authorizer = { mayPublish, maySubscribe: () => 'allow' };
     await using broker = await TestBroker.start({ meta: createMemoryMeta(), hooks: { authorizer } });
     const watcher = await broker.connect();
@@ -159,7 +159,7 @@ describe('What the authorizer of a program takes back', () => {
 });
 
 // [attack 16]
-it('A subscription is granted under the rules of that moment, not of when its answer was asked for', async () => {
+it('A subscription is granted under the current rules, not those in force when authorization started', async () => {
   const meta = createMemoryMeta();
   let answer = (_verdict: 'allow') => {};
   const maySubscribe = () => new Promise<'allow'>((resolve) => (answer = resolve));

@@ -1,4 +1,4 @@
-// The client's side of SCRAM-SHA-256, written from RFC 5802 alone.
+// The client side of SCRAM-SHA-256, written independently from RFC 5802.
 
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto';
 

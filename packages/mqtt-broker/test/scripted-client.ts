@@ -1,4 +1,4 @@
-// The far side of a SessionPort: a client that speaks decoded packets, over the real outbox and codec.
+// The client side of a SessionPort. It exchanges decoded packets over the real outbox and codec.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { Outbox } from '../src/delivery/connection-write-buffer.js';
@@ -40,9 +40,9 @@ export interface ClientOptions {
   readonly maximumPacketSize?: number;
   readonly receiveMaximumOfServer?: number;
   readonly will?: Will;
-  /** `auto` answers every PUBLISH as the protocol asks; `manual` leaves it to the test. */
+  /** `auto` acknowledges every PUBLISH as the protocol requires; `manual` leaves that to the test. */
   readonly acks?: 'auto' | 'manual';
-  /** Hears every packet as it comes: `publish a payload`, `puback 1 0x00`. */
+  /** Called for every received packet: `publish a payload`, `puback 1 0x00`. */
   readonly onPacket?: (packet: ReceivedPacket) => void;
 }
 
@@ -62,16 +62,16 @@ export class ScriptedClient {
   closedWith: ReasonCode | undefined;
   paused = 0;
   congested = false;
-  /** Whether the broker is yet to read what it has sent. */
+  /** Whether the broker has unread data from this client. */
   isBehind = false;
   state: 'new' | 'open' | 'closed' = 'new';
-  /** Messages for a connection that the broker had ended; a real one would not send them. */
+  /** Messages for a connection that the broker had closed; a real connection would not send them. */
   lateMessages = 0;
   #link: LinkToSession | undefined;
   #nextId = 1;
   readonly #outbox: Outbox;
   readonly #port: SessionPort;
-  /** Packet ids of QoS 2 messages that wait for PUBREL: what a client must remember across connections. */
+  /** Packet ids of QoS 2 messages that await PUBREL. A client must remember them across connections. */
   readonly heldIds: Set<number>;
 
   constructor(clock: Clock, options: ClientOptions, heldIds = new Set<number>()) {
@@ -143,7 +143,7 @@ export class ScriptedClient {
         this.#outbox.flush();
         this.closedWith = reason;
         this.state = 'closed';
-        // As a connection does: in the same step.
+        // Detaches synchronously, as a real connection does.
         void this.#link?.detach({ kind: 'lost', cause: 'the server disconnects' });
       },
     };
@@ -160,7 +160,7 @@ export class ScriptedClient {
     return this.received.map(({ payload }) => payload);
   }
 
-  /** `ticket`: of when its CONNECT had come. */
+  /** `ticket` records when the CONNECT arrived. */
   async connect(engine: SessionEngine, ticket = engine.drawTicket()): Promise<this> {
     const { clientId, version = 5, cleanStart = true, expirySeconds = 0, will } = this.options;
     const connect: ConnectPacket = {
@@ -222,7 +222,7 @@ export class ScriptedClient {
     return packetId;
   }
 
-  /** The broker has died: neither side hears the other any more. */
+  /** Simulates a broker crash, after which neither side receives anything. */
   breakOff(): void {
     this.state = 'closed';
     this.isDetached = true;

@@ -1,4 +1,4 @@
-// What a session keeps from one connection to the next, as clients see it through the whole broker.
+// The state that a session keeps between connections, as clients see it through the whole broker.
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
@@ -31,13 +31,13 @@ async function watcher(filter = 'wills'): Promise<TestClient> {
   return client;
 }
 
-/** Takes the messages that have come, and returns their payloads. */
+/** Consumes the received messages, and returns their payloads. */
 function payloads(client: TestClient): string[] {
   return client.take().flatMap((packet) => (packet.type === 'publish' ? [packet.payload.toString()] : []));
 }
 
-describe('A session that a broker had begun when it was killed', () => {
-  it('begins anew where its client has no CONNACK, and leaves no will that was to wait', async () => {
+describe('A session that a broker had just created when it was killed', () => {
+  it('is replaced by a new one if its client got no CONNACK, and leaves no delayed will', async () => {
     const meta = createMemoryMeta();
     await start({ meta });
     const seen = await broker.connect(durable('watcher'));
@@ -51,7 +51,7 @@ describe('A session that a broker had begun when it was killed', () => {
     await broker.idle();
     meta.transact = transact;
     await broker.kill();
-    await broker.kill(); // the next one does not know more than the one before
+    await broker.kill(); // the next broker has no more information than the previous one
     const again = await broker.connect(durable('x'));
     expect(again.connack.sessionPresent).toBe(false);
     again.disconnect();
@@ -64,7 +64,7 @@ describe('A session that a broker had begun when it was killed', () => {
     ['has subscribed', (client: TestClient) => client.subscribe('t')],
     ['has published at QoS 1', async (client: TestClient) => client.publish({ topicName: 't', payload: '', qos: 1 })],
     ['has left', async (client: TestClient) => client.disconnect()],
-  ])('goes on where its client %s', async (_, act) => {
+  ])('continues if its client %s', async (_, act) => {
     await start();
     await act(await broker.connect(durable('x')));
     await broker.idle();
@@ -74,7 +74,7 @@ describe('A session that a broker had begun when it was killed', () => {
   });
 });
 
-describe('A session whose client was not told of it', () => {
+describe('A session whose client got no CONNACK', () => {
   let meta: MemoryMeta;
   let seen: TestClient;
 
@@ -108,13 +108,13 @@ describe('A session whose client was not told of it', () => {
     await broker.idle();
   }
 
-  it('ends with the connection that began it, and leaves no will: the next CONNECT begins anew, and says so', async () => {
+  it('ends with the connection that created it, and leaves no will: the next CONNECT gets session present 0', async () => {
     await breakOffBeforeConnack(5);
     const next = await broker.connect(durable('x'));
     expect([next.connack.sessionPresent, payloads(seen)]).toEqual([false, []]);
   });
 
-  it('leaves no will of MQTT 3 where it was there before (MQTT 3.1.1 §3.1.2.5)', async () => {
+  it('leaves no MQTT 3 will if the session existed before (MQTT 3.1.1 §3.1.2.5)', async () => {
     const before = await broker.connect({ version: 4, clientId: 'x', cleanStart: false });
     before.disconnect();
     await before.closed;
@@ -125,7 +125,7 @@ describe('A session whose client was not told of it', () => {
 });
 
 describe('A session that is taken over', () => {
-  it('leaves the will of the old connection, and keeps that of the new one until it is lost', async () => {
+  it('publishes the will of the old connection, and keeps that of the new one until it is lost', async () => {
     await start();
     const seen = await watcher();
     await broker.connect({ ...durable('x'), will: will('of the first') });
@@ -137,7 +137,7 @@ describe('A session that is taken over', () => {
     expect(payloads(seen)).toEqual(['of the second']);
   });
 
-  it('leaves no will that was to wait: the client is back', async () => {
+  it('publishes no delayed will, because the client has reconnected', async () => {
     await start();
     const seen = await watcher();
     await broker.connect({ ...durable('x'), will: will('late', { willDelayInterval: 10 }) });
@@ -146,7 +146,7 @@ describe('A session that is taken over', () => {
     expect(payloads(seen)).toEqual([]);
   });
 
-  it('expires when its last connection has been away for long enough, not the one before', async () => {
+  it('expires relative to the end of its last connection, not the previous one', async () => {
     await start();
     const first = await broker.connect(durable('x'));
     await first.subscribe('t', { qos: 1 });
@@ -179,7 +179,7 @@ describe('A session', () => {
   };
 
   // [attack 21]
-  it('that belongs to a user is resumed by nobody else', async () => {
+  it('that belongs to a user cannot be resumed by another user', async () => {
     await start({ hooks: { authenticators: [believer] } });
     const ann = await broker.connect(login('x', 'ann'));
     await ann.subscribe('private', { qos: 1 });
@@ -193,7 +193,7 @@ describe('A session', () => {
     expect(payloads(bob)).toEqual([]);
   });
 
-  it('is refused when there are too many, and those that exist are resumed', async () => {
+  it('is refused at the session limit, and existing sessions are still resumed', async () => {
     await start({ engine: { sessionsMax: 1 } });
     (await broker.connect(durable('x'))).link.cut();
     await broker.idle();
@@ -210,7 +210,7 @@ describe('A session', () => {
     expect((await broker.connect(durable('y'))).connack.sessionPresent).toBe(false);
   });
 
-  it('is refused while the metadata is away, and the log bears it however many clients try', async () => {
+  it('is refused while the metadata is unavailable, without flooding the log however many clients try', async () => {
     const meta = createMemoryMeta();
     const lines: unknown[] = [];
     const note = (fields: unknown) => lines.push(fields);
@@ -221,7 +221,7 @@ describe('A session', () => {
     for (let i = 0; i < 50; i++) {
       const client = broker.open({ version: i % 2 === 0 ? 4 : 5 });
       client.sendConnect({ ...durable(`x${i}`) });
-      await client.closed; // without CONNACK: it is to come again
+      await client.closed; // no CONNACK, so that it retries
       expect(client.pending).toEqual([]);
     }
     meta.setReachability('reachable');
@@ -229,7 +229,7 @@ describe('A session', () => {
     expect((await broker.connect(durable('x1'))).connack.sessionPresent).toBe(false);
   });
 
-  it.each(['restart', 'kill'] as const)('gets the retained messages it is owed after a %s as well', async (how) => {
+  it.each(['restart', 'kill'] as const)('gets its pending retained messages after a %s as well', async (how) => {
     await start();
     const publisher = await broker.connect();
     for (let i = 0; i < 5; i++) publisher.publish({ topicName: `r/${i}`, payload: `${i}`, qos: 1, retain: true });
@@ -249,18 +249,18 @@ describe('A session', () => {
     await broker[how]();
     const third = await broker.connect(durable('x'));
     await broker.idle();
-    expect(payloads(third)).toEqual([]); // nothing is owed any more
+    expect(payloads(third)).toEqual([]); // nothing is pending any more
   });
 });
 
-describe('That a client is away', () => {
+describe('The offline state of a client', () => {
   let meta: MemoryMeta;
   beforeEach(() => {
     meta = createMemoryMeta();
   });
   const kept = () => new SessionStore(meta, 'default', { clock: broker.clock, logger: nullLogger }).read('x');
 
-  it('is written within a second, and not at all where it is back by then', async () => {
+  it('is written within a second, and not at all if the client reconnects by then', async () => {
     await start({ meta });
     const first = await broker.connect(durable('x'));
     const atFirst = await kept();
@@ -274,7 +274,7 @@ describe('That a client is away', () => {
     expect((await kept())?.record.offlineSinceMs).toBeDefined();
   });
 
-  it('may take a hundredth of the time that its session lives', async () => {
+  it('may be deferred by a hundredth of the session expiry interval', async () => {
     await start({ meta });
     const patient = (clientId: string) => durable(clientId, { sessionExpiryInterval: 604_800 });
     const first = await broker.connect(patient('x'));
@@ -291,7 +291,7 @@ describe('That a client is away', () => {
     expect((await kept())?.record.offlineSinceMs).toBe(leftAtMs);
   });
 
-  it('is written when the broker ends before that', async () => {
+  it('is written at shutdown if it is still deferred', async () => {
     await start({ meta });
     (await broker.connect(durable('x'))).link.cut();
     await broker.idle();
@@ -299,7 +299,7 @@ describe('That a client is away', () => {
     expect((await kept())?.record.offlineSinceMs).toBeDefined();
   });
 
-  it('costs its session nothing when the broker is killed before that', async () => {
+  it('may be lost in a crash without harm to the session', async () => {
     await start();
     const client = await broker.connect(durable('x'));
     await client.subscribe('t');
@@ -310,7 +310,7 @@ describe('That a client is away', () => {
     expect((await broker.connect(durable('x'))).connack.sessionPresent).toBe(true);
   });
 
-  it('is written after a start that takes it for connected, which does not wait for that', async () => {
+  it('is written in the background after a start that finds the client recorded as connected', async () => {
     await start({ meta });
     await broker.connect(durable('x'));
     await broker.kill();
@@ -319,7 +319,7 @@ describe('That a client is away', () => {
     expect((await kept())?.record.offlineSinceMs).toBeDefined();
   });
 
-  it('is written at once with other news of it', async () => {
+  it('is written immediately together with other session changes', async () => {
     await start({ meta });
     const client = await broker.connect(durable('x'));
     client.disconnect({ reasonCode: 0, properties: { sessionExpiryInterval: 50 } });
@@ -329,8 +329,8 @@ describe('That a client is away', () => {
   });
 });
 
-describe('Retained messages of a durable session', () => {
-  it('are owed also when they were being kept while it subscribed', async () => {
+describe('Retained messages for a persistent session', () => {
+  it('are pending even if they were being stored while it subscribed', async () => {
     await start();
     const publisher = await broker.connect();
     const client = await broker.connect(durable('x'));
@@ -349,8 +349,8 @@ describe('Retained messages of a durable session', () => {
   });
 });
 
-describe('A packet id of QoS 2', () => {
-  it('is free when PUBCOMP came, however often PUBREL was sent', async () => {
+describe('A QoS 2 packet id', () => {
+  it('is free after PUBCOMP, however often PUBREL was sent', async () => {
     await start();
     const seen = await broker.connect(durable('seen'));
     await seen.subscribe('t', { qos: 2 });
@@ -370,7 +370,7 @@ describe('A packet id of QoS 2', () => {
     expect(payloads(seen)).toEqual(['first', 'second']);
   });
 
-  it('is known after a crash also when its message went from storage before it was retained', async () => {
+  it('is recognized after a crash even if its message was trimmed before it was retained', async () => {
     const clock = new ManualClock();
     let kept: Promise<void> | undefined;
     class SlowRetained extends MemoryShardStorage {
@@ -388,7 +388,7 @@ describe('A packet id of QoS 2', () => {
     publisher.publish(fields);
     await broker.idle();
     for (const packet of seen.take()) if (packet.type === 'publish') seen.puback(packet.packetId);
-    await broker.advance('5s'); // everybody has the message: it goes
+    await broker.advance('5s'); // the message is fully delivered, so it is trimmed
     kept = undefined;
     await broker.kill();
     const again = await broker.connect(durable('seen', { sessionExpiryInterval: 1000 }));
@@ -405,7 +405,7 @@ describe('A will', () => {
     ['disconnectWithWill', ['dead']],
     ['unspecifiedError', ['dead']],
     ['administrativeAction', ['dead']],
-  ] as const)('is discarded by a DISCONNECT that says all is well, and by no other: %s', async (reason, expected) => {
+  ] as const)('is discarded only by a normal DISCONNECT: %s', async (reason, expected) => {
     await start();
     const seen = await watcher();
     const client = await broker.connect({ will: will('dead') });
@@ -435,7 +435,7 @@ describe('A will', () => {
     expect(payloads(back)).toEqual(['one', 'two', 'three']);
   });
 
-  it('goes where a message of its client would go', async () => {
+  it('is routed like a message of its client', async () => {
     // biome-ignore lint/suspicious/noTemplateCurlyInString: a rewrite rule
     await start({ rewrite: ['publish old/# -> new/${1}'] });
     const seen = await watcher('new/#');
@@ -446,7 +446,7 @@ describe('A will', () => {
   });
 
   // [MQTT-3.2.2-12]
-  it('is refused with its client where a message like it would be', async () => {
+  it('causes its client to be refused if an equivalent message would be rejected', async () => {
     await start({ engine: { maximumQoS: 0 } });
     const connect = (fields: object) => broker.open().connect({ will: { ...will('dead'), qos: 0, ...fields } });
     expect((await connect({ qos: 1 })).reasonCode).toBe(ReasonCode.qosNotSupported); // [MQTT-3.2.2-12]
@@ -457,7 +457,7 @@ describe('A will', () => {
 
 describe('Receive Maximum', () => {
   // [MQTT-3.3.4-9]
-  it('holds for a client that comes back with handshakes half done', async () => {
+  it('applies to a client that reconnects with incomplete handshakes', async () => {
     await start();
     const publisher = await broker.connect();
     const first = await broker.connect(durable('x', { receiveMaximum: 2 }));
@@ -478,7 +478,7 @@ describe('Receive Maximum', () => {
     expect(unacknowledged()).toBe(2);
   });
 
-  it('is that of one connection for a publisher, too', async () => {
+  it('is per connection for a publisher too', async () => {
     await start({ engine: { receiveMaximum: 3 } });
     const send = (client: TestClient, from: number) => {
       for (let packetId = from; packetId < from + 3; packetId++)
@@ -499,9 +499,9 @@ describe('Receive Maximum', () => {
   });
 });
 
-describe('The lifetime of a message', () => {
+describe('The expiry interval of a message', () => {
   // [MQTT-3.3.2-5]
-  it('passes while it waits for a member of its group', async () => {
+  it('elapses while it waits for a member of its group', async () => {
     await start();
     const publisher = await broker.connect();
     const publish = (payload: string, messageExpiryInterval: number) =>
@@ -524,7 +524,7 @@ describe('The lifetime of a message', () => {
     expect(received).toEqual([['in time', { messageExpiryInterval: 30 }]]);
   });
 
-  it('passes while it is stored', async () => {
+  it('elapses while it is stored', async () => {
     await start({ engine: { streams: ['all t'] } });
     const seen = await broker.connect(durable('seen'));
     await seen.subscribe('t', { qos: 1 });

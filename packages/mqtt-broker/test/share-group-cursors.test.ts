@@ -1,4 +1,4 @@
-// Where a share group with durable members stands in the log, and what its members take over from it.
+// The cursor of a share group with persistent members, and the messages that members take over from it.
 
 import { describe, expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
@@ -22,7 +22,7 @@ async function restart(): Promise<void> {
   await run.start(ENGINE_OPTIONS);
 }
 
-describe('What waits for a share group', () => {
+describe('A message queued for a share group', () => {
   it('goes to a member that joins', async () => {
     const away = await run.connect(durable('away'));
     away.subscribe('$share/g/jobs');
@@ -34,7 +34,7 @@ describe('What waits for a share group', () => {
     expect(worker.payloads).toEqual(JOBS);
   });
 
-  it('is not lost when the last durable member ends [alone: beside peers its queue is in the log]', async () => {
+  it('is not lost when the last persistent member ends [alone: beside peers its queue is in the log]', async () => {
     const worker = await run.connect({ clientId: 'worker', receiveMaximum: 1, acks: 'manual' });
     const away = await run.connect(durable('away'));
     for (const member of [worker, away]) member.subscribe('$share/g/jobs');
@@ -48,10 +48,10 @@ describe('What waits for a share group', () => {
     }
     expect(worker.payloads).toEqual(JOBS);
     await run.clock.advanceAndSettle(2000);
-    expect(await run.disk.committedOffsets('mqtt/default/shares/g/jobs')).toEqual([]); // nobody needs its place any more
+    expect(await run.disk.committedOffsets('mqtt/default/shares/g/jobs')).toEqual([]); // its cursor is no longer needed
   });
 
-  it('does not come again after a restart when the group had no durable member for a while', async () => {
+  it('is not redelivered after a restart if the group had no persistent member for a while', async () => {
     const one = await run.connect(durable('one'));
     const other = await run.connect({ clientId: 'other' });
     for (const member of [one, other]) member.subscribe('$share/g/jobs');
@@ -67,7 +67,7 @@ describe('What waits for a share group', () => {
     expect((await run.connect(durable('two'))).payloads).toEqual([]);
   });
 
-  it('does not come again after a restart when a member had it at QoS 0', async () => {
+  it('is not redelivered after a restart if a member received it at QoS 0', async () => {
     const away = await run.connect(durable('away'));
     away.subscribe('$share/g/jobs', { qos: 1 });
     await away.drop();
@@ -80,7 +80,7 @@ describe('What waits for a share group', () => {
     expect((await run.connect(durable('away'))).payloads).toEqual([]);
   });
 
-  it('does not come again after a restart when a member gave it back and another had it at QoS 0', async () => {
+  it('is not redelivered after a restart if a member returned it and another received it at QoS 0', async () => {
     const slow = await run.connect(durable('slow', { acks: 'manual' }));
     slow.subscribe('$share/g/jobs', { qos: 1 });
     await publish(['job']);
@@ -96,7 +96,7 @@ describe('What waits for a share group', () => {
 });
 
 describe('A QoS 2 message that a session took over from its group', () => {
-  it('does not set back the place of what the session has read itself', async () => {
+  it("does not rewind the session's own cursor", async () => {
     const options = { ...ENGINE_OPTIONS, sessionLogEntriesMax: 100 };
     await run.killAndRestart(options);
     const away = await run.connect(durable('away'));
@@ -125,14 +125,14 @@ describe('A QoS 2 message that a session took over from its group', () => {
   });
 });
 
-/** Messages are kept, and places are not. */
+/** Stores messages, but fails to store cursors. */
 class NoPlaces extends MemoryShardStorage {
   protected override async _commitOffsets(): Promise<void> {
     throw new StorageError('UNAVAILABLE', 'failure injected by a test');
   }
 }
 
-it('A shared subscription is refused when the place of its group cannot be stored', async () => {
+it('A shared subscription is rejected if the cursor of its group cannot be stored', async () => {
   await using broker = await TestBroker.start({ storage: new NoPlaces({ clock: new ManualClock() }) });
   const client = await broker.connect({ cleanStart: false, properties: { sessionExpiryInterval: 3600 } });
   expect(await client.subscribe('$share/g/jobs', { qos: 1 })).toMatchObject({ reasonCodes: [0x80] });

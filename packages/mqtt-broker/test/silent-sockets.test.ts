@@ -1,4 +1,4 @@
-// Sockets that are open and do not speak MQTT: each costs a file descriptor, and the journal needs some, too.
+// Open sockets that send no MQTT. Each costs a file descriptor, which the journal also needs.
 
 import { connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
@@ -35,10 +35,7 @@ const dial = (port: number, bytes = ''): Promise<Socket> =>
     if (bytes !== '') socket.write(bytes);
   });
 
-/**
- * Resolves with how long it took, in milliseconds, until the broker had destroyed the socket: then it takes no bytes
- * any more.
- */
+/** Resolves with the milliseconds until the broker destroyed the socket, after which writes fail. */
 async function gone(socket: Socket): Promise<number> {
   const startMs = performance.now();
   const closed = new Promise((resolve) => socket.on('close', resolve));
@@ -51,7 +48,7 @@ async function gone(socket: Socket): Promise<number> {
 const request = (path: string) =>
   `GET ${path} HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: mqtt\r\n\r\n`;
 
-describe('Sockets that do not speak MQTT', () => {
+describe('Sockets that send no MQTT', () => {
   it.each(['tcp', 'tls', 'ws', 'wss'] as const)('are closed when their clients close: %s', async (kind) => {
     const listener = kind === 'tcp' || kind === 'ws' ? { kind, ...loopback } : { kind, ...loopback, tls };
     await using broker = await open({ listeners: [listener], limits: { connectTimeoutMs: 3_600_000 } });
@@ -62,13 +59,13 @@ describe('Sockets that do not speak MQTT', () => {
   });
 
   // [attack 55]
-  it('count together on all listeners; one too many is closed at once, counted and said', async () => {
+  it('share one limit across listeners; an excess socket is closed immediately, counted and logged', async () => {
     const lines: object[] = [];
     const silent = () => {};
     const warn = (fields: object) => lines.push(fields);
     const logger = { trace: silent, debug: silent, info: silent, warn, error: silent, child: () => logger };
     await using broker = await open({
-      ...{ logger: logger as never }, // the methods of a Logger that are called
+      ...{ logger: logger as never }, // only the Logger methods that are called
       limits: { connectionsMax: 1 },
       listeners: [
         { kind: 'tls', ...loopback, tls },
@@ -88,7 +85,7 @@ describe('Sockets that do not speak MQTT', () => {
 
     silentOnes.find(({ readableEnded }) => !readableEnded)?.destroy();
     while (broker.connectionCount === 0) {
-      const socket = await dial(ports.at(-1) ?? 0); // in vain until the broker has seen the end of the other
+      const socket = await dial(ports.at(-1) ?? 0); // fails until the broker has seen the other socket close
       await new Promise((resolve) => setTimeout(resolve, 10));
       if (socket.closed) continue;
     }
@@ -108,7 +105,7 @@ describe('Sockets that do not speak MQTT', () => {
     expect(performance.now() - startMs).toBeLessThan(10_000);
   });
 
-  it('hold up no stop', async () => {
+  it('do not block shutdown', async () => {
     const broker = await open({ listeners: [{ kind: 'tls', ...loopback, tls }] });
     await dial(broker.addresses[0]?.port ?? 0);
     const startMs = performance.now();
@@ -116,7 +113,7 @@ describe('Sockets that do not speak MQTT', () => {
     expect(performance.now() - startMs).toBeLessThan(5_000); // a handshake may take 10,000
   });
 
-  it('are closed when their request is refused, also when the client closes nothing', async () => {
+  it('are closed when their request is rejected, even if the client keeps its side open', async () => {
     await using broker = await open({ listeners: [{ kind: 'ws', ...loopback }] });
     const socket = await dial(broker.addresses[0]?.port ?? 0, request('/other'));
     const [answer] = await new Promise<string>((resolve) => socket.on('data', (data) => resolve(String(data)))).then(

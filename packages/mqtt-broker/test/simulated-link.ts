@@ -11,7 +11,7 @@ export interface LinkShape {
   readonly bitsPerSecond: number;
   /** In each direction. Default 0. */
   readonly delayMs?: number;
-  /** What kernel and proxies take from the broker at once. Default 4 MiB. */
+  /** Bytes that the kernel and proxies accept from the broker at once. Default 4 MiB. */
   readonly bufferBytes?: number;
   /** Whether the client can read only whole records of 16 KiB at most, as with TLS. Default: TCP segments. */
   readonly hasRecords?: boolean;
@@ -75,7 +75,7 @@ class Wire {
 
 export interface DeviceOptions extends ConnectFields {
   readonly keepAlive: number;
-  /** Acknowledges when it has so many messages, or at each `flushMs`. Default: every message at once. */
+  /** Acknowledges after this many messages, or every `flushMs`. Default: every message immediately. */
   readonly batch?: { readonly messages: number; readonly flushMs?: number };
 }
 
@@ -124,7 +124,7 @@ export class Device {
       },
       closed: near.closed,
     };
-    this.client = new TestClient(far as MemoryLink, 5); // all that a TestClient calls
+    this.client = new TestClient(far as MemoryLink, 5); // only what a TestClient calls
     this.client.sendConnect({ clientId: 'device', ...options });
     this.#every(options.keepAlive * 500, () => this.#ping());
     if (options.batch?.flushMs !== undefined) this.#every(options.batch.flushMs, () => this.#acknowledge());

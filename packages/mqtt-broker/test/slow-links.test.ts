@@ -1,5 +1,5 @@
-// Devices on simulated links: responses arrive within the keep alive, and fast clients lose nothing by it.
-// [alone: hours pass on simulated links]
+// Devices on simulated links: responses arrive within the keep alive, and pacing does not slow fast clients. [alone:
+// hours pass on simulated links]
 
 import { describe, expect, it } from '@jest/globals';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -31,7 +31,7 @@ async function publish(broker: TestBroker, { kind, sizes, qos = 1 }: Backlog): P
   await Promise.all(publishing);
 }
 
-/** Connects a device that has the backlog in front of it. */
+/** Connects a device that has the backlog queued. */
 async function start(broker: TestBroker, shape: LinkShape, backlog: Backlog, options: DeviceOptions): Promise<Device> {
   const { kind, qos = 1 } = backlog;
   if (kind === 'offline' || kind === 'redelivery') {
@@ -147,13 +147,13 @@ it('A client that reads and pings is disconnected only by a packet that takes lo
     qos: fc.constantFrom(1, 2),
     count: logarithmic(10, 1000),
     pattern: fc.array(logarithmic(4, 200_000), { minLength: 1, maxLength: 4 }),
-    /** For each outage, the part of the backlog before it, and its length as a part of the keep alive. */
+    /** For each outage, the share of the backlog before it, and its length as a share of the keep alive. */
     outages: fc.array(fc.record({ after: fc.nat(100), percent: fc.nat(25) }), { maxLength: 2 }),
   });
   const property = fc.asyncProperty(scenario, async ({ shape, keepAlive, kind, qos, count, pattern, outages }) => {
     await using broker = await TestBroker.start({ engine: { queuedBytesMax: 4 * MiB } });
     const bytesPerMs = shape.bitsPerSecond / 8000;
-    let room = Math.min(3 * MiB, 6000 * keepAlive * bytesPerMs); // six keep alives show all there is to see
+    let room = Math.min(3 * MiB, 6000 * keepAlive * bytesPerMs); // six keep alive intervals are enough
     const sizes: number[] = [];
     for (; sizes.length < count && room > 0; room -= sizes.at(-1) ?? 0)
       sizes.push(pattern[sizes.length % pattern.length] ?? 4);
@@ -161,7 +161,8 @@ it('A client that reads and pings is disconnected only by a packet that takes lo
     let outageMs = 0;
     for (const { after, percent } of outages.toSorted((a, b) => a.after - b.after)) {
       await received(broker, device, Math.max(1, Math.floor((sizes.length * after) / 100)));
-      await runUntil(broker, () => false, shape.delayMs + 100); // before its first acknowledgement, silence is a batch
+      // before its first acknowledgement, silence looks like batching
+      await runUntil(broker, () => false, shape.delayMs + 100);
       device.outage(percent * 10 * keepAlive);
       await runUntil(broker, () => false, percent * 10 * keepAlive);
       outageMs += percent * 10 * keepAlive;
@@ -215,7 +216,7 @@ describe('A fast client', () => {
     expect(device.messages.length).toBe(4001);
   });
 
-  it('that begins to batch after prompt acknowledgements is not starved', async () => {
+  it('that starts to batch after prompt acknowledgements is not starved', async () => {
     await using broker = await TestBroker.start();
     const batch = { messages: 1, flushMs: 20_000 };
     const device = await start(broker, FAST, { kind: 'offline', sizes: repeat(100, 500) }, { keepAlive: 60, batch });
@@ -238,7 +239,7 @@ describe('A fast client', () => {
 describe.each([false, true])('With a listener process: %s', (hasListenerProcess) => {
   const shape = { bitsPerSecond: 10_000_000, delayMs: 10, bufferBytes: 64 * 1024, hasListenerProcess };
 
-  it.each(['clean', 'shared'] as const)('a burst at QoS 0 arrives whole: %s', async (kind) => {
+  it.each(['clean', 'shared'] as const)('a burst at QoS 0 arrives complete: %s', async (kind) => {
     await using broker = await TestBroker.start();
     const device = await start(broker, shape, { kind, sizes: repeat(300, 10_000), qos: 0 }, { keepAlive: 60 });
     await runUntil(broker, () => device.messages.length === 300, 10_000);

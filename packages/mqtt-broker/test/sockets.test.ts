@@ -1,4 +1,4 @@
-// Real sockets and a client no one here wrote.
+// Real sockets and a third-party client.
 
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
@@ -62,7 +62,7 @@ describe('MQTT.js', () => {
     },
   );
 
-  it('sends and gets a megabyte', async () => {
+  it('sends and receives a megabyte', async () => {
     await using broker = await open({ listeners: [{ kind: 'tcp', ...loopback }] });
     const client = await mqtt.connectAsync(broker.addresses[0]?.url ?? '');
     const got = new Promise<Buffer>((resolve) => client.on('message', (_topic, payload) => resolve(payload)));
@@ -73,7 +73,7 @@ describe('MQTT.js', () => {
     await client.endAsync();
   });
 
-  it('without client identifiers are given one each, and told [MQTT-3.2.2-16]', async () => {
+  it('clients without identifiers are each assigned one in CONNACK [MQTT-3.2.2-16]', async () => {
     await using broker = await open({ listeners: [{ kind: 'tcp', ...loopback }] });
     const ids = new Set<string | undefined>();
     const clients = [];
@@ -92,7 +92,8 @@ describe('MQTT.js', () => {
     const client = await mqtt.connectAsync(broker.addresses[0]?.url ?? '');
     const connected = new Promise<void>((resolve) =>
       client.on('message', (topic, payload) => {
-        if (topic.endsWith('clients/connected') && String(payload) === '1') resolve(); // at first that of the start
+        // initially the value from startup
+        if (topic.endsWith('clients/connected') && String(payload) === '1') resolve();
       }),
     );
     await client.subscribeAsync('$SYS/broker/clients/#');
@@ -118,11 +119,11 @@ describe('A listener', () => {
       const sockets = (await readFile('/proc/net/tcp', 'utf8')).split('\n').map((line) => line.trim().split(/\s+/));
       timer = sockets.find(([, local, , state]) => local === at && state === '01')?.[5];
     } while (timer?.startsWith('01:')); // the retransmission timer of CONNACK hides the others
-    expect(timer).toMatch(isProbed ? /^02:/ : /^00:/); // that of TCP keepalive, or none
+    expect(timer).toMatch(isProbed ? /^02:/ : /^00:/); // the TCP keepalive timer, or none
     socket.destroy();
   });
 
-  it('whose port is taken says which, and what to do, and nothing stays open', async () => {
+  it('whose port is in use reports the port with advice, and leaves nothing open', async () => {
     const holder = createServer();
     await new Promise<void>((resolve) => holder.listen({ ...loopback }, resolve));
     const address = holder.address();
@@ -156,7 +157,7 @@ describe('A listener', () => {
   });
 });
 
-it('MQTT.js connects again after a refusal that passes', async () => {
+it('MQTT.js reconnects after a temporary refusal', async () => {
   const refused = { kind: 'refused', reasonCode: 0x88, why: 'the service of logins is away' } as const;
   const answers = [refused, { ...refused, reasonCode: 0x89 }, { kind: 'accepted', username: 'ann' }] as const;
   let asked = 0;
@@ -169,7 +170,7 @@ it('MQTT.js connects again after a refusal that passes', async () => {
   await client.endAsync();
 });
 
-it('A client of a durable session gets what is retained for one subscription after the other', async () => {
+it('A client with a persistent session gets retained messages for one subscription after another', async () => {
   await using broker = await open({ listeners: [{ kind: 'tcp', ...loopback }] });
   const url = broker.addresses[0]?.url ?? '';
   const publisher = await mqtt.connectAsync(url, { protocolVersion: 5 });
@@ -205,7 +206,7 @@ describe('WebSocket', () => {
     });
 
   // [attack 43]
-  it('must ask for the subprotocol mqtt, at the path, from a page that may [MQTT-6.0.0-3]', async () => {
+  it('requires the subprotocol mqtt, the configured path and an allowed origin [MQTT-6.0.0-3]', async () => {
     await using broker = await open({ listeners: [{ kind: 'ws', ...loopback, origins: ['https://good.example'] }] });
     const url = broker.addresses[0]?.url ?? '';
     expect(await refused(url, [])).toBe(400);
@@ -248,7 +249,7 @@ describe('WebSocket', () => {
     await expect(came).rejects.toThrow();
   });
 
-  it('through a proxy that the listener trusts has the address that the proxy names, in the log too', async () => {
+  it('through a trusted proxy has the forwarded address, also in the log', async () => {
     const lines: object[] = [];
     const info = (fields: object | string) => void lines.push(Object(fields));
     const listeners = [{ kind: 'ws', ...loopback, trustedProxies: ['127.0.0.1'] }] as const;
@@ -259,7 +260,7 @@ describe('WebSocket', () => {
     expect(lines).toMatchObject([{ address: '203.0.113.7' }]);
   });
 
-  it('may come to /, and with a slash behind the path', async () => {
+  it('may connect to /, and with a trailing slash on the path', async () => {
     await using broker = await open({ listeners: [{ kind: 'ws', ...loopback }] });
     const url = broker.addresses[0]?.url ?? '';
     expect(await refused(`${url}/`, ['mqtt'])).toBe(undefined);
@@ -270,7 +271,7 @@ describe('WebSocket', () => {
   it.each([
     ['/other', ['mqtt'], 'MQTT is served at /mqtt'],
     ['/mqtt', [], 'subprotocol "mqtt"'],
-  ])('that is refused is told why, and so is the log: %s %j', async (path, protocols, why) => {
+  ])('that is refused gets the reason, which is also logged: %s %j', async (path, protocols, why) => {
     const lines: string[] = [];
     const info = (_fields: object | string, line = '') => void lines.push(line);
     await using broker = await open({ listeners: [{ kind: 'ws', ...loopback }] }, { logger: { ...nullLogger, info } });
@@ -295,7 +296,7 @@ describe('WebSocket', () => {
   });
 
   // [attack 43]
-  it('compresses nothing: a compressed message may be a bomb', async () => {
+  it('does not use compression, which would allow decompression bombs', async () => {
     await using broker = await open({ listeners: [{ kind: 'ws', ...loopback }] });
     const socket = new WebSocket(broker.addresses[0]?.url ?? '', ['mqtt'], { perMessageDeflate: true });
     await new Promise((resolve) => socket.on('open', resolve));
@@ -303,7 +304,7 @@ describe('WebSocket', () => {
     socket.terminate();
   });
 
-  /** Connected with MQTT 5; what comes after CONNACK. */
+  /** Connects with MQTT 5, and collects the packets after CONNACK. */
   async function dial(url: string) {
     const socket = new WebSocket(url, ['mqtt']);
     const messages: string[] = [];
@@ -325,12 +326,12 @@ describe('WebSocket', () => {
     const published: string[] = [];
     broker.subscribe('#', ({ topicName }) => void published.push(topicName));
     client.socket.send('text');
-    client.socket.send(publish(1, 1)); // what follows is not served
+    client.socket.send(publish(1, 1)); // later data is ignored
     expect(await client.closed).toBe(1003);
     expect([published, client.messages]).toEqual([[], []]);
   });
 
-  it('carries any number of packets in a message, and refuses one that is too large as TCP does [MQTT-6.0.0-2]', async () => {
+  it('carries any number of packets in a message, and rejects an oversized packet as TCP does [MQTT-6.0.0-2]', async () => {
     const limits = { packetBytesMax: 1024 * 1024 };
     await using broker = await open({ limits, listeners: [{ kind: 'ws', ...loopback }] });
     const client = await dial(broker.addresses[0]?.url ?? '');
@@ -345,17 +346,17 @@ describe('WebSocket', () => {
   });
 
   // [attack 43]
-  it('lets a stranger make the broker hold no more than a CONNECT', async () => {
+  it('buffers no more than a CONNECT for an unauthenticated client', async () => {
     await using broker = await open({ listeners: [{ kind: 'ws', ...loopback }] });
     const socket = new WebSocket(broker.addresses[0]?.url ?? '', ['mqtt']);
     const closed = new Promise((resolve) => socket.on('close', resolve));
     await new Promise((resolve) => socket.on('open', resolve));
-    socket.send(Buffer.alloc(900_000)); // one message, below the limit of clients
+    socket.send(Buffer.alloc(900_000)); // one message, below the limit for connected clients
     await closed;
     expect(broker.limits.countOf('packet_bytes')).toBe(1);
   });
 
-  it('answers pings, and a client that closes', async () => {
+  it('responds to pings and to a close frame', async () => {
     await using broker = await open({ listeners: [{ kind: 'ws', ...loopback }] });
     const client = await dial(broker.addresses[0]?.url ?? '');
     const pong = new Promise<string>((resolve) => client.socket.on('pong', (payload) => resolve(String(payload))));
@@ -365,11 +366,11 @@ describe('WebSocket', () => {
     expect(await client.closed).toBe(1001);
   });
 
-  it('keeps no answers to pings for a client that does not read them', async () => {
+  it('queues no pongs for a client that does not read them', async () => {
     await using broker = await open({ listeners: [{ kind: 'ws', ...loopback }] });
     const { socket } = await dial(broker.addresses[0]?.url ?? '');
     const payload = Buffer.alloc(125);
-    const count = 300_000; // 38 MB of answers, more than the kernel takes
+    const count = 300_000; // 38 MB of pongs, more than the kernel accepts
     let answered = 0;
     const heard = new Promise<void>((resolve) => {
       socket.on('pong', ({ length }: Buffer) => {
@@ -381,7 +382,7 @@ describe('WebSocket', () => {
     for (let i = 1; i < count; i++) socket.ping(payload);
     await new Promise((resolve) => socket.ping(payload, undefined, resolve));
     socket.resume();
-    const asking = setInterval(() => socket.ping(), 20); // until there is room for an answer again
+    const asking = setInterval(() => socket.ping(), 20); // until there is space for a pong again
     await heard;
     clearInterval(asking);
     expect(answered).toBeLessThan(count);
@@ -396,27 +397,27 @@ describe('BROKER_VERSION', () => {
   });
 });
 
-it('A large write is seen to leave while it is under way', async () => {
+it('Progress of a large write is visible while it is in flight', async () => {
   const server = createServer();
   const accepted = new Promise<Socket>((resolve) => server.once('connection', resolve));
   await new Promise<void>((resolve) => server.listen({ ...loopback }, resolve));
   const address = server.address();
   const reader = connect(typeof address === 'object' ? (address?.port ?? 0) : 0, '127.0.0.1').pause();
   const writer = await accepted;
-  writer.write(Buffer.alloc(32 * 1024 * 1024)); // more than the kernel takes
+  writer.write(Buffer.alloc(32 * 1024 * 1024)); // more than the kernel accepts
   await new Promise((resolve) => setImmediate(resolve));
   const before = unsentBytesOf(writer);
   const { writableLength } = writer;
   reader.resume();
   while (unsentBytesOf(writer) >= before) await new Promise((resolve) => setImmediate(resolve));
-  expect(writer.writableLength).toBe(writableLength); // which says nothing
+  expect(writer.writableLength).toBe(writableLength); // which sends nothing
   reader.destroy();
   writer.destroy();
   await new Promise((resolve) => server.close(resolve));
 });
 
 describe('A client that stops reading', () => {
-  it.each(['tcp', 'ws'] as const)('gets in order what waited for it, and what comes after: %s', async (kind) => {
+  it.each(['tcp', 'ws'] as const)('gets its queued messages and later ones in order: %s', async (kind) => {
     await using broker = await open({ listeners: [{ kind, ...loopback }] });
     const client = await mqtt.connectAsync(broker.addresses[0]?.url ?? '', { protocolVersion: 5 });
     await client.subscribeAsync('t');
@@ -451,7 +452,7 @@ describe('A client that stops reading', () => {
   });
 });
 
-it('counts a large WebSocket message while it comes in', async () => {
+it('counts a large WebSocket message while it arrives', async () => {
   const limits = { packetBytesMax: 4 * 1024 * 1024, packetNodeBytesMax: 0 };
   await using broker = await open({ limits, listeners: [{ kind: 'ws', ...loopback }] });
   const clients = await Promise.all(

@@ -1,4 +1,4 @@
-// An application that connects behind the edge nodes of a Sparkplug network finds their births.
+// An application that connects after the edge nodes of a Sparkplug network finds their births.
 
 import { expect, it } from '@jest/globals';
 import { TestBroker } from '../src/testing/index.js';
@@ -12,7 +12,7 @@ it('The broker retains the newest birth of each edge node and device under $spar
   for (const topic of topics) node.publish({ topicName: `spBv1.0/g/${topic}`, payload: Buffer.from('old') });
   node.publish({ topicName: 'spBv1.0/g/NBIRTH/n', payload: Buffer.from('new') });
   await broker.idle();
-  expect(host.take()).toHaveLength(topics.length + 1); // the copies come to no wildcard at the first level
+  expect(host.take()).toHaveLength(topics.length + 1); // the copies do not match a first-level wildcard
 
   const late = await broker.connect({ clientId: 'late' });
   await late.subscribe('$sparkplug/certificates/#');

@@ -33,7 +33,7 @@ it('a QoS 2 delivery resumes with the next connection after the session log fail
   expect(payloadsOf(second)).toEqual(['queued']);
 });
 
-it('a QoS 2 message that may have been stored is not refused: the client would publish it a second time', async () => {
+it('a QoS 2 message that may have been stored is not rejected, because the client would publish it a second time', async () => {
   await using broker = await TestBroker.start();
   await subscribeOffline(broker);
   const device = await broker.connect(persistent('device'));
@@ -44,7 +44,7 @@ it('a QoS 2 message that may have been stored is not refused: the client would p
   expect(device.pending.map(({ type }) => type)).toEqual(['disconnect']);
 });
 
-it('a message that follows a refused one is refused too, so that a retry keeps their order', async () => {
+it('a message that follows a rejected one is rejected too, so that a retry keeps their order', async () => {
   const clock = new ManualClock();
   const slow = new MemoryShardStorage({ clock });
   await using broker = await TestBroker.start({ clock, storages: { slow }, engine: { storageRules: ['slow slow/#'] } });

@@ -1,4 +1,4 @@
-// Messages of some topics lie in another storage than those of the others.
+// Storage rules place the messages of some topics in a different storage.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -10,7 +10,7 @@ import { TestBroker, type TestBrokerOptions, type TestClient } from '../src/test
 const newStorage = () => new MemoryShardStorage({ clock: new ManualClock() });
 const SESSION = { clientId: 'reader', cleanStart: false, properties: { sessionExpiryInterval: 86_400 } } as const;
 
-/** Everything that outlives a broker. */
+/** Creates the dependencies that outlive a broker. */
 function parts(storageRules: readonly string[], more: Partial<TestBrokerOptions> = {}): TestBrokerOptions {
   const lasting = { meta: createMemoryMeta(), storage: newStorage(), storages: { other: newStorage() } };
   return { ...lasting, engine: { storageRules, messageShards: 2 }, ...more };
@@ -29,7 +29,7 @@ async function publish(broker: TestBroker, ...topics: string[]): Promise<void> {
   }
 }
 
-/** As the reader; acknowledges what waits for it. */
+/** Connects as the reader, and acknowledges its queued messages. */
 async function fetched(broker: TestBroker): Promise<string[]> {
   const client: TestClient = await broker.connect(SESSION);
   await broker.idle();
@@ -52,7 +52,7 @@ async function subscribed(broker: TestBroker): Promise<void> {
   await broker.idle();
 }
 
-/** How many messages lie there for sessions. */
+/** Counts the messages that the storage holds for sessions. */
 async function messagesIn(storage: ShardStorage | undefined): Promise<number> {
   const shards = (await storage?.listShards('mqtt/default/')) ?? [];
   const ofMessages = shards.filter((shard) => /\/(messages|at)\//.test(shard));
@@ -66,11 +66,11 @@ describe('storage rules', () => {
     [['re/dis a/#'], /a storage name must be/],
     [['redis a#'], /does not fill a level/],
     [['redis $share/g/a'], /must not have \$share/],
-  ])('%j are refused', (storageRules, why) => {
+  ])('%j are rejected', (storageRules, why) => {
     expect(() => resolveEngineOptions({ storageRules })).toThrow(why);
   });
 
-  it('put messages where the first that fits says, and a session gets them from everywhere after a crash', async () => {
+  it('place messages by the first matching rule, and a session gets them from all storages after a crash', async () => {
     const options = parts(['default far/but/near', 'other far/#']);
     await using broker = await TestBroker.start(options);
     await subscribed(broker);
@@ -84,7 +84,7 @@ describe('storage rules', () => {
     expect([await messagesIn(options.storage), await messagesIn(options.storages?.['other'])]).toEqual([0, 0]);
   });
 
-  it('may change: what waits is delivered from where it lies', async () => {
+  it('may change: queued messages are delivered from where they are stored', async () => {
     const options = parts(['other far/#']);
     const before = await TestBroker.start(options);
     await subscribed(before);
@@ -95,16 +95,16 @@ describe('storage rules', () => {
     expect(await fetched(after)).toEqual(['far/1', 'far/2', 'near/1', 'near/2']);
   });
 
-  it('do not let a storage go in which messages may wait, and say which one is missing', async () => {
+  it('prevent the removal of a storage that may hold queued messages, and name the missing one', async () => {
     const options = parts(['other far/#']);
     await (await TestBroker.start(options)).close();
     const without = { ...withRules(options, []), storages: {} };
     await expect(TestBroker.start(without)).rejects.toThrow(/messages of topics are in the storage "other"/);
     await expect(TestBroker.start(parts(['redis far/#']))).rejects.toThrow(/names the storage "redis"; given: other/);
-    await (await TestBroker.start(withRules(options, []))).close(); // without a rule it need only be there
+    await (await TestBroker.start(withRules(options, []))).close(); // without a rule it only has to be configured
   });
 
-  it('hold nobody who publishes elsewhere when one storage does not answer', async () => {
+  it('do not block publishers to other storages when one storage does not respond', async () => {
     const stuck = new (class extends MemoryShardStorage {
       protected override _append = () => new Promise<AppendResult>(() => {});
     })({ clock: new ManualClock() });
@@ -118,11 +118,11 @@ describe('storage rules', () => {
     expect(broker.broker.stats.publishersHeld.storage).toBe(1);
     await publish(broker, 'near/1', 'near/2', 'near/3', 'near/4', 'near/5', 'near/6');
     expect(broker.broker.stats.publishersHeld.storage).toBe(1);
-    await broker.kill(); // nothing else ends what never answers
+    await broker.kill(); // nothing else ends a request that never completes
     await broker.close();
   });
 
-  it('are for messages; a stream names its storage itself, and keeps it', async () => {
+  it('apply only to messages; a stream names its own storage, and keeps it', async () => {
     const options = parts(['other far/#']);
     const streams = ['log store=other log/#', 'near near/#'];
     const withStreams = { ...options, engine: { ...options.engine, streams } };

@@ -1,4 +1,4 @@
-// Users in the metadata: what a login with the right password brings them.
+// Users in the metadata: how a successful login upgrades their stored credentials.
 
 import { randomBytes, scryptSync } from 'node:crypto';
 import { expect, it, jest } from '@jest/globals';
@@ -11,7 +11,7 @@ import { StoredUserAuthenticator } from '../src/access/stored-user-authenticator
 
 const KEY = 'mqtt/default/users/ann';
 
-it('a hash that costs too little is replaced when its user logs in', async () => {
+it('a weak hash is replaced when its user logs in', async () => {
   const meta = createMemoryMeta();
   const salt = randomBytes(16);
   const key = scryptSync('secret', salt, 32, { cost: 1024, blockSize: 8, parallelization: 1 });
@@ -36,11 +36,11 @@ it('a hash that costs too little is replaced when its user logs in', async () =>
   expect(JSON.parse(String(value))).toEqual({ hash: expect.stringMatching(/^scrypt\$16384\$8\$5\$/), scram: 'none' });
   const [compared] = transact.mock.calls[0]?.[0].when ?? [];
   const before = compared?.target === 'value' ? compared.than : undefined;
-  expect(before?.buffer.byteLength).toBe(before?.length); // a user who is kept holds no other memory
+  expect(before?.buffer.byteLength).toBe(before?.length); // a cached user pins no other memory
   kept.close();
 });
 
-it('the upgrade of a stored password does not bring back a user who is removed meanwhile', async () => {
+it('the upgrade of a stored password does not recreate a user who is removed concurrently', async () => {
   const meta = createMemoryMeta();
   await meta.put(KEY, Buffer.from('{}')); // no verifier for SCRAM yet
   const kept = await StoredUserAuthenticator.open({

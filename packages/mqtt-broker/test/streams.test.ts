@@ -1,4 +1,4 @@
-// Streams: every message of their topics is kept, and can be read again, over MQTT and in this process.
+// Streams store every message of their topics, for replay over MQTT and in-process.
 
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -20,7 +20,7 @@ const start = (options: Partial<Parameters<typeof TestBroker.start>[0]> = {}) =>
 const seenBy = (client: TestClient) =>
   client.pending.map((packet) => (packet.type === 'publish' ? `${packet.topicName} ${packet.payload}` : packet.type));
 
-/** Takes all packets that have come, and describes them. */
+/** Consumes all received packets, and describes them. */
 async function drained(client: TestClient): Promise<string[]> {
   const seen = seenBy(client);
   for (const { type } of [...client.pending]) await client.receive(type);
@@ -43,11 +43,11 @@ describe('A stream policy', () => {
     [['a'], /cannot be read/],
     [['a $share/g/x'], /must not have \$share/],
     [[{ name: 'a', topicFilter: 'x', retentionMs: -1 }], /non-negative integer/],
-  ])('%j is refused', (streams, why) => {
+  ])('%j is rejected', (streams, why) => {
     expect(() => resolveEngineOptions({ streams })).toThrow(why);
   });
 
-  it('is written in a line of the configuration', () => {
+  it('can be configured in one line', () => {
     const streams = ['s keep=30d bytes=2GiB a/#', 'm store=memory b/#'];
     expect(resolveEngineOptions({ streams }).streams).toEqual([
       { name: 's', topicFilter: 'a/#', retentionMs: 30 * 86_400_000, retentionBytes: 2 * 2 ** 30, store: 'strict' },
@@ -57,7 +57,7 @@ describe('A stream policy', () => {
 });
 
 describe('A replay', () => {
-  it('reads history, and goes on with what is published, each message once and in order', async () => {
+  it('reads history and continues with live messages, each once and in order', async () => {
     await using broker = await start();
     const device = await broker.connect();
     for (const n of numbers(0, 300)) device.publish({ topicName: `sensors/${Number(n) % 7}`, payload: n, qos: 0 });
@@ -76,13 +76,13 @@ describe('A replay', () => {
     expect(broker.broker.stats).toMatchObject({ replays: 1, messagesReplayed: 700 });
   });
 
-  it('leaves nothing out and repeats nothing when messages are stored while it reads', async () => {
+  it('neither skips nor repeats messages that are stored while it reads', async () => {
     await using broker = await start();
-    await Promise.all(numbers(0, 6000).map((n) => say(broker, 'sensors/1', n, 0))); // read in several turns
+    await Promise.all(numbers(0, 6000).map((n) => say(broker, 'sensors/1', n, 0))); // read over several iterations
     const reader = await broker.connect();
     const asked = reader.subscribe('$replay/earliest/sensors/#');
     let total = 6000;
-    // One in every turn or two, through all of the reading and beyond.
+    // Publish one every iteration or two, during the whole read and after it.
     while (total < 6060) await say(broker, 'sensors/1', String(total++), 0);
     await asked;
     await broker.idle();
@@ -90,7 +90,7 @@ describe('A replay', () => {
     expect(payloads).toEqual(numbers(0, total));
   });
 
-  it('keeps QoS 1 and 2 within the Receive Maximum, and goes on with every acknowledgement', async () => {
+  it('keeps QoS 1 and 2 within the Receive Maximum, and advances with every acknowledgement', async () => {
     await using broker = await start();
     for (const n of numbers(0, 20)) await say(broker, 'sensors/1', n, Number(n) % 2 === 0 ? 1 : 2);
     const reader = await broker.connect({ properties: { receiveMaximum: 3 } });
@@ -121,7 +121,7 @@ describe('A replay', () => {
     expect(reader.pending).toHaveLength(0);
   });
 
-  it('begins at a time, at an offset that it names itself, and with what is published [alone: hours pass]', async () => {
+  it('starts at a time, at an offset that it reported, or at the log end [alone: hours pass]', async () => {
     await using broker = await start();
     await say(broker, 'sensors/1', 'old');
     await broker.advance('1h');
@@ -147,7 +147,7 @@ describe('A replay', () => {
     expect(seenBy(later)).toEqual(['sensors/1 new', 'sensors/1 new']);
   });
 
-  it('is offered only where one stream keeps everything: 0x83 and a reason, 0x80 for MQTT 3', async () => {
+  it('is available only if one stream covers the whole filter: 0x83 and a reason, 0x80 for MQTT 3', async () => {
     await using broker = await start();
     const reader = await broker.connect();
     const suback = await reader.subscribe([
@@ -192,10 +192,10 @@ describe('A replay', () => {
     expect(reader.take().map((packet) => packet.type === 'publish' && packet.topicName)).toEqual([
       'sensors/1',
       'sensors/1',
-    ]); // of the last filter nothing else
+    ]); // nothing else from the last filter
   });
 
-  it('leaves out what has expired, and what its client published with no local', async () => {
+  it("skips expired messages, and its client's own messages with No Local", async () => {
     await using broker = await start();
     const device = await broker.connect();
     device.publish({ topicName: 'sensors/1', payload: 'short', properties: { messageExpiryInterval: 5 } });
@@ -212,7 +212,7 @@ describe('A replay', () => {
     expect(seenBy(device)).toEqual(['sensors/1 other']);
   });
 
-  it('waits in the log for a client that does not read: QoS 0 is not dropped, and nobody else is slowed', async () => {
+  it('waits in the log for a client that does not read: QoS 0 is not dropped, and no other client is slowed', async () => {
     await using broker = await start({ limits: { outboxHighWaterBytes: 16_384 } });
     for (const n of numbers(0, 1000)) await say(broker, 'sensors/1', n.padEnd(1000), 0);
     const reader = await broker.connect();
@@ -231,7 +231,7 @@ describe('A replay', () => {
     expect(broker.broker.stats.messagesDropped.congested).toBe(0);
   });
 
-  it('begins anew with a SUBSCRIBE, or goes on with Retain Handling 1, and ends with UNSUBSCRIBE', async () => {
+  it('restarts with a SUBSCRIBE, continues with Retain Handling 1, and ends with UNSUBSCRIBE', async () => {
     await using broker = await start();
     await say(broker, 'sensors/1', '1');
     const reader = await broker.connect();
@@ -271,7 +271,7 @@ describe('A stream and sessions', () => {
   const fixture = useEngine();
   const options = { ...ENGINE_OPTIONS, streams: STREAMS };
 
-  it('append a message once, and deliver it to durable sessions across kill -9', async () => {
+  it('append a message once, and deliver it to persistent sessions across kill -9', async () => {
     await fixture.killAndRestart(options);
     const one = await fixture.connect(durable('one'));
     one.subscribe('sensors/#');
@@ -292,7 +292,7 @@ describe('A stream and sessions', () => {
     ]);
   });
 
-  it('keep the place of a durable replay: resent with its packet id after a break, and on from there after kill -9', async () => {
+  it('persist the cursor of a replay: it resends with the same packet id after a disconnect, and resumes after kill -9', async () => {
     await fixture.killAndRestart(options);
     const publisher = await fixture.connect({ clientId: 'p' });
     for (const n of numbers(0, 6)) publisher.publish('sensors/1', n, { qos: 1 });
@@ -330,7 +330,7 @@ describe('A stream and sessions', () => {
     expect(fourth.payloads).toEqual(['6']);
   });
 
-  it('acknowledge QoS 0 where the replay asks for it: a client that ends, and a broker that is killed, lose none', async () => {
+  it('deliver QoS 0 messages at QoS 1 if the replay requests acknowledgements, so none is lost to a disconnect or a crash', async () => {
     await fixture.killAndRestart(options);
     const limited = durable('r', { acks: 'manual', receiveMaximum: 2 });
     const reader = await fixture.connect(limited);
@@ -350,14 +350,14 @@ describe('A stream and sessions', () => {
     await again.disconnect();
   });
 
-  it('send again at QoS 2 what was under way when the broker was killed, each message once', async () => {
+  it('resend QoS 2 messages that were in flight when the broker was killed, each once', async () => {
     await fixture.killAndRestart(options);
     const publisher = await fixture.connect({ clientId: 'p' });
     const manual = durable('r', { acks: 'manual', receiveMaximum: 3 });
     const reader = await fixture.connect(manual);
     reader.subscribe('$replay/earliest/sensors/#', { qos: 2 });
     await fixture.clock.advanceAndSettle(1000);
-    fixture.storage.commitOffsets = () => new Promise(() => {}); // its place stays at the beginning
+    fixture.storage.commitOffsets = () => new Promise(() => {}); // its cursor stays at the start
     for (const n of numbers(0, 5)) publisher.publish('sensors/1', n, { qos: 2 });
     await settle();
     expect(reader.payloads).toEqual(['0', '1', '2']);
@@ -370,7 +370,7 @@ describe('A stream and sessions', () => {
     expect(back.payloads).toEqual(['1', '2', '3', '4']);
   });
 
-  it('promise no durable replay whose place storage does not keep', async () => {
+  it('grant no persistent replay whose cursor cannot be stored', async () => {
     await fixture.killAndRestart(options);
     const publisher = await fixture.connect({ clientId: 'p' });
     const reader = await fixture.connect(durable('r'));
@@ -397,7 +397,7 @@ describe('A stream and sessions', () => {
     expect(reader.payloads.at(-1)).toBe('b');
   });
 
-  it('let a replay go on where it was that cannot begin anew, however often its client tries', async () => {
+  it('let a replay that cannot restart continue from its cursor, however often its client tries', async () => {
     await fixture.killAndRestart(options);
     const publisher = await fixture.connect({ clientId: 'p' });
     const reader = await fixture.connect(durable('r', { acks: 'manual' }));
@@ -419,9 +419,9 @@ describe('A stream and sessions', () => {
       await settle();
       Object.assign(fixture.storage, { commitOffsets, describeShard });
     }
-    fixture.metaClient.answers = 'refused'; // its place is written, and its subscription is not
+    fixture.metaClient.answers = 'refused'; // its cursor is written, but its subscription is not
     subscribe({ identifier: 9 });
-    reader.link.onPuback(reader.received[3]?.packetId ?? 0, 0); // its client has room meanwhile
+    reader.link.onPuback(reader.received[3]?.packetId ?? 0, 0); // its client has capacity meanwhile
     await settle();
     fixture.metaClient.answers = 'given';
     await fixture.clock.advanceAndSettle(1000);
@@ -437,7 +437,7 @@ describe('A stream and sessions', () => {
     expect(back.payloads.slice(3)).toEqual(['0', '1', '2', 'commitOffsets', 'describeShard']);
   });
 
-  it('keep their slots when streams come and go, so that sessions find their places', async () => {
+  it('keep their slots when streams are added and removed, so that session cursors stay valid', async () => {
     await fixture.killAndRestart(options);
     const one = await fixture.connect(durable('one'));
     one.subscribe('#');
@@ -461,7 +461,7 @@ describe('A stream and sessions', () => {
       'mqtt/default/streams/1-logs',
       'mqtt/default/streams/2-other',
     ]);
-    // A replay whose stream is not configured any more is dropped with a line, not an error.
+    // A replay whose stream is no longer configured is dropped with a log line, not an error.
     back.subscribe('$replay/earliest/logs/+');
     await settle();
     back.breakOff();
@@ -477,12 +477,12 @@ describe('consume()', () => {
     return taken;
   }
 
-  it('reads history, waits for more, and goes on from a position', async () => {
+  it('reads history, waits for more, and resumes from a position', async () => {
     await using broker = await start();
     for (const n of numbers(0, 600)) await say(broker, `sensors/${Number(n) % 2}`, n, 0);
     const odd = await take(broker.broker.consume('sensors/1', { from: 'earliest' }), 300);
     expect(odd.map(({ payload }) => Number(payload))).toEqual(Array.from({ length: 300 }, (_, n) => 2 * n + 1));
-    const last = odd.at(-1) as StreamMessage; // 300 were taken
+    const last = odd.at(-1) as StreamMessage; // 300 were accepted
     expect(last).toMatchObject({
       position: 599,
       topicName: 'sensors/1',
@@ -514,7 +514,7 @@ describe('consume()', () => {
     expect(await ended).toEqual([]);
   });
 
-  it('says where no stream keeps what is asked for', async () => {
+  it('reports that no stream stores the requested topics', async () => {
     await using broker = await start();
     await expect(take(broker.broker.consume('#'), 1)).rejects.toMatchObject({ code: 'STREAM_NOT_KEPT' });
     await expect(take(broker.broker.consume('$share/g/sensors/1'), 1)).rejects.toMatchObject({
@@ -522,7 +522,7 @@ describe('consume()', () => {
     });
   });
 
-  it('survives a restart of the broker: positions stay', async () => {
+  it('keeps its positions across a broker restart', async () => {
     const clock = new ManualClock();
     const storage = new MemoryShardStorage({ clock });
     const meta = createMemoryMeta({ clock });
@@ -538,7 +538,7 @@ describe('consume()', () => {
   });
 });
 
-it('A replay that has read everything goes on behind an append that was lost', async () => {
+it('A replay that has caught up continues after a lost append', async () => {
   const storage = new TroubledStorage({ clock: new ManualClock() });
   await using broker = await start({ storage });
   const reader = await broker.connect();

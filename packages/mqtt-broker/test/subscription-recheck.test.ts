@@ -6,7 +6,7 @@ import { TestBroker } from '../src/testing/index.js';
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-it('A session with very many subscriptions is asked for in portions, and reads nothing in between that it may not [alone: counts turns]', async () => {
+it('A session with very many subscriptions is reauthorized in time slices, and reads nothing denied in between [alone: counts turns]', async () => {
   let asked = 0;
   let questionMs = 0;
   const authorizer: Authorizer = {
@@ -60,7 +60,7 @@ it('A session with very many subscriptions is asked for in portions, and reads n
   expect(broker.broker.stats.subscriptions).toBe(filters.length + others.length + 1);
 });
 
-it('A client with very many subscriptions that comes back is asked for in portions, before it is sent anything', async () => {
+it('A reconnecting client with very many subscriptions is reauthorized in time slices before it is sent anything', async () => {
   let asked = 0;
   let questionMs = 0;
   const authorizer: Authorizer = {
@@ -101,7 +101,7 @@ it('A client with very many subscriptions that comes back is asked for in portio
   const again = await returned;
   questionMs = 0;
   await broker.idle();
-  expect(asked).toBeGreaterThanOrEqual(filters.length - 1); // the rules refuse one without asking
+  expect(asked).toBeGreaterThanOrEqual(filters.length - 1); // the rules deny one without calling the authorizer
   expect(most).toBeLessThan(1000);
   expect(again.take().map((packet) => (packet.type === 'publish' ? packet.topicName : packet.type))).toEqual([
     'open/1',

@@ -1,4 +1,4 @@
-// What a client gets for its subscriptions where several of them concern one topic, or one of them changes.
+// Delivery when several subscriptions of a client match one topic, or one of them changes.
 
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
@@ -17,7 +17,7 @@ const DURABLE = { clientId: 'x', cleanStart: false, properties: { sessionExpiryI
 
 const identified = (identifier: number) => ({ properties: { subscriptionIdentifiers: [identifier] } });
 
-/** Payload, QoS and identifiers of what has come; taken with this. */
+/** Consumes the received messages, and returns their payload, QoS and identifiers. */
 function messages(client: TestClient): unknown[] {
   return client
     .take()
@@ -35,7 +35,7 @@ async function publish(payload: string, fields = {}): Promise<void> {
 }
 
 describe('Subscriptions of one client', () => {
-  it('to a filter with and without $exclusive/ are one: the newer takes the place of the older', async () => {
+  it('to a filter with and without $exclusive/ are the same subscription: the newer replaces the older', async () => {
     await start();
     const [client, other] = [await broker.connect(), await broker.connect()];
     await client.subscribe('t', { qos: 1, ...identified(1) });
@@ -65,7 +65,7 @@ describe('Subscriptions of one client', () => {
     expect(messages(second)).toEqual([['from the log', 1, [7, 7]]]);
   });
 
-  it('stay as they were when a change cannot be kept', async () => {
+  it('are unchanged if a change cannot be persisted', async () => {
     const meta = createMemoryMeta();
     await start({ meta });
     const client = await broker.connect(DURABLE);
@@ -78,7 +78,7 @@ describe('Subscriptions of one client', () => {
     expect(messages(client)).toEqual([['a', 1, [1]]]);
   });
 
-  it('cannot be kept, or their end cannot: the log says which', async () => {
+  it('are logged if their creation or removal cannot be persisted', async () => {
     const meta = createMemoryMeta();
     const error = jest.fn();
     await start({ meta, logger: { ...nullLogger, error } });
@@ -94,7 +94,7 @@ describe('Subscriptions of one client', () => {
   });
 
   it.each([3, 4, 5] as const)(
-    'have ended for a client of version %i when their end is kept, and until then it asks again',
+    'end for a client of version %i only when the removal is persisted; until then it retries',
     async (version) => {
       const meta = createMemoryMeta();
       await start({ meta });
@@ -114,7 +114,7 @@ describe('Subscriptions of one client', () => {
     },
   );
 
-  /** The write of the next change waits: returns what makes it fail. */
+  /** Blocks the write of the next change. Returns a function that fails it. */
   function holdNextWrite(meta: MemoryMeta): () => void {
     const { transact } = meta;
     let fail = (_error: Error) => {};
@@ -125,7 +125,7 @@ describe('Subscriptions of one client', () => {
     return () => fail(new Error('failure injected by a test'));
   }
 
-  it('stay as the client has made them since, where an earlier change cannot be kept', async () => {
+  it("keep the client's later changes if an earlier change cannot be persisted", async () => {
     const meta = createMemoryMeta();
     await start({ meta });
     const client = await broker.connect(DURABLE);
@@ -151,7 +151,7 @@ describe('Subscriptions of one client', () => {
     expect(broker.broker.stats).toMatchObject({ subscriptions: 0 });
   });
 
-  it('keep the place of a replay when a change cannot be kept', async () => {
+  it('keep the cursor of a replay if a change cannot be persisted', async () => {
     const meta = createMemoryMeta();
     await start({ meta, engine: { streams: ['s t'] } });
     const client = await broker.connect(DURABLE);
@@ -167,7 +167,7 @@ describe('Subscriptions of one client', () => {
     expect(messages(client)).toEqual([['b', 0, undefined]]);
   });
 
-  it('do not come back from a change that could not be kept either', async () => {
+  it('are not restored from a change that could not be persisted either', async () => {
     const meta = createMemoryMeta();
     await start({ meta });
     const client = await broker.connect(DURABLE);
@@ -188,7 +188,7 @@ describe('Subscriptions of one client', () => {
     expect(messages(client)).toEqual([['a', 1, [1]]]);
   });
 
-  it('take nothing back that another client has to itself by now', async () => {
+  it('do not reclaim a filter that another client now holds exclusively', async () => {
     const meta = createMemoryMeta();
     await start({ meta });
     const [client, other] = [await broker.connect(DURABLE), await broker.connect()];
@@ -204,7 +204,7 @@ describe('Subscriptions of one client', () => {
     expect((await client.subscribe('$exclusive/t')).reasonCodes).toEqual([ReasonCode.quotaExceeded]);
   });
 
-  it('end with the session, also where a change of them fails after that', async () => {
+  it('end with the session, even if a change to them fails afterwards', async () => {
     const meta = createMemoryMeta();
     await start({ meta });
     const first = await broker.connect(DURABLE);
@@ -212,7 +212,7 @@ describe('Subscriptions of one client', () => {
     const { transact } = meta;
     let fail = (_error: Error) => {};
     meta.transact = () => new Promise((_, reject) => (fail = reject));
-    void first.subscribe('t', { qos: 0 }).catch(() => {}); // its client does not wait for the answer
+    void first.subscribe('t', { qos: 0 }).catch(() => {}); // its client does not wait for the response
     await broker.idle();
     meta.transact = transact;
     const again = broker.connect({ clientId: 'x', cleanStart: true });
@@ -223,7 +223,7 @@ describe('Subscriptions of one client', () => {
     expect(broker.broker.stats).toMatchObject({ sessions: 1, subscriptions: 0 });
   });
 
-  it('cost no write when they are made again as they were', async () => {
+  it('cost no write when they are repeated unchanged', async () => {
     const meta = createMemoryMeta();
     await start({ meta });
     const client = await broker.connect(DURABLE);
@@ -237,7 +237,7 @@ describe('Subscriptions of one client', () => {
 
 describe('A broker without QoS 1 and 2', () => {
   // [MQTT-3.2.2-9] [MQTT-3.2.2-10]
-  it('says so, and grants QoS 0 to who asks for more', async () => {
+  it('announces that, and grants QoS 0 to clients that request more', async () => {
     await start({ engine: { maximumQoS: 0 } });
     const client = await broker.connect();
     expect(client.connack.properties).toMatchObject({ maximumQoS: 0 }); // [MQTT-3.2.2-9]
@@ -246,7 +246,7 @@ describe('A broker without QoS 1 and 2', () => {
 });
 
 describe('An automatic subscription', () => {
-  it('takes nothing from one that the client made itself', async () => {
+  it('does not override a subscription that the client created', async () => {
     await start({ autoSubscribe: ['qos=0 t'] });
     const first = await broker.connect(DURABLE);
     await first.subscribe('t', { qos: 1, ...identified(5) });
@@ -277,7 +277,7 @@ describe('Retained messages', () => {
   });
 
   // [MQTT-3.8.3-3]
-  it('of the client itself are not for a subscription with No Local', async () => {
+  it('of the same client are not sent to a subscription with No Local', async () => {
     await start();
     const client = await broker.connect();
     client.publish({ topicName: 'r', payload: 'mine', retain: true });
@@ -289,7 +289,7 @@ describe('Retained messages', () => {
 });
 
 describe('A refusal', () => {
-  it('says why, for people', async () => {
+  it('includes a human-readable reason', async () => {
     await start();
     const client = await broker.connect();
     const suback = await client.subscribe(['a', 'a#']);
@@ -301,7 +301,7 @@ describe('A refusal', () => {
   });
 });
 
-it('A client that pings is not late while a hook is waited for', async () => {
+it('A client that pings does not time out while a hook is pending', async () => {
   let answer: (verdict: 'allow') => void = () => {};
   const onPublish = () =>
     new Promise<'allow'>((resolve) => {
@@ -320,7 +320,7 @@ it('A client that pings is not late while a hook is waited for', async () => {
   expect(client.take().map(({ type }) => type)).toEqual(['puback', 'pingresp', 'pingresp', 'pingresp', 'pingresp']);
 });
 
-it('A client that reads slowly is not taken for a dead one, and one that does not read is', async () => {
+it('A client that reads slowly is not considered dead, but one that does not read is', async () => {
   await start({ limits: { outboxHighWaterBytes: 1024 } });
   const [slow, dead] = [await broker.connect({ keepAlive: 2 }), await broker.connect({ keepAlive: 2 })];
   for (const client of [slow, dead]) {

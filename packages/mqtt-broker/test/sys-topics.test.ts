@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { TestBroker } from '../src/testing/index.js';
 
-it('$SYS topics are there for who subscribes, are new every ten seconds, and are written nowhere [alone: counts records]', async () => {
+it('$SYS topics are available to subscribers, refresh every ten seconds, and are not stored [alone: counts records]', async () => {
   await using broker = await TestBroker.start({ meta: createMemoryMeta(), sysIntervalMs: 10_000 });
   const watcher = await broker.connect();
   const read = async (topicName: string) => {
@@ -45,15 +45,15 @@ it('$SYS topics have the names and units of Mosquitto', async () => {
     'publish/messages/sent': '6',
     'publish/bytes/sent': '30',
     'messages/sent': '16', // 2 CONNACK, 2 SUBACK, 6 PUBACK, 6 PUBLISH
-    'store/messages/count': '7', // six wait for a session, one is retained
+    'store/messages/count': '7', // six are queued for a session, one is retained
     'clients/disconnected': '1',
     'clients/inactive': '1',
     'subscriptions/count': '2',
   };
   expect(Object.fromEntries(Object.keys(expected).map((name) => [name, readings.get(name)]))).toEqual(expected);
-  // 7 in ten seconds are 42 a minute; of that the averages have 1 - e^(-10/60), 1 - e^(-10/300) and 1 - e^(-10/900).
+  // 7 in ten seconds is 42 a minute. The averages weight that by 1 - e^(-10/60), 1 - e^(-10/300) and 1 - e^(-10/900).
   const load = ['1min', '5min', '15min'].map((span) => readings.get(`load/publish/received/${span}`));
   expect(load).toEqual(['6.45', '1.38', '0.46']);
-  await broker.advance('10s'); // nothing more came
+  await broker.advance('10s'); // nothing more arrived
   expect(readings.get('load/publish/received/1min')).toBe('5.46');
 });

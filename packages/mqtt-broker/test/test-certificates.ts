@@ -1,4 +1,4 @@
-// Authorities and certificates for tests, made on the spot.
+// Generates certificate authorities and certificates for tests.
 
 import 'reflect-metadata'; // before @peculiar/x509, which needs it
 import { webcrypto } from 'node:crypto';
@@ -16,12 +16,12 @@ import {
 const KEYS = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 const HOUR_MS = 3_600_000;
 const crypto = webcrypto;
-cryptoProvider.set(crypto as never); // typed for browsers, which we do not have the types of
+cryptoProvider.set(crypto as never); // declared with DOM types, which we do not load
 
 export interface Authority {
   /** PEM. */
   readonly cert: string;
-  /** A certificate for names of hosts, with its key, both PEM. */
+  /** Issues a certificate for host names, with its key, both PEM. */
   issue(names: {
     readonly commonName: string;
     readonly hosts?: readonly string[];

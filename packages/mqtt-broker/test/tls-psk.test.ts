@@ -23,7 +23,7 @@ async function start(certificates: readonly (typeof pair)[]) {
     auth: { anonymous: 'nowhere', psk: 'identity' },
     listeners: [{ kind: 'tls', port: 0, tls: { certificates, pskFile } }],
   });
-  /** Resolves to what the log says of the client. */
+  /** Resolves to the log entry for the client. */
   const visit = async (identity: string, key: string, options: ConnectionOptions) => {
     const line = new Promise<string>((resolve) => {
       onLine = resolve;
@@ -50,7 +50,7 @@ describe.each<[string, ConnectionOptions]>([
     expect(await at.visit('pump', '00'.repeat(16), version)).toMatch(/wrong key for the PSK identity "pump"/);
   });
 
-  it('a reload replaces the keys, unless the new file is faulty', async () => {
+  it('a reload replaces the keys, unless the new file is invalid', async () => {
     await using at = await start([]);
     await writeFile(at.pskFile, 'valve:no key');
     await at.broker.reconfigure({ rules: [], limits: {} });
@@ -62,14 +62,14 @@ describe.each<[string, ConnectionOptions]>([
   });
 });
 
-it('an identity does not count when the handshake has not used its key', async () => {
+it('an identity is ignored if the handshake has not used its key', async () => {
   await using at = await start([pair]);
   // The key cannot be used with this suite, so the handshake completes with the certificate.
   const ciphers = 'TLS_AES_256_GCM_SHA384';
   expect(await at.visit('pump', '00'.repeat(16), { minVersion: 'TLSv1.3', ciphers })).toMatch(/it is anonymous/);
 });
 
-it('the check of the options reads the file', async () => {
+it('option validation reads the file', async () => {
   const { pskFile } = await toFiles({ pskFile: 'pump:secret' });
   const listeners = [{ kind: 'tls', port: 0, tls: { certificates: [], pskFile } }] as const;
   const problems = await checkBroker({ listeners }, { clock: new ManualClock(), logger: nullLogger, storages: [] });

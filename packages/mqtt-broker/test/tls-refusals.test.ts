@@ -1,4 +1,4 @@
-// What the log says of clients that do not come through a TLS handshake: it names the device, also behind a proxy.
+// Logging of failed TLS handshakes. The log identifies the device, also behind a proxy.
 
 import { once } from 'node:events';
 import { connect as connectTcp } from 'node:net';
@@ -16,7 +16,7 @@ const device = await authority.issue({ commonName: 'pump-7' });
 const forged = await stranger.issue({ commonName: 'pump-7' });
 const { ca, cert, key } = await toFiles({ ca: authority.cert, cert: server.cert, key: server.key });
 
-describe.each(['tls', 'wss'] as const)('Over %s the log names', (kind) => {
+describe.each(['tls', 'wss'] as const)('Over %s the log reports', (kind) => {
   it.each<[string, ConnectionOptions, RegExp]>([
     ['a certificate that is not trusted', { ...forged, ca: authority.cert }, /not signed by a trusted CA/],
     ['a client without a certificate', { ca: authority.cert }, /it presented no TLS certificate/],
@@ -47,7 +47,7 @@ describe.each(['tls', 'wss'] as const)('Over %s the log names', (kind) => {
   });
 });
 
-/** A broker, with the lines of its log about clients and certificates. */
+/** Starts a broker and records its log lines about clients and certificates. */
 async function logging(listener: ListenerOptions) {
   const lines: string[] = [];
   let onLine = (): void => {};
@@ -68,7 +68,7 @@ async function logging(listener: ListenerOptions) {
 const HEADER = 'PROXY TCP4 203.0.113.9 198.51.100.1 40000 1883\r\n';
 const tls = { certificates: [{ cert, key }] };
 
-it('A ca without its root is named at the start, and for each client that it keeps out', async () => {
+it('A ca without its root is logged at startup, and for each client that it locks out', async () => {
   const chain = await OpensslAuthority.create();
   const ca = chain.path('intermediate.pem');
   await using at = await logging({ kind: 'tls', port: 0, tls: { ...tls, ca, clientCertificate: 'required' } });
@@ -88,7 +88,7 @@ it.each<[ListenerOptions, string, RegExp]>([
   [{ kind: 'tls', port: 0, tls }, HEADER, /proxy_protocol/],
   [{ kind: 'ws', port: 0 }, HEADER, /proxy_protocol/],
   [{ kind: 'ws', port: 0 }, '\x10\x0d\0\x04MQTT', /plain MQTT, and this port is for WebSocket/],
-])('The log names what a client speaks at the wrong port (%#)', async (listener, bytes, wanted) => {
+])('The log names the protocol that a client uses on the wrong port (%#)', async (listener, bytes, wanted) => {
   await using at = await logging(listener);
   const socket = connectTcp(at.address).on('error', () => {});
   socket.write(bytes);
@@ -97,7 +97,7 @@ it.each<[ListenerOptions, string, RegExp]>([
   expect(at.lines).toEqual([expect.stringMatching(wanted)]);
 });
 
-it.each(['tcp', 'tls', 'ws', 'wss'] as const)('A health check at a %s port leaves no line', async (kind) => {
+it.each(['tcp', 'tls', 'ws', 'wss'] as const)('A health check on a %s port is not logged', async (kind) => {
   const common = { port: 0, proxyProtocol: ['127.0.0.1'] };
   await using at = await logging(kind === 'tcp' || kind === 'ws' ? { kind, ...common } : { kind, tls, ...common });
   const check = connectTcp(at.address).on('error', () => {});

@@ -9,7 +9,7 @@ import { TestBroker } from '../src/testing/index.js';
 const LEVEL = { open: [undefined], sort: 'name', limit: 100 } as const;
 
 describe('live topics', () => {
-  it('are counted from the first look to a minute after the last, each message once', async () => {
+  it('are counted from the first query until a minute after the last, each message once', async () => {
     await using server = await TestBroker.start();
     const { insight } = server.broker;
     const sensor = await server.connect({ clientId: 'sensor' });
@@ -37,7 +37,7 @@ describe('live topics', () => {
     expect((await insight.topics(LEVEL)).rows).toEqual([]);
   });
 
-  it('have what is retained at once, and a topic by itself', async () => {
+  it('include retained messages immediately, and can be queried individually', async () => {
     await using server = await TestBroker.start();
     const { insight } = server.broker;
     const valve = await server.connect({ clientId: 'valve' });
@@ -50,7 +50,7 @@ describe('live topics', () => {
     expect(insight.topic('garden/valve').retained?.payload.toString()).toBe('open');
   });
 
-  it('are found by words and by a filter, and say what has changed since a round', async () => {
+  it('can be searched by words and by a filter, and report changes since a given round', async () => {
     await using server = await TestBroker.start();
     const { insight } = server.broker;
     await insight.topics(LEVEL);
@@ -69,7 +69,7 @@ describe('live topics', () => {
     expect((await insight.topics({ ...LEVEL, since: round })).rows.map(({ path }) => path)).toEqual(['b']);
   });
 
-  it('tell a rate, also of what comes seldom', async () => {
+  it('report a rate, also for infrequent messages', async () => {
     await using server = await TestBroker.start();
     const { insight } = server.broker;
     const sensor = await server.connect();
@@ -85,7 +85,7 @@ describe('live topics', () => {
   });
 });
 
-it('topics beyond the bound are counted in their branches, with who publishes them', async () => {
+it('topics beyond the limit are counted in their branches, with their publishers', async () => {
   const clock = new ManualClock();
   const live = new LiveTopics(clock);
   live.view();
@@ -107,8 +107,8 @@ it('topics beyond the bound are counted in their branches, with who publishes th
   live.close();
 });
 
-describe('who gets a message', () => {
-  it('is told as it would happen, with the reason', async () => {
+describe('the receivers of a message', () => {
+  it('are reported as in a real delivery, with the reason', async () => {
     await using server = await TestBroker.start();
     const { insight } = server.broker;
     const connect = (clientId: string, sessionExpiryInterval = 0) =>
@@ -136,7 +136,7 @@ describe('who gets a message', () => {
 });
 
 describe('clients', () => {
-  it('are listed with their state, in portions and in order', async () => {
+  it('are listed with their state, in pages and in order', async () => {
     await using server = await TestBroker.start();
     const { insight } = server.broker;
     for (let i = 0; i < 30; i++) await server.connect({ clientId: `device-${String(i).padStart(2, '0')}` });
@@ -147,7 +147,7 @@ describe('clients', () => {
     const publisher = await server.connect({ clientId: 'publisher', username: 'ann' });
     const hub = await server.connect({ clientId: 'hub' });
     await hub.subscribe('garden/#');
-    await insight.clients({ matching: '', limit: 100 }); // somebody looks
+    await insight.clients({ matching: '', limit: 100 }); // a query starts the counting
     const begunMs = server.clock.wallTime();
     for (let i = 0; i < 4; i++) publisher.publish({ topicName: 'garden/valve', payload: 'x', qos: 1 });
     await server.advance('2s');
@@ -191,7 +191,7 @@ describe('clients', () => {
   });
 });
 
-it('how long publishers wait is timed for what is stored, and counted for the rest', async () => {
+it('publisher latency is timed for stored messages, and only counted for the rest', async () => {
   await using server = await TestBroker.start();
   const sensor = await server.connect();
   for (const qos of [0, 1, 2] as const) sensor.publish({ topicName: 'a', payload: 'x', qos });
@@ -205,7 +205,7 @@ it('how long publishers wait is timed for what is stored, and counted for the re
 });
 
 describe('events', () => {
-  it('say why a message was dropped, a client refused and a connection closed', async () => {
+  it('report why a message was dropped, a client refused or a connection closed', async () => {
     await using server = await TestBroker.start({ auth: { acl: { rules: ['deny all secret/#', 'allow all #'] } } });
     const { insight } = server.broker;
     const narrow = await server.connect({ clientId: 'narrow', properties: { maximumPacketSize: 20 } });
@@ -233,7 +233,7 @@ describe('events', () => {
     expect(insight.events({ kind: 'dropped', limit: 9 }).map(({ count }) => count)).toEqual([1, 5]);
   });
 
-  it('name who does not read what many get [alone: a large load]', async () => {
+  it('name the client that does not read a wide fan-out [alone: a large load]', async () => {
     await using server = await TestBroker.start();
     const crowd = await Promise.all(Array.from({ length: 80 }, (_, i) => server.connect({ clientId: `reader-${i}` })));
     for (const reader of crowd) await reader.subscribe('news');
@@ -247,7 +247,7 @@ describe('events', () => {
     expect(dropped).toMatchObject([{ client: 'reader-7', topic: 'news', reason: 'congested' }]);
   });
 
-  it('share one capacity, in which a storm of one kind hides no other, and say since when they are complete', () => {
+  it('share one capacity, in which a flood of one kind hides no other, and report since when they are complete', () => {
     const clock = new ManualClock();
     const log = new EventLog(clock);
     const startMs = clock.wallTime();
@@ -304,7 +304,7 @@ describe('a rate', () => {
   });
 });
 
-it('the flow names no silent publisher, and merges a fleet by prefix without hiding a flood', () => {
+it('the flow omits idle publishers, and merges a fleet by prefix without hiding a flood', () => {
   const clock = new ManualClock();
   const live = new LiveTopics(clock);
   live.view();
@@ -334,7 +334,7 @@ it('the flow names no silent publisher, and merges a fleet by prefix without hid
   live.close();
 });
 
-it('a topic that is opened takes the room of one that nobody watches any more', () => {
+it('a newly opened topic takes the slot of a topic that is no longer watched', () => {
   const clock = new ManualClock();
   const live = new LiveTopics(clock);
   for (let i = 0; i < 8; i++) live.open(`topic/${i}`);

@@ -1,8 +1,8 @@
-// Storage in memory that says less than it did.
+// In-memory storage that rejects writes or loses their responses.
 
 import { MemoryShardStorage, type ShardId, StorageError } from '@robustmq/storage-adapter';
 
-/** `refused` until told otherwise; an answer is lost once. */
+/** `refused` lasts until it is reset; a response is lost once. */
 export type Trouble =
   | 'none'
   | 'stored, answer lost'
@@ -11,21 +11,21 @@ export type Trouble =
   | 'refused';
 
 export class TroubledStorage extends MemoryShardStorage {
-  /** Of shards whose name holds this. */
+  /** Affects shards whose name contains this string. */
   shards = '/messages';
   trouble: Trouble = 'none';
   reads: 'answered' | 'refused' = 'answered';
-  /** How often it was asked where one of these shards ends. */
+  /** The number of log end queries for these shards. */
   asked = 0;
-  /** How often one of them was read. */
+  /** The number of reads of these shards. */
   timesRead = 0;
-  /** Appends that fare well begin when it has resolved. */
+  /** Successful appends start when this promise resolves. */
   held: Promise<void> | undefined;
   #silent: Promise<void> | undefined;
-  /** They land before whatever is appended next. */
+  /** Late appends, which are applied before the next one. */
   readonly #late: Parameters<MemoryShardStorage['_append']>[] = [];
 
-  /** From now on those whose answer is lost hear so when the returned function is called. */
+  /** Delays the errors for lost responses until the returned function is called. */
   fallSilent(): () => void {
     let giveUp = () => {};
     this.#silent = new Promise((resolve) => {

@@ -1,4 +1,4 @@
-// Programs that were written when the types were narrower go on compiling: `pnpm typecheck` reads this file.
+// Applications written against the earlier, narrower types must still compile. `pnpm typecheck` checks this file.
 
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -6,7 +6,7 @@ import { type ClientTransport, createBroker, type ListenerOptions } from '@robus
 import { systemClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 
-it('A program reads the host of its own listener, and spreads a configuration that holds more', async () => {
+it('An application reads the host of its own listener, and spreads a configuration with extra keys', async () => {
   const listener: ListenerOptions = { kind: 'tcp', host: '127.0.0.1', port: 0 };
   const withoutHost: ListenerOptions = { kind: 'ws', port: 0 };
   const isOpenToAll = (one: ListenerOptions): boolean => one.host.startsWith('0.');

@@ -1,5 +1,5 @@
-// A machine without a clock of its own begins in 1970 or on the date of its firmware, until NTP has set it.
-// [alone: only a broker without peers judges its clock by the dates of what it has stored]
+// A machine without a real-time clock boots in 1970 or on its firmware date, until NTP sets the time. [alone: only a
+// broker without peers checks its clock against stored timestamps]
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
@@ -21,7 +21,7 @@ const TWO_HOURS = { qos: 1, properties: { messageExpiryInterval: 7200 } } as con
 const payloads = (client: TestClient) =>
   client.take().flatMap((packet) => (packet.type === 'publish' ? [packet.payload.toString()] : []));
 
-/** The machine says that it is this time now. */
+/** Sets the wall clock of the machine. */
 function setClock({ clock }: TestBroker, toMs: number): void {
   const sinceMs = clock.now();
   clock.wallTime = () => toMs + clock.now() - sinceMs;
@@ -32,7 +32,7 @@ const BEGINNINGS = [
   { begins: 'on the date of its firmware', unsetMs: Date.UTC(2026, 1, 1) },
 ];
 
-describe.each(BEGINNINGS)('A broker that loses its power for an hour, and whose clock begins $begins,', (machine) => {
+describe.each(BEGINNINGS)('A broker that loses power for an hour, and whose clock starts $begins,', (machine) => {
   const logged: unknown[] = [];
   let broker: TestBroker;
   let startMs = 0;
@@ -54,7 +54,7 @@ describe.each(BEGINNINGS)('A broker that loses its power for an hour, and whose 
   });
   afterEach(() => broker.close());
 
-  it('says so, and keeps sessions and messages for their time when the clock is set and it starts again', async () => {
+  it('logs that, and keeps sessions and messages for their full time when the clock is set and it restarts', async () => {
     const early = await broker.connect(device('early'));
     await early.subscribe('news', { qos: 1 });
     early.link.cut();
@@ -94,7 +94,7 @@ describe.each(BEGINNINGS)('A broker that loses its power for an hour, and whose 
   });
 });
 
-it.each(BEGINNINGS)('Without messages time goes on from the sessions: $begins', async ({ unsetMs }) => {
+it.each(BEGINNINGS)('Without messages, time continues from the session timestamps: $begins', async ({ unsetMs }) => {
   await using broker = await TestBroker.start();
   setClock(broker, Date.UTC(2026, 5, 1));
   await (await broker.connect(device('device'))).subscribe('t');
@@ -107,7 +107,7 @@ it.each(BEGINNINGS)('Without messages time goes on from the sessions: $begins', 
   expect((await broker.connect(device('device'))).connack.sessionPresent).toBe(true);
 });
 
-it('A broker says when its clock is before the newest session that it has', async () => {
+it('A broker logs that its clock is earlier than its newest session', async () => {
   const logged: unknown[] = [];
   const logger = { ...nullLogger, warn: (fields: unknown, text = fields) => logged.push(text) };
   await using broker = await TestBroker.start({ logger });
@@ -128,7 +128,7 @@ describe('After a clock that was ahead', () => {
   const DAY_MS = 24 * HOUR_MS;
   const NOW_MS = Date.UTC(2027, 2, 1);
 
-  /** Starts a broker whose newest session is dated so far ahead of its clock. */
+  /** Starts a broker whose newest session is dated `aheadMs` ahead of its clock. */
   async function startAfter(aheadMs: number) {
     const logged: unknown[] = [];
     const logger = { ...nullLogger, warn: (fields: unknown, text = fields) => logged.push(text) };
@@ -150,7 +150,7 @@ describe('After a clock that was ahead', () => {
     return { broker, meta, logged, [Symbol.asyncDispose]: () => broker.close() };
   }
 
-  it('by years, bans hold for their time all the same', async () => {
+  it('by years, bans still last for their duration', async () => {
     await using started = await startAfter(700 * DAY_MS);
     const { broker, logged } = started;
     expect(logged).toEqual([expect.stringContaining('the system clock is not set')]);
@@ -160,12 +160,12 @@ describe('After a clock that was ahead', () => {
     expect((await broker.connect(device('device'))).connack.sessionPresent).toBe(true);
   });
 
-  it.each([DAY_MS / 2, 20_000 * DAY_MS])('by %d ms, the clock counts', async (aheadMs) => {
+  it.each([DAY_MS / 2, 20_000 * DAY_MS])('by %d ms, the clock is trusted', async (aheadMs) => {
     await using started = await startAfter(aheadMs);
     expect(started.logged).toEqual([expect.stringContaining('the system clock is behind')]);
   });
 
-  it('of another machine of the cluster, the own one counts', async () => {
+  it('on another machine of the cluster, the local clock is trusted', async () => {
     await using started = await startAfter(700 * DAY_MS);
     const { broker, meta } = started;
     const kept = { storage: broker.storage, meta, tenant: 'default', logger: nullLogger };

@@ -1,4 +1,4 @@
-// Clients that send WebSocket pings of their own, as programs do, while they are sent messages.
+// Clients that send their own WebSocket pings while they receive messages.
 
 import { expect, it } from '@jest/globals';
 import mqtt from 'mqtt';
@@ -12,7 +12,7 @@ const { cert, key } = await toFiles({ cert: server.cert, key: server.key });
 const loopback = { host: '127.0.0.1', port: 0 } as const;
 const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
 
-it('A client over TLS that pings while it is sent large messages gets all that follow', async () => {
+it('A TLS client that pings while it is sent large messages gets all later messages', async () => {
   const tls = { certificates: [{ cert, key }] };
   const broker = await createBroker({ logger: {}, listeners: [{ kind: 'wss', ...loopback, tls }] });
   const url = (broker.addresses[0]?.url ?? '').replace('127.0.0.1', 'localhost');
@@ -32,7 +32,7 @@ it('A client over TLS that pings while it is sent large messages gets all that f
   sockets[0]?.pause();
   for (let i = 0; i < 200; i++) {
     await broker.publish({ topicName: 't', qos: 0, payload: Buffer.alloc(60_000) });
-    sockets[0]?.ping(); // one of them comes when the kernel takes no more for the client
+    sockets[0]?.ping(); // one arrives while the kernel's send buffer is full
     for (let turns = 0; turns < 5; turns++) await turn();
   }
   sockets[0]?.resume();

@@ -1,4 +1,4 @@
-// Wills that storage does not take at once, and wills at an orderly end.
+// Wills that storage does not accept immediately, and wills during a graceful shutdown.
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
@@ -23,7 +23,7 @@ function payloads(client: TestClient): string[] {
   return client.take().flatMap((packet) => (packet.type === 'publish' ? [packet.payload.toString()] : []));
 }
 
-/** The messages published since the last call, in the order of the alphabet. */
+/** Returns the messages published since the last call, sorted alphabetically. */
 async function published(): Promise<string[]> {
   const watcher = await broker.connect(durable('watcher'));
   await broker.idle();
@@ -43,28 +43,31 @@ async function lose(...clients: readonly TestClient[]): Promise<void> {
 const sessionsKept = async () =>
   (await meta.range({ prefix: 'mqtt/default/sessions/' })).kvs.map(({ key }) => key.split('/').at(-1));
 
-describe('On storage that takes the epochs of a journal of version 0.1.0', () => {
+describe('On storage with the epoch limit of a version 0.1.0 journal', () => {
   beforeEach(async () => {
     meta = createMemoryMeta();
     broker = await TestBroker.start({ meta, storage: new SmallEpochStorage({ clock: systemClock }) });
   });
   afterEach(() => broker.close());
 
-  it.each([0, 1, 2] as const)('a will of QoS %i reaches who has a session, is away, and watches', async (qos) => {
-    const away = await broker.connect(durable('away'));
-    await away.subscribe('wills', { qos: 2 });
-    await lose(away);
-    const here = await broker.connect(durable('here'));
-    await here.subscribe('wills', { qos: 2 });
-    const plain = await broker.connect();
-    await plain.subscribe('wills', { qos: 2 });
-    await lose(await broker.connect({ ...transient('device'), will: { ...will('gone'), qos } }));
-    expect(payloads(here)).toEqual(['gone']);
-    expect(payloads(plain)).toEqual(['gone']);
-    const back = await broker.connect(durable('away'));
-    await broker.idle();
-    expect(payloads(back)).toEqual(qos === 0 ? [] : ['gone']);
-  });
+  it.each([0, 1, 2] as const)(
+    'a will of QoS %i reaches connected subscribers, and offline sessions except at QoS 0',
+    async (qos) => {
+      const away = await broker.connect(durable('away'));
+      await away.subscribe('wills', { qos: 2 });
+      await lose(away);
+      const here = await broker.connect(durable('here'));
+      await here.subscribe('wills', { qos: 2 });
+      const plain = await broker.connect();
+      await plain.subscribe('wills', { qos: 2 });
+      await lose(await broker.connect({ ...transient('device'), will: { ...will('gone'), qos } }));
+      expect(payloads(here)).toEqual(['gone']);
+      expect(payloads(plain)).toEqual(['gone']);
+      const back = await broker.connect(durable('away'));
+      await broker.idle();
+      expect(payloads(back)).toEqual(qos === 0 ? [] : ['gone']);
+    },
+  );
 });
 
 describe('While the disk is full, a will', () => {
@@ -78,7 +81,7 @@ describe('While the disk is full, a will', () => {
   });
   afterEach(() => broker.close());
 
-  it('of a connected client outlives an orderly end', async () => {
+  it('of a connected client survives a graceful shutdown', async () => {
     await broker.connect({ ...transient('t'), will: will('transient') });
     await broker.connect({ ...durable('d'), will: will('durable') });
     broker.failAppends('DISK_FULL');
@@ -89,7 +92,7 @@ describe('While the disk is full, a will', () => {
     expect(await sessionsKept()).toEqual(['d', 'watcher']);
   });
 
-  it.each(['kill', 'restart'] as const)('that is being tried again outlives the broker: %s', async (end) => {
+  it.each(['kill', 'restart'] as const)('that is being retried survives a restart: %s', async (end) => {
     const clients = [
       await broker.connect({ ...transient('t'), will: will('transient') }),
       await broker.connect({ ...durable('d'), will: will('durable') }),
@@ -101,7 +104,7 @@ describe('While the disk is full, a will', () => {
     expect(await published()).toEqual(['durable', 'transient']);
   });
 
-  it('is kept until storage takes it, and its session with it', async () => {
+  it('is kept, with its session, until storage accepts it', async () => {
     const client = await broker.connect({ ...transient('t'), will: will('gone') });
     broker.failAppends('DISK_FULL');
     await lose(client);
@@ -113,7 +116,7 @@ describe('While the disk is full, a will', () => {
     expect(await published()).toEqual(['gone']);
   });
 
-  it('is given up after a minute, and nothing is left of it', async () => {
+  it('is discarded after a minute, and leaves no state', async () => {
     const clients = [
       await broker.connect({ ...transient('t'), will: will('transient') }),
       await broker.connect({ ...durable('d'), will: will('durable') }),
@@ -126,7 +129,7 @@ describe('While the disk is full, a will', () => {
     expect(await published()).toEqual([]);
   });
 
-  it('comes as well as that of the next connection, whichever is first', async () => {
+  it('is published in addition to the will of the next connection, whichever is first', async () => {
     const first = await broker.connect({ ...durable('d'), will: will('of the first') });
     broker.failAppends('DISK_FULL');
     await lose(first);
@@ -138,7 +141,7 @@ describe('While the disk is full, a will', () => {
     expect(await published()).toEqual(['of the first', 'of the second']);
   });
 
-  it.each(['kill', 'restart'] as const)('outlives the broker although its client is back: %s', async (end) => {
+  it.each(['kill', 'restart'] as const)('survives a restart although its client has reconnected: %s', async (end) => {
     const first = await broker.connect({ ...durable('d'), will: will('of the first') });
     broker.failAppends('DISK_FULL');
     await lose(first);
@@ -149,7 +152,7 @@ describe('While the disk is full, a will', () => {
     expect(await published()).toEqual([]);
   });
 
-  it('does not bring back a session that is over', async () => {
+  it('does not revive a session that has ended', async () => {
     const [transientOne, durableOne] = [
       await broker.connect({ ...transient('t'), will: will('transient') }),
       await broker.connect({ ...durable('d'), will: will('durable') }),
@@ -167,7 +170,7 @@ describe('While the disk is full, a will', () => {
     expect(await published()).toEqual(['durable', 'transient']);
   });
 
-  it('that is to be retained reaches whoever is here once, and is retained when there is room', async () => {
+  it('with the retain flag reaches connected subscribers once, and is retained when there is free space', async () => {
     const screen = await broker.connect();
     await screen.subscribe('state', { qos: 1 });
     const client = await broker.connect({
@@ -187,7 +190,7 @@ describe('While the disk is full, a will', () => {
     expect(await sessionsKept()).toEqual(['watcher']);
   });
 
-  it('does not take the place of what its client has retained since it is back', async () => {
+  it('does not replace a message that its client retained after reconnecting', async () => {
     const state = { topicName: 'state', qos: 1, retain: true } as const;
     const client = await broker.connect({ ...durable('d'), will: { ...will('gone'), ...state } });
     broker.failAppends('DISK_FULL');
@@ -202,7 +205,7 @@ describe('While the disk is full, a will', () => {
     expect(payloads(late)).toEqual(['back']);
   });
 
-  it('does not bring it back at the next start either', async () => {
+  it('is published at the next start without reviving an ended session', async () => {
     const client = await broker.connect({ ...durable('d'), will: will('gone') });
     broker.failAppends('DISK_FULL');
     client.disconnect({ reasonCode: ReasonCode.disconnectWithWill, properties: { sessionExpiryInterval: 0 } });
@@ -213,7 +216,7 @@ describe('While the disk is full, a will', () => {
   });
 });
 
-describe('While storage gives no answer, a will', () => {
+describe('While storage does not respond, a will', () => {
   beforeEach(async () => {
     meta = createMemoryMeta();
     broker = await TestBroker.start({ meta });
@@ -227,7 +230,7 @@ describe('While storage gives no answer, a will', () => {
     ['a session that lives on', durable, 1],
     ['a session that has ended', transient, 1],
     ['a message before it, and for no disk', durable, 0],
-  ] as const)('does not keep its client away: it waits for %s', async (_, options, qos) => {
+  ] as const)('does not block its client from reconnecting: it waits for %s', async (_, options, qos) => {
     const client = await broker.connect({ ...options('c'), will: { ...will('gone'), qos } });
     const publisher = await broker.connect();
     const release = broker.holdAppends();
@@ -243,7 +246,7 @@ describe('While storage gives no answer, a will', () => {
     expect(await published()).toEqual(qos === 0 ? ['before'] : ['before', 'gone']);
   });
 
-  it('does not hold an orderly end, and is published once when the answer comes after all', async () => {
+  it('does not block a graceful shutdown, and is published once if the response arrives after all', async () => {
     await broker.connect({ ...transient('t'), will: will('gone') });
     broker.clock.setTimer(5000, broker.holdAppends()); // restart() lets ten seconds pass
     await broker.restart();
@@ -252,10 +255,10 @@ describe('While storage gives no answer, a will', () => {
   });
 });
 
-describe('A will that is to wait', () => {
+describe('A delayed will', () => {
   const run = useEngine();
 
-  it('is not published by an engine that has closed: the client is back at the next one', async () => {
+  it('is not published by a closed engine, because the client reconnects to the next one', async () => {
     const watcher = await run.connect(engineClient('watcher'));
     watcher.subscribe('wills', { qos: 1 });
     await settle();
@@ -274,7 +277,7 @@ describe('A will that is to wait', () => {
     expect(back.payloads).toEqual([]);
   });
 
-  it('stays in its record when storage takes it while the engine closes: another may have the sessions [alone: counts writes]', async () => {
+  it('stays in its record if storage accepts it while the engine closes, because another engine may own the sessions [alone: counts writes]', async () => {
     const watcher = await run.connect(engineClient('watcher'));
     watcher.subscribe('wills', { qos: 1 });
     await run.connect({ clientId: 't', will: will('gone') });

@@ -44,8 +44,8 @@ describe('Acl', () => {
     const ann = client('a', 'ann');
     expect(rules.mayPublish(ann, 'plant/alarm')).toBe('deny');
     expect(rules.mayPublish(ann, 'plant/1')).toBe('allow');
-    expect(rules.mayPublish(ann, 'plant/1')).toBe('allow'); // as remembered
-    expect(rules.mayPublish(ann, 'status/1')).toBe('deny'); // of another action
+    expect(rules.mayPublish(ann, 'plant/1')).toBe('allow'); // from the cache
+    expect(rules.mayPublish(ann, 'status/1')).toBe('deny'); // a different action
     expect(rules.maySubscribe(ann, 'status/1')).toBe('allow');
     expect(rules.maySubscribe(client('b', 'bob'), 'status/1')).toBe('deny');
     expect(rules.maySubscribe(client('ann'), 'status/1')).toBe('deny');
@@ -86,7 +86,7 @@ describe('Acl', () => {
       ClientIdentity,
       ClientIdentity,
     ];
-    expect([ask(ann, 'plant/1/#'), rules.readsPart(ann)]).toEqual(['allow', false]); // all of it
+    expect([ask(ann, 'plant/1/#'), rules.readsPart(ann)]).toEqual(['allow', false]); // the whole filter
     expect([ask(ann, '#', '$share/g/#'), ask(ann, 'plant/secret/#'), ask(ann, 'other/#'), ask(ann, 'other')]).toEqual([
       'deny',
       'deny',
@@ -96,7 +96,7 @@ describe('Acl', () => {
     expect(rules.readsPart(ann)).toBe(false);
     for (const topicFilter of ['#', '+/1', 'plant/#']) {
       expect([ask(ann, topicFilter), rules.readsPart(ann)]).toEqual(['allow', true]);
-      rules.set([]); // with new rules all subscriptions are asked for again
+      rules.set([]); // new rules cause all subscriptions to be rechecked
     }
     expect(['plant/1', 'plant/secret/1', 'x', '$SYS/broker/uptime'].map((topic) => rules.mayRead(ann, topic))).toEqual([
       'allow',
@@ -203,7 +203,7 @@ describe('Acl', () => {
       expect(rules.mayPublish(client(odd, odd), 'devices/d1/state')).toBe('deny');
       expect(rules.mayPublish(client(odd, odd), 'users/ann/in')).toBe('deny');
     }
-    // One pass: a value is not searched for placeholders itself.
+    // Substitution is a single pass: placeholders inside a value are not expanded.
     expect(rules.mayPublish(client('{username}', 'ann'), 'devices/ann/x')).toBe('deny');
     expect(rules.mayPublish(client('d1'), 'users//in')).toBe('deny');
     expect(rules.mayPublish(client('d1'), 'users/undefined/in')).toBe('deny');

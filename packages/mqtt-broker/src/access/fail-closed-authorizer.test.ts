@@ -8,9 +8,9 @@ const CLIENT: ClientIdentity = {
   clientId: 'c',
   username: undefined,
   version: 5,
-  peer: { address: '127.0.0.1', port: 1 } as ClientIdentity['peer'], // a listener fills in more
+  peer: { address: '127.0.0.1', port: 1 } as ClientIdentity['peer'], // a listener sets more fields
 };
-const REQUEST = { topicFilter: 'a/b', qos: 0 } as SubscriptionRequest; // what permission looks at
+const REQUEST = { topicFilter: 'a/b', qos: 0 } as SubscriptionRequest; // only the fields that the check reads
 
 describe('permission checks with a failing authorizer', () => {
   it('are undecided each time, and log at most twenty lines in ten seconds', async () => {
@@ -42,7 +42,7 @@ describe('permission checks with a failing authorizer', () => {
     const logger = { debug: say, info: say, warn: say, error: say };
     const given =
       answer === 'a thenable of yes' ? { then: (settle: (verdict: string) => void) => settle('yes') } : answer;
-    const unknown = () => given as never; // what a program without types may answer
+    const unknown = () => given as never; // possible in untyped JavaScript
     const authorizer = both(
       { mayPublish: () => 'allow', maySubscribe: unknown },
       { mayPublish: unknown, maySubscribe: unknown },
@@ -54,7 +54,8 @@ describe('permission checks with a failing authorizer', () => {
       timeoutMs: 1000,
     });
     expect(await permission.maySubscribe(CLIENT, REQUEST)).toBe('deny');
-    expect(await permission.mayPublish(CLIENT, { topicName: 'a/b' } as PublishPacket)).toBe('deny'); // what permission looks at
+    // only the fields that the check reads
+    expect(await permission.mayPublish(CLIENT, { topicName: 'a/b' } as PublishPacket)).toBe('deny');
     expect(lines).toEqual(Array(2).fill('the authorizer failed: access denied'));
   });
 });

@@ -23,7 +23,8 @@ describe('PasswordAuthenticator', () => {
       kind: 'refused',
       reasonCode: ReasonCode.badUserNameOrPassword,
     });
-    expect(await users.authenticate(credentials('bob', 'secret'))).toEqual({ kind: 'unknown' }); // another may know it
+    // another authenticator may accept it
+    expect(await users.authenticate(credentials('bob', 'secret'))).toEqual({ kind: 'unknown' });
     expect(await users.authenticate(credentials(undefined, ''))).toEqual({ kind: 'unknown' });
   });
 
@@ -51,14 +52,14 @@ describe('PasswordAuthenticator', () => {
 });
 
 describe('PasswordAuthenticator with a cached password', () => {
-  /** Quickly derived, so that a test can afford a flood. */
+  /** Uses a cheap hash, so that a test can afford a flood. */
   const hashOf = (password: string, salt = Buffer.alloc(16, 7)): PasswordHash => {
     const [cost, blockSize, parallelization] = [2, 1, 1];
     const key = scryptSync(password, salt, 32, { cost, blockSize, parallelization });
     return { kind: 'scrypt', cost, blockSize, parallelization, salt, key };
   };
 
-  /** Ann has logged in; her hash may change. */
+  /** Logs Ann in once. The test may change her hash. */
   async function withAnn(more: Partial<UserSource> = {}) {
     const hashes = new Map([
       ['ann', hashOf('secret')],

@@ -6,7 +6,7 @@ import { formatPasswordHash, hashPassword, isOutdated, parsePasswordHash, verify
 const SALT = randomBytes(12);
 const SHA512_OF_PASS = `$6$${SALT.toString('base64')}$${createHash('sha512').update('pass').update(SALT).digest('base64')}`;
 
-/** What other programs made of the password. */
+/** Hashes of the password from other programs. */
 const FOREIGN = [
   ['mosquitto_passwd of Mosquitto 1', 'pass', SHA512_OF_PASS],
   [
@@ -21,7 +21,7 @@ const FOREIGN = [
   ],
 ] as const;
 
-/** Takes seconds of a processor for each password, because this Node may have no Argon2 of its own. */
+/** Each takes seconds of CPU time, because this Node version may lack native Argon2. */
 const COSTLY = [
   'libargon2 with the costs of Mosquitto 2.1',
   'pass',

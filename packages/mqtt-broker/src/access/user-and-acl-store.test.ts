@@ -5,7 +5,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import type { AclRule } from './acl-rule.js';
 import { AccessStore, watchRules } from './user-and-acl-store.js';
 
-/** Every look at it takes a tenth of a millisecond. */
+/** A clock that advances 0.1 ms per read. */
 class SlowClock extends ManualClock {
   turns = 0;
   #looks = 0;
@@ -33,7 +33,7 @@ it('A large set of access rules is parsed in time slices, and a change parses on
     onTold();
   });
   expect(told.at(-1)?.map(({ line }) => line)).toEqual(lines);
-  expect(clock.turns).toBeGreaterThan(10); // others had theirs in between
+  expect(clock.turns).toBeGreaterThan(10); // other tasks ran in between
 
   const isTold = new Promise<void>((resolve) => {
     onTold = resolve;

@@ -4,7 +4,7 @@ import { FREE_PACKETS, PACKETS_MAX, ReadScheduler, type ScheduledReader } from '
 
 const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
 
-/** Reads packets that take so long each, as far as it may. */
+/** Reads packets of a fixed cost for as long as the scheduler allows. */
 class Reader implements ScheduledReader {
   freePackets = FREE_PACKETS;
   read = 0;
@@ -20,7 +20,7 @@ class Reader implements ScheduledReader {
     this.#has = has;
   }
 
-  /** It has nothing more to be read. */
+  /** Marks the input as exhausted. */
   stop(): void {
     this.#has = this.read;
   }
@@ -80,7 +80,8 @@ describe('ReadScheduler', () => {
     }
     for (const [i, reader] of all.entries()) expect(reader.read).toBeGreaterThan(begun[i] ?? 0);
     const times = [...cheap.map(({ read }) => read * 0.001), ...dear.map(({ read }) => read * 0.5)];
-    expect(Math.max(...times.slice(1))).toBeLessThan(12 * Math.min(...times.slice(1))); // the first had the first turn
+    // the first reader used the first iteration
+    expect(Math.max(...times.slice(1))).toBeLessThan(12 * Math.min(...times.slice(1)));
   });
 
   it('does not delay a client that sends little while others are queued', () => {

@@ -15,11 +15,11 @@ class RecordingTransport implements ClientTransport {
   readonly kind = 'memory';
   readonly peer = { address: 'memory', port: 0, scope: 'loopback' } as const;
   readonly writes: (readonly Buffer[])[] = [];
-  /** Copies, because memory may be used again once nothing is pending. */
+  /** Copies, because buffers may be reused once nothing is pending. */
   readonly #taken: Buffer[] = [];
   pendingBytes = 0;
   unsentBytes = 0;
-  /** Whether the kernel takes what is written. */
+  /** Whether the kernel stops accepting writes. */
   stuck: 'yes' | 'no' = 'no';
 
   get bytes(): Buffer {
@@ -88,7 +88,7 @@ describe('Outbox', () => {
     outbox.write(Buffer.from('small'));
     outbox.flush();
     expect(owner.events).toEqual(['congested']);
-    taken(); // the small write, and then the one that asks for the news
+    taken(); // the small write, then the one that requests the drain callback
     await nextTurn();
     taken();
     await nextTurn();
@@ -178,7 +178,7 @@ describe('Outbox', () => {
     outbox.write(Buffer.alloc(1001));
     await nextTurn();
     expect(outbox.congested).toBe(true);
-    outbox.drained(); // not everything has left: nothing happens
+    outbox.drained(); // not fully drained, so nothing happens
     expect(owner.events).toEqual(['congested']);
     transport.pendingBytes = 0;
     outbox.drained();
@@ -199,7 +199,7 @@ describe('Outbox', () => {
     transport.stuck = 'yes';
     outbox.write(Buffer.alloc(6000));
     await nextTurn();
-    outbox.writeAck(0x40, 1); // of what the client has published before
+    outbox.writeAck(0x40, 1); // of an earlier publish by the client
     await nextTurn();
     expect(owner.events).toEqual(['congested']);
   });

@@ -16,7 +16,7 @@ it.each([
   (_, deliveries, isRemembered) => {
     const done = [6, 10].map((offset) => ({ shard: 0, offset }));
     const inflight = new DurableInflight(deps, { deliveries, done });
-    inflight.committed([10]); // the step that completed the first one may be lost with a kill, and the place not
+    inflight.committed([10]); // a crash may lose the entry that completed the first one, but not the cursor
     expect(done.map((at) => inflight.isKnown(at))).toEqual([isRemembered, true]);
   },
 );
@@ -26,12 +26,14 @@ it('a large payload does not retain its page while it waits for the session log 
   const frameOf = () => encodePublishFrame({ topicName: 't', payload }, { version: 5, qos: 2, retain: false });
   const unsent = frameOf();
   const inflight = new DurableInflight(deps, { deliveries: [], done: [] });
-  const entry = { packetId: 1, qos: 2, source: 'own', at: { shard: 0, offset: 0 }, stage: 'unsent' } as Inflight; // as far as it is asked
+  // a partial stub
+  const entry = { packetId: 1, qos: 2, source: 'own', at: { shard: 0, offset: 0 }, stage: 'unsent' } as Inflight;
   inflight.add(entry);
   expect(inflight.enqueue(entry, unsent)).toBe('later');
   const written: Buffer[] = [];
   const transport = { pendingBytes: 0, writeAll: (chunks: Buffer[]) => written.push(...chunks.slice(1)) };
-  const outbox = new Outbox(transport as never, { turn: new FlushScheduler(new ManualClock()) } as never); // all that is asked
+  // a partial stub
+  const outbox = new Outbox(transport as never, { turn: new FlushScheduler(new ManualClock()) } as never);
   outbox.resendFrame(frameOf(), 1);
   outbox.flush();
   expect([unsent.payload, ...written].map((bytes) => bytes?.buffer.byteLength)).toEqual([5000, 5000]);

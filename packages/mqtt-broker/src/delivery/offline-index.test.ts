@@ -49,12 +49,12 @@ it('Unneeded offsets are dropped in time slices, and offsets recorded meanwhile 
   expect(wide.in(0)?.first?.from).toBeGreaterThan(50);
 });
 
-it('Offsets beyond the capacity are merged in time slices', async () => {
+it('Offsets beyond the capacity are thinned out in time slices', async () => {
   let nowMs = 0;
   let before = 0;
   let most = 0;
   const clock: Pick<Clock, 'now' | 'setImmediate'> = {
-    now: () => nowMs++, // every look takes a millisecond
+    now: () => nowMs++, // each read advances 1 ms
     setImmediate: (fire) => {
       most = Math.max(most, thinned - before);
       before = thinned;

@@ -13,7 +13,7 @@ import {
 const TABLES = { ...CONNECTION_OPTIONS, ...FLAPPING_OPTIONS, ...SESSION_OPTIONS };
 const UNITS: Readonly<Record<string, number>> = { KiB, MiB, GiB, days: 24 * 3_600_000 };
 
-/** The default that a comment names: `Default 64 MiB: …`, `Default slow: …`. */
+/** Parses the defaults that comments state: `Default 64 MiB: …`, `Default slow: …`. */
 function defaultsInComments(): ReadonlyMap<string, string | number> {
   const source = readFileSync(new URL(import.meta.url.replace('.test.ts', '.ts')), 'utf8');
   const defaults = source.matchAll(/\* Default ([\w,]+)(?: (KiB|MiB|GiB|days))?(?:(?!\*\/).)*\*\/\s*(\w+): \{/gs);

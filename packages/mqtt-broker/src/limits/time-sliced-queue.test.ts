@@ -5,7 +5,7 @@ import { TimeSlicedQueue } from './time-sliced-queue.js';
 it('runs some tasks immediately and the rest in later iterations, in order', () => {
   const turns: (() => void)[] = [];
   let nowMs = 0;
-  const clock = { now: () => nowMs++, setImmediate: (fire: () => void) => turns.push(fire) }; // what it calls
+  const clock = { now: () => nowMs++, setImmediate: (fire: () => void) => turns.push(fire) }; // a partial stub
   const queue = new TimeSlicedQueue(clock as unknown as Clock);
   const done: number[] = [];
   for (let work = 0; work < 10; work++) queue.add(() => done.push(work));

@@ -24,7 +24,7 @@ describe('TimerWheel', () => {
     const clock = new ManualClock();
     const wheel = new TimerWheel(clock);
     const deadline = new Recorder(clock);
-    clock.advance(123); // not at the beginning of a tick
+    clock.advance(123); // not at the start of a tick
     wheel.set(deadline, TimerWheel.ticksFor(ms));
     clock.advance(ms - 1);
     expect(deadline.due).toEqual([]);
@@ -33,7 +33,7 @@ describe('TimerWheel', () => {
     expect((deadline.due[0] ?? 0) - 123).toBeGreaterThanOrEqual(ms);
     expect(wheel.count).toBe(0);
     clock.advance(10_000);
-    expect(clock.pendingTimers).toBe(0); // an empty wheel does not turn
+    expect(clock.pendingTimers).toBe(0); // an empty wheel does not tick
   });
 
   it('checks again after the number of ticks that the deadline returns', () => {
@@ -92,7 +92,7 @@ describe('TimerWheel', () => {
     const last = new Recorder(clock);
     const first = new Recorder(clock, () => {
       wheel.cancel(last);
-      return 512; // the same slot, one revolution on
+      return 512; // the same slot, one revolution later
     });
     wheel.set(first, 2);
     wheel.set(last, 2);

@@ -7,13 +7,13 @@ import { CompactedShardCache, type MirroredShardOptions } from './compacted-shar
 
 type OwnRecords = MirroredShardOptions['ownRecords'];
 
-/** Two brokers that have begun. Each has what its mirror was told. */
+/** Starts two brokers. Each records the updates of its mirror. */
 async function twoBrokers(ownRecords: OwnRecords) {
   const clock = new ManualClock();
   const shards = new MemoryShards();
   const start = async () => {
     const storage = new KillableStorage(new MemoryShardStorage({ clock, shards }));
-    const id = await storage.createShard('mirrored', { cleanup: 'keep' }); // as a shard is before it is compacted
+    const id = await storage.createShard('mirrored', { cleanup: 'keep' }); // like a shard before compaction
     const told: string[] = [];
     const mirror = {
       onRecord: ({ key, payload }: { key: string; payload: Buffer }) => void told.push(`${key}=${payload}`),

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { OffsetRanges } from './offset-ranges.js';
 
-/** Offsets by the steps between them. */
+/** Offsets, given as the gaps between them. */
 const steps = fc.array(fc.oneof(fc.integer({ min: 1, max: 3 }), fc.integer({ min: 1, max: 1000 })), {
   maxLength: 5000,
 });

@@ -12,14 +12,15 @@ describe('A log with several writers', () => {
     const dispatched = new DispatchedOffsets([5]);
     const got: number[] = [];
     const follower = new OrderedLogDispatcher({
-      messages: messages as unknown as CachedPageReader, // what a reader of one shard asks of it
+      messages: messages as unknown as CachedPageReader, // only what a single-shard reader calls
       dispatched,
       onRead: (_, { offset }) => void got.push(offset),
     });
     follower.onGrown({ shard: 0, offset: 9 });
     for (const offset of [5, 6]) expect(follower.onStored({ shard: 0, offset })).toBe('now');
     const page = (offsets: readonly number[], next: number) =>
-      reads.shift()?.({ messages: offsets.map((offset) => ({ offset })), next } as unknown as MessagePage); // nobody looks into a message here
+      // message content is never read
+      reads.shift()?.({ messages: offsets.map((offset) => ({ offset })), next } as unknown as MessagePage);
     page([5], 6);
     await new Promise((resolve) => setImmediate(resolve));
     page([7, 8], 9);

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import type { MessagePage, MessageRange } from './message-page.js';
 import { ReadCoalescer } from './read-coalescer.js';
 
-/** A log of 1,000 records of which a read gives at most 100; reading from 500 on fails. */
+/** Creates a log of 1,000 records that returns at most 100 per read. A read at offset 500 fails. */
 function log() {
   const reads: number[] = [];
   const readPage = async ({ from, maxRecords }: MessageRange): Promise<MessagePage> => {
@@ -11,7 +11,7 @@ function log() {
     if (from === 500) throw new Error('damaged');
     const next = Math.min(1000, from + Math.min(100, maxRecords));
     const messages = Array.from({ length: next - from }, (_, n) => ({ offset: from + n }));
-    return { messages: messages as unknown as MessagePage['messages'], next }; // nobody looks into a message here
+    return { messages: messages as unknown as MessagePage['messages'], next }; // message content is never read
   };
   return { reads, shared: new ReadCoalescer(readPage) };
 }

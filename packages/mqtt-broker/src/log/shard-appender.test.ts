@@ -9,7 +9,7 @@ import {
 } from '@robustmq/storage-adapter';
 import { ShardAppender } from './shard-appender.js';
 
-/** A storage that answers when the test says so. */
+/** A storage whose responses the test releases. */
 class SlowStorage extends MemoryShardStorage {
   readonly answers: ((firstOffset: number | StorageError) => void)[] = [];
 
@@ -111,7 +111,7 @@ it('preserves the order of records that a rejection handler appends', async () =
     appender.flush(0);
   }
   const refusal = new StorageError('UNAVAILABLE', 'failure injected by a test');
-  await answer(refusal); // the second is in doubt: what comes now waits
+  await answer(refusal); // the second outcome is unknown, so new records wait
   appender.enqueueOnce(0, record, will('will of another'));
   appender.enqueue(0, record, 'gathered');
   await answer(refusal);

@@ -62,6 +62,6 @@ it('reads many concurrently written entries although their history is short', as
   expect([known.size, known.get('1000')]).toEqual([1001, 'new']);
   await isGone;
   expect(['0000', '0001', '1000'].map((key) => known.get(key))).toEqual(['new', undefined, 'new']);
-  expect(revisions).toEqual([undefined, undefined]); // an old one may be compacted, and costs a walk over all keys
+  expect(revisions).toEqual([undefined, undefined]); // an old revision may be compacted, and costs a scan of all keys
   watched.close();
 });

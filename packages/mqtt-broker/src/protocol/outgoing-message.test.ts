@@ -31,7 +31,7 @@ it('is sent as received while the chunk is valid, and does not retain the chunk 
   const chunk = Buffer.concat([encodePublish({ ...sent, dup: false, packetId: 9 }, 4), Buffer.alloc(1000)]);
   const recorder = new PacketRecorder();
   new ClientFrameDecoder(recorder, 4).push(chunk.subarray(0, -1000));
-  const packet = recorder.packets[0]?.[1] as PublishPacket; // it holds one
+  const packet = recorder.packets[0]?.[1] as PublishPacket; // it contains one
   const fields = { ...packet, publisherId: 'p', publishedAtMs: 0, expiresAtMs: undefined };
   const message = new OutgoingMessage(fields, 0, 'chunk', packet);
   const shape = { version: 4, qos: 1, retain: false, identifiers: undefined } as const;

@@ -249,7 +249,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
   { maxLength: 60 },
 );
 
-/** What the index must answer, worked out from the list of all subscriptions. */
+/** Computes the expected result from the list of all subscriptions. */
 function expectedFor(model: Map<string, Subscription<Session>>, name: string) {
   const bySession = new Map<Session, Subscription<Session>[]>();
   for (const [key, subscription] of model) {
@@ -272,7 +272,7 @@ describe('SubscriptionIndex', () => {
         const index = newIndex(8);
         const model = new Map<string, Subscription<Session>>();
         for (const { kind, filter, who, qos, noLocal } of steps) {
-          const session = sessions[who] as Session; // who is 0 to 3
+          const session = sessions[who] as Session; // the index is 0 to 3
           const key = `${who} ${filter}`;
           if (kind === 'add') {
             const subscription = to(session, { qos, noLocal });

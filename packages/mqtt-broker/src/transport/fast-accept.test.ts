@@ -26,7 +26,7 @@ it('gives the server sockets that carry bytes both ways, and counts them until t
   const closed = once(server, 'close');
   server.close();
   expect(await new Promise((resolve) => server.getConnections((_, count) => resolve(count)))).toBe(1);
-  client.end(); // which the accepted socket answers by itself
+  client.end(); // the accepted socket responds automatically
   await once(accepted, 'close');
   await closed;
 });

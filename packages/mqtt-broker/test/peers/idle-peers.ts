@@ -1,5 +1,5 @@
-// Two brokers without clients that run beside the broker under test, on its storage and metadata. They start after it
-// and end with it, so a test that restarts or kills its broker does that to a cluster of three.
+// Two brokers without clients that run alongside the broker under test, on its storage and metadata. They start after
+// it and stop with it, so a test that restarts or kills its broker does that to a cluster of three.
 
 import type { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -20,7 +20,7 @@ import type { ClientTransport } from '../../src/transport/transport.js';
 export const BESIDE_PEERS = process.env['BESIDE_PEERS'] === 'yes';
 
 const PEER_NODES = [2, 3];
-/** Turns without progress after which a starting or closing broker is taken to wait for a timer. */
+/** Iterations without progress after which a starting or closing broker is assumed to be waiting for a timer. */
 const QUIET_TURNS = 16;
 const TIMERS_MAX = 10_000;
 
@@ -42,8 +42,8 @@ export async function startBesidePeers<T extends Closable>(
   start: (cluster: ClusterPlace) => Promise<T>,
 ): Promise<T> {
   const { storage, storages = {}, meta, clock } = shared;
-  // Tests bring storages for one writer. No claim is needed: crash-simulating-stores.ts stops the writes of a killed
-  // broker.
+  // Tests supply single-writer storages. No claim is needed, because crash-simulating-stores.ts stops the writes of a
+  // killed broker.
   for (const one of [storage, ...Object.values(storages)]) {
     Object.assign(one, { claim: async () => {}, fence: async () => {} });
     Object.assign(one.capabilities, { manyWriters: true });

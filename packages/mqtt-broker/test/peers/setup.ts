@@ -11,7 +11,7 @@ starter.start = (options, deps) =>
 
 const { idle } = TestBroker.prototype;
 TestBroker.prototype.idle = async function (this: TestBroker) {
-  // Twice: a response of a peer and the reads that follow it take more turns than a broker needs alone.
+  // Twice, because a peer's response and the reads that follow take more iterations than a standalone broker needs.
   do await idle.call(this).then(() => idle.call(this));
   while (peersAreBusy());
 };

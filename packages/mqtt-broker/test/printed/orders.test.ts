@@ -7,7 +7,7 @@ beforeEach(async () => {
 });
 afterEach(() => broker.close());
 
-it('delivers what it acknowledged, whatever happens to the packets and to the broker', async () => {
+it('delivers acknowledged messages despite packet faults and broker crashes', async () => {
   const session = { clientId: 'reader', cleanStart: false, properties: { sessionExpiryInterval: 7 * 86_400 } } as const;
   const reader = await broker.connect(session);
   await reader.subscribe('orders', { qos: 1 });
