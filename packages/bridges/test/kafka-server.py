@@ -1,11 +1,11 @@
-# The mock cluster of librdkafka, for the tests of bridges to Kafka. It prints the addresses of its servers. Then it takes
-# one command a line, and answers each with one line of JSON:
+# Runs librdkafka's mock cluster for the Kafka bridge tests. Prints the broker addresses, then reads one command per
+# line, and responds to each with one line of JSON:
 #
-#   create TOPIC PARTITIONS          fail API CODE…   the next answers to requests of this API have these errors
+#   create TOPIC PARTITIONS          fail API CODE…   the next responses of this API have these errors
 #   down SERVER | up SERVER          lead TOPIC PARTITION SERVER
 #   break TOPIC CODE                 the topic has this error
-#   read TOPIC COUNT                 all records of the topic, as soon as there are so many
-#   count TOPIC                      how many records have come to the topic
+#   read TOPIC COUNT                 all records of the topic, once there are COUNT
+#   count TOPIC                      the number of records in the topic
 import ctypes
 import json
 import sys

@@ -46,7 +46,7 @@ async function appendUntilRefused(journal: RunningJournal, acknowledged: string[
   }
 }
 
-(canMount ? describe : describe.skip)('on a disk of this machine', () => {
+(canMount ? describe : describe.skip)('on a real disk', () => {
   it('that is full, nothing is lost, reads continue, and appends resume once there is space', async () => {
     const disk = mountPoint('full');
     expect(memory(disk, 48)).toBe(true);

@@ -36,7 +36,7 @@ afterEach(async () => {
 });
 
 const clock = systemClock;
-const at = (value: number) => value as Offset; // within what the tests appended
+const at = (value: number) => value as Offset; // within the appended range
 const record = (text: string): AppendRecord => ({ payload: Buffer.from(text) });
 
 async function codeOf(promise: Promise<unknown>): Promise<string> {

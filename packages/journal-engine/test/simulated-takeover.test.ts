@@ -115,7 +115,7 @@ it('takes over a shard again that was fenced before its creation was confirmed',
 
 it.each([
   ['took it over', resign],
-  ['may go on in the next segment', roll],
+  ['may continue in the next segment', roll],
 ])('takes over a shard again that was fenced before the node learned that it %s', async (_what, begin) => {
   const cluster = await Cluster.start();
   const writer = lifeOf(cluster.nodes[0]);

@@ -3,7 +3,7 @@ import { DashboardFixture } from './dashboard-fixture.js';
 
 const ok = { status: 200 };
 
-it('a user logs in with name and password, has the permissions of the role, and loses both immediately', async () => {
+it('a user logs in with name and password, has the permissions of the role, and loses access as soon as it is revoked', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   const admin = api.cookie;

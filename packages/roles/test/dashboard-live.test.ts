@@ -42,7 +42,7 @@ it('sends the rows of many topics in batches, and reports how many it omits', as
   expect(rows.has(name(1_000))).toBe(false);
 });
 
-it('sends each message of a topic, from any node, and names unknown parts', async () => {
+it('sends each message of a topic, from any node, and reports unknown stream parts', async () => {
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   const [here, there] = api.brokers;

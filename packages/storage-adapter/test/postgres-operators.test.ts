@@ -17,7 +17,7 @@ if (!hasPgBouncer) skipAloud('storage behind PgBouncer', 'pgbouncer is not insta
 const withPostgres = hasPostgres ? describe : describe.skip;
 const all = { from: parseOffset(0), maxRecords: 100, maxBytes: 1e9 };
 
-withPostgres('postgres as operators run it', () => {
+withPostgres('postgres under operator actions', () => {
   let server: PostgresServer;
   beforeAll(async () => {
     server = await PostgresServer.start();

@@ -38,7 +38,7 @@ it('does not pool a batch that would fill a slab', () => {
   expect(new BatchMemory(64 * KiB * KiB).take(5 * KiB * KiB)?.buffer).toHaveLength(5 * KiB * KiB);
 });
 
-it('allocates small buffers that are never released from shared memory', () => {
+it('packs small permanent buffers into one shared block', () => {
   const memory = new BatchMemory(0);
   expect(new Set(Array.from({ length: 200 }, () => memory.takeForGood(300).buffer)).size).toBe(1);
 });

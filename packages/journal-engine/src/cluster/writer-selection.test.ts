@@ -5,7 +5,7 @@ import { selectWriter } from './writer-selection.js';
 const diskOf = (node: number) => ({ node, incarnation: `disk-${node}` });
 const replicas = [1, 2, 3].map(diskOf);
 
-/** The node that takes over the shard of node 1. The shard has a copy on each of the first three nodes. */
+/** Returns the node that takes over the shard of node 1. The first three nodes each have a replica. */
 function afterNode1(
   ...nodes: readonly ('roomy' | 'drains' | 'full' | 'hung' | 'gone' | 'cut' | 'misses')[]
 ): number | undefined {

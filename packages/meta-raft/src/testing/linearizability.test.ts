@@ -61,7 +61,11 @@ describe('hand-written histories', () => {
     'a read during a write sees it': [put([1, 10], 'a', 1), get([2, 3], 1, ['a', 1, 1])],
     'a read during a write misses it': [put([1, 10], 'a', 1), get([2, 3], 0)],
     'equal times are concurrent': [put([1, 2], 'a', 1), get([2, 3], 0)],
-    'two writes at once, in either order': [put([1, 10], 'a', 2), put([1, 10], 'b', 1), get([11, 12], 2, ['a', 2, 2])],
+    'two concurrent writes, in either order': [
+      put([1, 10], 'a', 2),
+      put([1, 10], 'b', 1),
+      get([11, 12], 2, ['a', 2, 2]),
+    ],
     'a write of unknown outcome that happened late': [
       put([1, 0], 'a'),
       get([2, 3], 0),
@@ -73,7 +77,7 @@ describe('hand-written histories', () => {
       put([2, 3], 'b', 1),
       get([4, 5], 1, ['b', 1, 1]),
     ],
-    'only one of two at once may create': [
+    'only one of two concurrent creates succeeds': [
       cas([1, 5], [undefined, 'a'], [true, 1]),
       cas([1, 5], [undefined, 'b'], [false, 1]),
     ],
@@ -91,28 +95,31 @@ describe('hand-written histories', () => {
   const bad: Record<string, RegisterOperation[]> = {
     'a stale read': [put([1, 2], 'a', 1), put([3, 4], 'b', 2), get([5, 6], 2, ['a', 1, 1])],
     'a lost write': [put([1, 2], 'a', 1), get([3, 4], 1)],
-    'a value from nowhere': [get([1, 2], 1, ['a', 1, 1])],
-    'a write that came twice': [
+    'a value that was never written': [get([1, 2], 1, ['a', 1, 1])],
+    'a write that was applied twice': [
       put([1, 0], 'a'),
       get([2, 3], 1, ['a', 1, 1]),
       put([4, 5], 'b', 2),
       get([6, 7], 3, ['a', 3, 3]),
     ],
-    'a read that goes back while a write is under way': [
+    'a read that goes back while a write is in flight': [
       put([1, 20], 'a', 1),
       get([2, 3], 1, ['a', 1, 1]),
       get([4, 5], 0),
     ],
-    'two that both created': [cas([1, 5], [undefined, 'a'], [true, 1]), cas([1, 5], [undefined, 'b'], [true, 2])],
+    'two creates that both succeeded': [
+      cas([1, 5], [undefined, 'a'], [true, 1]),
+      cas([1, 5], [undefined, 'b'], [true, 2]),
+    ],
     'a compare that failed against its own value': [put([1, 2], 'a', 1), cas([3, 4], ['a', 'b'], [false, 1])],
-    'a revision that goes down': [put([1, 2], 'a', 2), put([3, 4], 'b', 1)],
-    'a read from a store that was further before': [
+    'a decreasing revision': [put([1, 2], 'a', 2), put([3, 4], 'b', 1)],
+    'a read at a lower revision than an earlier one': [
       put([1, 2], 'a', 1),
       get([3, 4], 5, ['a', 1, 1]),
       get([5, 6], 4, ['a', 1, 1]),
     ],
     'a version that was skipped': [put([1, 2], 'a', 1), put([3, 4], 'b', 2), get([5, 6], 2, ['b', 2, 3])],
-    'a delete that found nothing where something was': [put([1, 2], 'a', 1), remove([3, 4], [0, 1])],
+    'a delete that missed an existing key': [put([1, 2], 'a', 1), remove([3, 4], [0, 1])],
   };
   for (const [name, history] of Object.entries(bad)) {
     it(`is not: ${name}`, () => expect(verdictOf(history)).toBe('violated'));

@@ -24,7 +24,7 @@ it.each([
     [at(1, '10.0.0.1:1228'), at(2, '10.0.0.2:1228')],
     undefined,
   ],
-])('a node warns once about %s, if there is a problem', (_, set, nodes, wanted) => {
+])('with %s, a node warns once if an address is unreachable', (_, set, nodes, wanted) => {
   const logged: string[] = [];
   const { config } = loadConfig({ set: ['node_id=1', ...set] });
   const address = new AddressConflicts(config, (text) => logged.push(text));

@@ -125,7 +125,7 @@ export function findSuite(context: SuiteContext): void {
       expect(await storage.offsetAtTime(shard, 0)).toBe(1);
     });
 
-    compacted('lets an empty payload delete its key: readable for a time, then gone', async () => {
+    compacted('treats an empty payload as a tombstone, which is removed later', async () => {
       const { storage } = context;
       if (!storage.capabilities.compaction) return;
       const shard = await context.shard('compacted', { ...compact, tombstoneMs: TOMBSTONE_FOR_MS });

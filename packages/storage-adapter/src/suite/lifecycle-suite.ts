@@ -258,7 +258,7 @@ export function lifecycleSuite(context: SuiteContext): void {
   });
 
   const persistent = context.options.persistent ? describe : describe.skip;
-  persistent('opening again', () => {
+  persistent('reopening', () => {
     it('recovers records, shards, groups and producers unchanged', async () => {
       const config: ShardConfig = { cleanup: 'delete', retentionBytes: 1_000_000 };
       const shard = await context.shard('kept', config);
@@ -305,7 +305,7 @@ export function lifecycleSuite(context: SuiteContext): void {
   });
 
   const persistentAndTimed = context.options.persistent && context.options.clock === 'given' ? it : it.skip;
-  persistentAndTimed('keeps times from falling when the clock was set back meanwhile', async () => {
+  persistentAndTimed('keeps timestamps monotonic if the clock was set back meanwhile', async () => {
     const shard = await context.shard();
     context.clock.advance(60_000);
     await context.append(shard, 'late');

@@ -240,7 +240,7 @@ export function rangeSuite(context: SuiteContext): void {
 
     const { openAt } = context.options;
     const far = openAt === undefined ? it.skip : it;
-    far('of offsets that begin near their end', async () => {
+    far('of offsets that start near the maximum', async () => {
       const first = offset(MOST - 4);
       await using storage = await (openAt ?? none)(first, context.clock);
       const shard = (await storage.createShard('far', { cleanup: 'keep' })) satisfies ShardId;
