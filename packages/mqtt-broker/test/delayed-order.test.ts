@@ -1,4 +1,5 @@
-// Many delayed messages become due together while storage writes are slow. [alone: a large load]
+// Many delayed messages become due together while storage writes are slow.
+// [alone: a large load]
 
 import { afterEach, expect, it } from '@jest/globals';
 import { pause } from '@robustmq/stdx/pause';

@@ -1,5 +1,5 @@
-// More clients connect or disconnect at once than the metadata service accepts writes from one client. [alone:
-// thousands of clients; cluster-mass-failover.test.ts does that in a cluster]
+// More clients connect or disconnect at once than the metadata service accepts writes from one client.
+// [alone: thousands of clients; cluster-mass-failover.test.ts does that in a cluster]
 
 import { describe, expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';

@@ -1,5 +1,6 @@
 // The offsets indexed for an offline client equal those that a log scan finds, after any sequence of subscriptions,
-// publishes, trims and restarts. [alone: many random histories, which take too long with three brokers]
+// publishes, trims and restarts.
+// [alone: many random histories, which take too long with three brokers]
 
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';

@@ -1,5 +1,5 @@
-// Devices on simulated links: responses arrive within the keep alive, and pacing does not slow fast clients. [alone:
-// hours pass on simulated links]
+// Devices on simulated links: responses arrive within the keep alive, and pacing does not slow fast clients.
+// [alone: hours pass on simulated links]
 
 import { describe, expect, it } from '@jest/globals';
 import { MiB } from '@robustmq/stdx/byte-size';

@@ -1,5 +1,5 @@
-// A machine without a real-time clock boots in 1970 or on its firmware date, until NTP sets the time. [alone: only a
-// broker without peers checks its clock against stored timestamps]
+// A machine without a real-time clock boots in 1970 or on its firmware date, until NTP sets the time.
+// [alone: only a broker without peers checks its clock against stored timestamps]
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
