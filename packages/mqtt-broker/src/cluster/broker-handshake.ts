@@ -47,7 +47,7 @@ export interface HandshakePeer {
 export interface HandshakeResult {
   readonly peer: HandshakePeer;
   readonly frames: FramedTransport;
-  /** Number of this broker's numbered frames that the peer has applied. */
+  /** How many numbered frames from this broker the peer has applied. */
   readonly inForce: number;
   /** How the payloads of large messages are sent to the peer. */
   readonly payloads: 'ahead' | 'with their messages';
@@ -122,8 +122,8 @@ async function handshakeWith(handshake: Handshake, peer: HandshakePeer, { self, 
 }
 
 /**
- * Performs the handshake as the acceptor. `inForceOf` returns how many numbered frames of a peer were applied here, or
- * undefined if the peer is not on the broker list.
+ * Performs the handshake as the acceptor. `inForceOf` returns how many numbered frames from a peer this broker has
+ * applied. It returns undefined if the peer is not on the broker list.
  */
 export async function acceptHandshake(
   transport: ClientTransport,

@@ -49,8 +49,9 @@ export interface BrokerInstance {
 }
 
 /**
- * Returns the brokers to evict. A broker whose port refuses all peers has stopped. If two brokers cannot reach each
- * other, the broker with more unreachable peers is evicted. On a tie, the younger broker is evicted.
+ * Returns the brokers to evict. A broker is evicted if all peers find its port closed, because it has then stopped. If
+ * two brokers cannot reach each other, the broker with more unreachable peers is evicted. On a tie, the younger broker
+ * is evicted.
  */
 export function brokersToEvict(brokers: readonly ListedBroker[]): readonly ListedBroker[] {
   const leaving: ListedBroker[] = [];
@@ -64,8 +65,8 @@ export function brokersToEvict(brokers: readonly ListedBroker[]): readonly Liste
 }
 
 /**
- * Returns whether all peers report the broker's port as closed. Reports from a peer whose own port is closed are
- * ignored because that peer has stopped, unless this applies to all peers.
+ * Returns whether all peers report the broker's port as closed. A peer whose own port is closed has stopped, so its
+ * report is ignored. If the ports of all peers are closed, every report counts.
  */
 function isRefusedByAll(broker: ListedBroker, all: readonly ListedBroker[]): boolean {
   const others = all.filter((one) => one !== broker);
@@ -75,7 +76,8 @@ function isRefusedByAll(broker: ListedBroker, all: readonly ListedBroker[]): boo
 }
 
 /**
- * Returns whether the first broker reports the port of the second as closed, which means that its process has exited.
+ * Returns whether the first broker reports that the port of the second is closed. A closed port means that the process
+ * has exited.
  */
 export function isRefused({ unheard }: ListedBroker, { epoch }: Pick<ListedBroker, 'epoch'>): boolean {
   const found = unheard.get(epoch);
@@ -100,7 +102,7 @@ export function encodeBroker({ epoch, address, state, unheard }: ListedBroker): 
   return Buffer.from(JSON.stringify({ epoch, address, state, unheard: Object.fromEntries(unheard) }));
 }
 
-/** Returns undefined if the entry cannot be parsed, because an unknown version wrote it. */
+/** Returns undefined for an entry that cannot be parsed. Such an entry was written by an unknown version. */
 export function decodeBroker(node: number, bytes: Buffer): ListedBroker | undefined {
   try {
     const fields = object(JSON.parse(bytes.toString('utf8')), 'broker');

@@ -4,9 +4,9 @@
 //   - Each start allocates an epoch higher than all earlier epochs. An evicted broker is fenced in the metadata and in
 //     storage before a peer takes over its state.
 //   - Every eviction step is idempotent, because all peers run the eviction concurrently.
-//   - The lease is measured on the local clock from the time at which the renewal was sent. Until that deadline, no
-//     peer can have seen the lease expire. After a system suspend, only the wall clock shows that the deadline has
-//     passed (dual-clock-timestamp.ts).
+//   - The lease deadline is computed on the local clock, from the time at which the renewal was sent. Until the
+//     deadline, no peer can have seen the lease expire. After a system suspend, only the wall clock shows that the
+//     deadline has passed (dual-clock-timestamp.ts).
 
 import {
   type Compare,
@@ -129,7 +129,7 @@ export class BrokerMembership {
 
   /**
    * Resolves when this broker is on the list and earlier instances on this node are fenced. Resolves with undefined if
-   * `expected` no longer holds. Errors: MetaError, StorageError.
+   * a condition in `expected` no longer holds. Errors: MetaError, StorageError.
    */
   static async join(
     place: OwnAddress,
@@ -163,8 +163,8 @@ export class BrokerMembership {
   }
 
   /**
-   * Returns whether the broker is on the list. Epochs are observed in order, so an epoch above all known epochs is
-   * treated as listed.
+   * Returns whether the broker is on the list. Epochs are observed in order, so an epoch above all known epochs belongs
+   * to a broker that has just joined. That broker counts as listed.
    */
   isListed(epoch: number): boolean {
     return epoch > this.#newest || this.all.some((broker) => broker.epoch === epoch);
@@ -186,7 +186,7 @@ export class BrokerMembership {
     return [...this.#instances.values()].filter(({ epoch, state }) => state === 'fenced' && epoch !== this.epoch);
   }
 
-  /** Whether a broker that is leaving or has left the list is not yet fenced. */
+  /** Whether some broker still has to be fenced, because it is leaving the list or has left it. */
   get isSettling(): boolean {
     return [...this.#instances.values()].some(({ epoch, state }) => state === 'running' && !this.isListed(epoch));
   }
@@ -416,8 +416,8 @@ export class BrokerMembership {
   }
 
   /**
-   * Writes this broker's list entry. A queued write uses the latest state when it starts, so at most one write is
-   * queued while the metadata is unavailable.
+   * Writes this broker's list entry. A queued write uses the latest state when it starts. One queued write is therefore
+   * enough, even while the metadata is unavailable.
    */
   #write(): Promise<void> {
     if (this.#nextWrite !== undefined) return this.#nextWrite;
@@ -471,7 +471,7 @@ async function allocateEpoch(
   for (;;) {
     const [{ id: lease, ttlMs }, newest, fence] = await Promise.all([granting, ...keys.map((key) => meta.get(key))]);
     const last = Math.max(...[newest, fence].map((found) => Number(found?.value.toString() ?? 0)));
-    // Storage may hold epochs from metadata that has since been lost.
+    // Storage may hold epochs from before a loss of the metadata. Using the wall time keeps the new epoch above them.
     const epoch = Math.max(last + 1, Math.floor(clock.wallTime()));
     const own = { node, epoch, address, state: 'joining', unheard: new Map() } as const;
     const { succeeded } = await meta.transact({

@@ -37,7 +37,7 @@ export interface ClusterPlace {
   readonly network: BrokerNetwork;
   /** Maximum bytes of unconfirmed messages per peer. */
   readonly unconfirmedBytesMax: number;
-  /** Returns whether this node is unhealthy, so that clients are better served by peers. Default: always false. */
+  /** Returns whether this node is unhealthy. Peers can then serve its clients better. Default: always false. */
   readonly isImpaired?: () => boolean;
   /** Called when this broker has lost its membership and stops serving clients. */
   readonly onLost: (error: unknown) => void;
@@ -103,13 +103,14 @@ const GROUP_FRAMES: readonly number[] = [
 ];
 
 /**
- * A partitioned broker abandons its membership this long after its lease expires. By then the peers have evicted it, if
- * they were able to.
+ * If a partitioned broker's lease has been expired for this long, the broker abandons its membership. By then the peers
+ * have evicted it, if they were able to.
  */
 const ISOLATED_MS = 5_000;
 /**
- * The minimum part of ISOLATED_MS during which this process must have been running. After a process stall, the peers'
- * state is stale and their frames are still unread. If all brokers stalled together, some resume slightly later.
+ * This process must have been running for at least this much of ISOLATED_MS. After the process has stalled, its view of
+ * the peers is stale and their frames are still unread. If all brokers stalled together, some of them resume slightly
+ * later than others.
  */
 const LISTENS_MS = 4_000;
 assert(LEASE_MS + ISOLATED_MS <= SERVE_GRACE_MS, 'a partitioned broker must stop before its wills are published');
@@ -123,11 +124,11 @@ export class ClusterFacade {
   readonly #known = new Set<PeerConnection>();
   /** Epochs of the broker instances whose filters were received. */
   readonly #announcedEpochs = new Set<number>();
-  /** `some`: the filters of a running or stopped broker have not been received. */
+  /** `some`: this broker has not received the filters of at least one other broker, running or stopped. */
   #missingFilters: 'none' | 'some' = 'some';
   /**
-   * Brokers that have left the list, each with the time at which its sessions were adopted. Their filters for
-   * persistent sessions apply until the adopting brokers have announced them.
+   * Brokers that have left the list, each with the time at which its sessions were adopted. The filters of their
+   * persistent sessions stay in effect until the adopting brokers have announced those filters.
    */
   readonly #departed = new Map<PeerConnection, number | undefined>();
   /** The highest known ticket or session epoch in the cluster. */
@@ -145,7 +146,10 @@ export class ClusterFacade {
   #peers: PeerConnectionPool | undefined;
   #takeover: SessionTakeover | undefined;
   #engine: PeerHandlers | undefined;
-  /** The time since which every check has found the lease expired and no peer reachable. */
+  /**
+   * The time at which this broker became isolated. Since then, every check has found the lease expired and no peer
+   * reachable.
+   */
   #isolatedSinceMs = Number.POSITIVE_INFINITY;
 
   constructor(place: ClusterPlace, deps: ClusterFacadeDeps) {
@@ -162,7 +166,7 @@ export class ClusterFacade {
 
   /**
    * Joins the cluster, and resolves with this broker's epoch once earlier instances on this node are fenced. Resolves
-   * with undefined if `expected` no longer holds. Errors: MetaError, StorageError.
+   * with undefined if a condition in `expected` no longer holds. Errors: MetaError, StorageError.
    */
   async join(expected?: readonly Compare[]): Promise<number | undefined> {
     assert(this.#membership === undefined, 'join() must be called only once');
@@ -344,8 +348,8 @@ export class ClusterFacade {
   }
 
   /**
-   * Whether this broker may have been evicted without being notified. False if all peers are reachable, because no
-   * broker is evicted while the metadata is unavailable to all.
+   * Whether this broker may have been evicted without being notified. False if all peers are reachable: the metadata is
+   * then assumed to be unavailable to all brokers, so none can be evicted.
    */
   get mayBeOffTheList(): boolean {
     const { clock } = this.#deps;
@@ -483,8 +487,9 @@ export class ClusterFacade {
   }
 
   /**
-   * Removes the filters of stopped brokers whose sessions were adopted. Waits for a later heartbeat from every peer,
-   * because a session may have migrated to an unreachable peer just before its broker stopped.
+   * Removes the filters of stopped brokers whose sessions were adopted. First waits for a new heartbeat from every
+   * peer. The reason is that a session may have migrated to an unreachable peer just before the session's old broker
+   * stopped.
    */
   #dismissDeparted(): void {
     const left = new Set(this.#joined.instances);

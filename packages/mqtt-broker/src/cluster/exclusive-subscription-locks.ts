@@ -6,8 +6,8 @@
 //   - Keys are changed by compare-and-swap, so only one of two concurrent clients acquires a filter.
 //   - A filter is free once its broker has stopped, unless a persistent session still has the subscription. That
 //     session continues on another broker.
-//   - `epoch` is the session epoch at the time of acquisition. It increases with every connection to any broker, so a
-//     late acquire or release by an older connection does not affect a newer connection.
+//   - `epoch` is the session epoch at the time of acquisition. It increases with every connection to any broker. If an
+//     older connection acquires or releases the filter late, a newer connection is therefore not affected.
 
 import { createHash } from 'node:crypto';
 import {
@@ -119,7 +119,10 @@ export class ExclusiveSubscriptionLocks {
     });
   }
 
-  /** Drops the local record only, because the session migrates to another broker with the filter. */
+  /**
+   * Forgets the filter on this broker without releasing it. The session migrates to another broker and keeps the
+   * filter.
+   */
   leave(filter: string, owner: FilterOwner): void {
     this.#held.delete(heldBy(filter, owner));
   }
@@ -139,8 +142,8 @@ export class ExclusiveSubscriptionLocks {
   }
 
   async #isFreeFor({ clientId, epoch }: FilterOwner, holder: Holder, filter: string): Promise<boolean> {
-    // The newest connection of a client id wins. A stored session may lack the last epochs that a stopped broker
-    // allocated.
+    // The newest connection of a client id wins. If the holder's broker has stopped, the epochs are not compared,
+    // because the stored session may lack the last epochs that the stopped broker allocated.
     if (holder.clientId === clientId) return holder.epoch <= epoch || !this.#deps.others.mayAct(holder.broker);
     return !this.#deps.others.mayAct(holder.broker) && !(await this.#deps.isStored(holder.clientId, filter));
   }

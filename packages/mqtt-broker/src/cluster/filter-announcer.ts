@@ -2,9 +2,9 @@
 // withdrawn after its last. SUBACK is delayed until all peers have the filter, so that the subscription misses no later
 // message.
 //
-// A session may migrate to a broker that some peers cannot reach. Those peers have the session's filters only from this
-// broker, so this broker withdraws the filters only after SILENCE_MS (see leave()). By then, each peer either reaches
-// the new broker or stores all messages.
+// A session may migrate to a broker that some peers cannot reach. Those peers know the session's filters only from this
+// broker's announcements. This broker therefore waits for SILENCE_MS before it withdraws the filters (see leave()). By
+// then, each peer either reaches the new broker or stores all messages.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MqttError } from '../protocol/errors.js';
@@ -111,7 +111,8 @@ export class FilterAnnouncer {
   }
 
   /**
-   * Returns whether the topic matches a filter of a migrated session, which its new broker may not have announced yet.
+   * Returns whether the topic matches a filter of a session that has migrated away. The session's new broker may not
+   * have announced the filter yet.
    */
   matchesMigrated(topicName: string): boolean {
     if (this.#migrated.length === 0) return false;

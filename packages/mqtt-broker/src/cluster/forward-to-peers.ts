@@ -23,9 +23,9 @@ export function sendPayloadAhead(payload: Buffer, receivers: SubscribedPeers['an
 }
 
 /**
- * Forwards a message to the peers whose subscribers do not read it from the log, and returns the number of those peers.
- * `onSettled` is called once, possibly synchronously, when all peers have the message. The outcome is `unheard` if some
- * peer was not awaited.
+ * Forwards a message to the peers whose subscribers do not read it from the log. Returns the number of those peers.
+ * `onSettled` is called once, possibly synchronously, when all peers have the message. The outcome is `unheard` if the
+ * wait for a peer was given up.
  */
 export function forwardToPeers(
   message: OutgoingMessage,
@@ -40,8 +40,8 @@ export function forwardToPeers(
     return receivers.length;
   }
   const frame = encodeMessageFrame(message, sent);
-  // A message with a producer id, such as a will, is confirmed even at QoS 0, so that later messages from its client or
-  // broker cannot overtake it.
+  // If a message has a producer id, as a will does, the peers confirm it even at QoS 0. Later messages from the same
+  // client or broker then cannot overtake it.
   if (message.qos === 0 && sent.producerId === undefined) {
     for (const peer of receivers) peer.sendFleeting(frame);
     onSettled('in force');

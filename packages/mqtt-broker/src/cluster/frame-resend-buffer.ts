@@ -49,7 +49,7 @@ export class FrameResendBuffer {
     return this.#frames.length - this.#head;
   }
 
-  /** Returns the unconfirmed bytes after adding this frame, excluding the largest frame. */
+  /** Returns how many bytes would be unconfirmed if this frame were added. The largest frame is not counted. */
   bytesBesideLargest({ length }: Buffer): number {
     return length > this.#largest ? this.bytes : this.bytes + length - this.#largest;
   }

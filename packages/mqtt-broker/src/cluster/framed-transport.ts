@@ -26,7 +26,10 @@ export class FramedTransport {
   #receiver: FrameReceiver;
   #outgoing: Buffer[] = [];
   #outgoingBytes = 0;
-  /** Bytes from earlier iterations that were unsent when the first frame of this iteration was queued. */
+  /**
+   * The bytes of earlier event-loop iterations that are still unsent. Measured when the first frame of this iteration
+   * is queued.
+   */
   #earlierBytes = 0;
   /** Total bytes received, including those of an incomplete frame. */
   bytesRead = 0;
@@ -46,8 +49,8 @@ export class FramedTransport {
   }
 
   /**
-   * Passes `early` and all later frames to the receiver. The receiver is notified of the close even if it has already
-   * happened.
+   * Passes `early` and all later frames to the receiver. If the connection has already closed, the receiver is still
+   * notified of that.
    */
   handTo(receiver: FrameReceiver, early: Iterable<BrokerFrame> = []): void {
     this.#receiver = receiver;

@@ -1,4 +1,4 @@
-// Exports the broker list for code that decides which processes may run as brokers of a cluster, and the
+// Exports the broker list, for code that decides which processes may run as brokers of a cluster. Also exports the
 // stored formats that a backup needs.
 
 export { StoredMessage } from '../log/stored-message-codec.js';

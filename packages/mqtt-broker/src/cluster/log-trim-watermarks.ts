@@ -5,8 +5,8 @@
 // Invariants:
 //   - A broker's watermark is at or below the cursors of its sessions. The broker lowers the watermark before it takes
 //     over a session, and raises it at the next trim.
-//   - The oldest broker trims to the minimum of all watermarks. It does so only if every listed broker has a watermark
-//     and no stopped broker may have sessions left to adopt.
+//   - The oldest broker trims to the minimum of all watermarks. It does not trim while a listed broker has no
+//     watermark, or while a stopped broker may have sessions left to adopt.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -28,7 +28,10 @@ export class LowWatermarks implements CommonLog {
   #published: readonly number[] = [];
   /** The key's last modification revision; undefined while the outcome of a write is unknown. */
   #revision: number | undefined = 0;
-  /** The lowest cursors of the sessions that arrived since the last trim started, and during the interval before it. */
+  /**
+   * The lowest cursors of the sessions that have arrived since the last trim started. `#loweredBefore` holds the same
+   * for the previous interval between trims.
+   */
   #lowered: readonly number[] = [];
   #loweredBefore: readonly number[] = [];
   #writing: Promise<unknown> = Promise.resolve();
@@ -90,8 +93,8 @@ export class LowWatermarks implements CommonLog {
   }
 
   /**
-   * Called before this broker computes its watermark. That computation misses sessions that are still arriving, so
-   * their cursors also apply to this round.
+   * Called before this broker computes its watermark. The computation misses sessions that are still arriving. The
+   * cursors of recent arrivals therefore also limit the watermark in this trim.
    */
   beginTrim(): void {
     this.#loweredBefore = this.#lowered;

@@ -1,9 +1,9 @@
 // Excludes the time that sessions spent in a backup from their expiry. Runs on restored metadata, before any broker
 // starts.
 //
-// The will delay is paused with its session, but the will's Message Expiry Interval is never extended: it is shortened
-// by the pause, and a will without any time left is discarded. The wills of clients that were connected are not due
-// yet, and are published at startup as after a crash.
+// The will delay is paused together with the session. The will's Message Expiry Interval keeps running: the pause is
+// subtracted from it, and a will with no time left is discarded. If a client was connected at the time of the backup,
+// its will is not due yet. That will is published at startup, as after a crash.
 
 import type { MetaClient, Operation } from '@robustmq/meta-raft/client';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -34,8 +34,8 @@ const PAGE_KEYS = 100;
 const TRANSACTION_BYTES = MiB / 2;
 
 /**
- * Moves all disconnect times forward by the pause, but not beyond its end, because `fromMs` is from another clock. The
- * times are whole Unix milliseconds. Errors: MetaError.
+ * Moves all disconnect times forward by the length of the pause. No time is moved beyond `toMs`, which could otherwise
+ * happen because `fromMs` comes from another clock. The times are whole Unix milliseconds. Errors: MetaError.
  */
 export async function pauseSessions(
   { meta, sessions }: PausedSessionStores,

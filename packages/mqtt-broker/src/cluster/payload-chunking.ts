@@ -5,8 +5,8 @@
 //   sender      behind     u32 payload number, u8 type, content   a frame that ends with this payload
 //   sender      unused     u32 payload number                     discards the payload instead
 //
-// Other frames are interleaved with the chunks and wait for at most UNTAKEN_MAX chunks. Frame order is preserved,
-// because a frame is sent only after its entire payload.
+// Other frames are sent between the chunks, so at most UNTAKEN_MAX chunks are ahead of such a frame. Frame order is
+// preserved, because a frame is sent only after its entire payload.
 
 import { assert } from '@robustmq/stdx/assert';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
@@ -27,8 +27,9 @@ const PIECE_BYTES = 128 * KiB;
  */
 const UNTAKEN_MAX = 8;
 /**
- * Time after which the rest of a payload is sent at once. The publisher is paused during the transfer, so its PINGREQ
- * is not answered. At 100 Mbit/s, the entire memory budget for large packets transfers in half this time.
+ * If a transfer takes this long, the rest of the payload is sent at once. The time is limited because the publisher is
+ * paused during the transfer, and its PINGREQ gets no answer. At 100 Mbit/s, the entire memory budget for large packets
+ * transfers in half this time.
  */
 const TRANSFER_MS_MAX = 20_000;
 /**
@@ -59,7 +60,9 @@ interface Payload {
   readonly number: number;
   readonly bytes: Buffer;
   sentBytes: number;
-  /** Limits first the transfer time, and then the time until the frame of the message follows. */
+  /**
+   * During the transfer, limits how long the transfer may take. Afterwards, limits the wait for the message's frame.
+   */
   timer: Timer;
   readonly onSent: () => void;
 }

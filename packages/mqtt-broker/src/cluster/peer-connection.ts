@@ -4,8 +4,8 @@
 //   - The peer applies numbered frames exactly once and in order, across any number of reconnects.
 //   - A peer is reachable ("heard") if it has answered a heartbeat sent within the last REACHABLE_MS. Publishers and
 //     subscribers do not wait for an unreachable peer, except for frames that the peer must apply.
-//   - A QoS 0 message that was delayed by an outage is dropped. A session that has since migrated here has already
-//     received that message, and later messages, on its previous broker.
+//   - A QoS 0 message that was delayed by an outage is dropped. Otherwise it could reach a session that has migrated
+//     here meanwhile. That session has already received the message, and later ones, on its previous broker.
 //   - The younger broker connects. The older broker only probes whether the port is open, which distinguishes a dead
 //     process from a network failure.
 //   - The younger broker sends heartbeats on a timer. The older broker sends its heartbeats together with its
@@ -36,8 +36,8 @@ import { RemotePublishers } from './remote-backpressure.js';
 export const HEARTBEAT_MS = 500;
 export const REACHABLE_MS = 2_000;
 /**
- * A connection that receives no bytes for this long is closed, because the peer may have failed silently. Heartbeat
- * responses alone may take longer when they are queued after a large message.
+ * A connection that receives no bytes for this long is closed, because the peer may have failed silently. Any bytes
+ * count, because a heartbeat response can take longer than this if it is queued after a large message.
  */
 export const IDLE_MS_MAX = 6_000;
 /** Upper bound for transferring the largest message at 20 Mbit/s. */
@@ -87,7 +87,7 @@ export interface PeerConnectionDeps {
   readonly tickets: { highest: number };
   /** Returns the number of local persistent sessions. */
   readonly localSessions: () => number;
-  /** Returns whether this node is unhealthy, so that clients are better served by peers. */
+  /** Returns whether this node is unhealthy. Peers can then serve its clients better. */
   readonly isImpaired: () => boolean;
   /** Called when a message is dropped because the buffer for the peer is full. */
   readonly onDropped: (node: number) => void;
@@ -114,7 +114,7 @@ export class PeerConnection {
   /** Sends large payloads ahead of their messages on this connection. Undefined if the peer does not support that. */
   #payloads: PayloadTransfers | undefined;
   #arriving = new ArrivingPayloads();
-  /** How many of the peer's numbered frames were applied here, and how many of them were confirmed to the peer. */
+  /** How many numbered frames from the peer this broker has applied, and how many of those it has confirmed. */
   #applied = 0;
   #acknowledged = 0;
   #heartbeat = 0;
@@ -125,11 +125,11 @@ export class PeerConnection {
   /** The bytes received on this connection, and the time at which that count last increased. */
   #read = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
   /**
-   * QoS 0 bytes sent since the last large QoS 0 message or since the connection opened. Counted separately so that
-   * large messages, including resent ones, do not use up the buffer for other messages.
+   * QoS 0 bytes sent since the last large QoS 0 message or since the connection opened. The separate count keeps large
+   * messages, including resent ones, from using up the buffer that other messages need.
    */
   #bytesSinceLarge = 0;
-  /** QoS 0 messages are accepted only after a response to a heartbeat that was sent at or after this time. */
+  /** QoS 0 messages are accepted only once the peer has answered a heartbeat that was sent at or after this time. */
   #qos0FromMs = 0;
   #state: 'open' | 'closed' = 'open';
   #wasReachable: 'yes' | 'no' = 'no';
@@ -320,8 +320,8 @@ export class PeerConnection {
   }
 
   /**
-   * Notifies the peer of its eviction, because it may be unable to reach the metadata, and closes the connection.
-   * Earlier versions ignore the notification.
+   * Tells the peer that it was evicted, and closes the connection. The peer may be unable to learn this from the
+   * metadata. Earlier versions ignore the notification.
    */
   dismiss(): void {
     this.#frames?.send(FrameType.removed, new Uint8Array(0));
@@ -372,8 +372,8 @@ export class PeerConnection {
   }
 
   /**
-   * Updates whether the peer is consuming data. Heartbeats queue after earlier frames, so a busy peer can appear
-   * unreachable while it is still reading, for example a single large message.
+   * Updates whether the peer is consuming data. Heartbeats are queued after earlier frames. A peer that is still
+   * reading a large message, for example, can therefore appear unreachable.
    */
   #updateConsuming(): void {
     const nowMs = this.#deps.clock.now();
@@ -386,8 +386,8 @@ export class PeerConnection {
   }
 
   /**
-   * Returns whether incoming frames may have been delayed by an outage. Heartbeat responses that arrive with them were
-   * delayed too, so only the response to a later heartbeat ends this state.
+   * Returns whether incoming frames may have been delayed by an outage. Heartbeat responses that arrive with those
+   * frames were delayed too. The result therefore stays true until the peer answers a later heartbeat.
    */
   isHeldUp(): boolean {
     const nowMs = this.#deps.clock.now();

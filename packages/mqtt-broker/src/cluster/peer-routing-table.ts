@@ -17,8 +17,8 @@ export const FILTER_KINDS = ['live', 'kept', 'shared'] as const;
 export type FilterKind = (typeof FILTER_KINDS)[number];
 
 /**
- * Bit sets with one bit per broker. They are unbounded because the filters of a stopped broker remain until its
- * sessions are adopted, and repeated restarts can leave many stopped brokers.
+ * Bit sets with one bit per broker. The number of bits is unlimited, because repeated restarts can leave many stopped
+ * brokers. Each of them keeps its filters until its sessions are adopted.
  */
 type Wanted = Record<FilterKind, bigint>;
 

@@ -9,13 +9,13 @@ import type { Backlog, PausablePublisher } from '../limits/publisher-backpressur
 import { FrameType } from './inter-broker-wire-format.js';
 
 /**
- * Maximum number of publishers whose earlier pauses are tracked. An untracked publisher can be paused for the full time
- * again.
+ * Maximum number of publishers whose earlier pauses are tracked. A publisher that is no longer tracked can be paused
+ * for the maximum time again.
  */
 const REMEMBERED_MAX = 10_000;
 /**
- * Minimum interval between pause requests to a publisher that keeps sending. The publisher may have reconnected, or may
- * have had pending acknowledgements.
+ * If a publisher keeps sending, the pause request is repeated at most this often. The first request may have had no
+ * effect, because the publisher reconnected or had pending acknowledgements.
  */
 const PAUSE_REPEAT_MS = 20;
 

@@ -1,8 +1,8 @@
 // Selects the delivery path for stored messages after a subscription of a persistent session changes.
 //
 // At QoS 1 and 2, a persistent session reads stored messages from the log. At QoS 0, the publisher's broker forwards
-// them directly. Peers learn of a change with a delay, and either path can be faster, so messages temporarily arrive on
-// both paths. The log position of a message decides which path applies, so that each message is delivered once.
+// them directly. Peers learn of a change with a delay, so for a while messages arrive on both paths. Either path can be
+// the faster one. The log position of a message decides which path applies, so that each message is delivered once.
 // [MQTT-3.8.4-4]
 //
 //   raised from QoS 0   the log applies from the log end known at the time of the change
@@ -100,8 +100,8 @@ export class ChangedSubscriptions {
   }
 
   /**
-   * Releases a live filter after a delay. Peers must keep forwarding its messages meanwhile, because the session may
-   * not read them from the log.
+   * Releases a live filter after a delay. During the delay, peers must keep forwarding the matching messages, because
+   * the session might not read them from the log.
    */
   releaseLive(filter: string): void {
     const { clock, announcer } = this.#deps;
@@ -122,9 +122,9 @@ export class ChangedSubscriptions {
   }
 
   /**
-   * Called when the client disconnects; an offline client is not entitled to QoS 0 messages. Lowered subscriptions stop
-   * reading the log once all peers are notified. Former subscriptions are deleted later, because the client may
-   * reconnect before their messages arrive.
+   * Called when the client disconnects. An offline client is not entitled to QoS 0 messages, so subscriptions that were
+   * lowered to QoS 0 stop reading the log once all peers are notified. Former subscriptions are deleted later, because
+   * the client may reconnect before their messages arrive.
    */
   async onDisconnected(session: Session): Promise<void> {
     const { clock, announcer } = this.#deps;
@@ -145,7 +145,8 @@ export class ChangedSubscriptions {
     const changedMs = this.#deps.clock.now();
     const all = this.#former.get(session) ?? [];
     this.#former.set(session, all);
-    // Drop entries whose messages can no longer arrive. Some clients subscribe and unsubscribe for every request.
+    // Drop entries whose messages can no longer arrive. The list would otherwise grow, because some clients subscribe
+    // and unsubscribe for every request.
     while (all[0] !== undefined && (all.length === FORMER_MAX || changedMs - all[0].changedMs >= SILENCE_MS))
       all.shift();
     all.push({ filter, way, since, until: this.#deps.dispatched.knownEnds(), changedMs });

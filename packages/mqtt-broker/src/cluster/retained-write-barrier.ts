@@ -1,5 +1,6 @@
-// A barrier that waits until peers have stored their pending retained messages. Without it, a new subscription could
-// miss a message that a peer dispatched before it received the filter, and that is not yet in the retained store.
+// A barrier that waits until peers have stored their pending retained messages. A peer may dispatch a retained message
+// before it receives the filter of a new subscription. Without the barrier, the subscription would miss that message if
+// it is not yet in the retained store.
 
 import { FrameType } from './inter-broker-wire-format.js';
 import type { PeerConnection } from './peer-connection.js';

@@ -1,5 +1,5 @@
 // Implements session takeover between brokers. There is no registry of session owners. For each CONNECT, the broker
-// queries all peers, and the owner closes the old connection and hands over the session. Each CONNECT has a ticket, a
+// queries all peers. The owner then closes the old connection and hands over the session. Each CONNECT has a ticket, a
 // logical timestamp that orders competing connections.
 //
 //   question  {"id","clientId","ticket","clean","user"}
@@ -11,14 +11,16 @@
 //
 // Invariants:
 //   - A ticket is allocated when the CONNECT arrives, regardless of how long authentication takes. A CONNECT is
-//     rejected if a later one is in progress, so each broker processes the tickets of a client id in increasing order.
+//     rejected if a later one is in progress. Each broker therefore processes the tickets of a client id in increasing
+//     order.
 //   - Among concurrent CONNECTs in the cluster, the highest ticket wins; the broker epoch breaks ties. The winner's
-//     broker replies to the others immediately, and they stop waiting, so no deadlock is possible.
-//   - A query may arrive after its CONNECT was abandoned. It never takes the session from a later connection.
+//     broker replies to the other brokers immediately. They then stop waiting, so no deadlock is possible.
+//   - A query may arrive after its CONNECT was abandoned. Such a query never takes the session from a later connection.
 //   - A CONNECT blocks no other connection until its client is authenticated.
-//   - A ticket is at least the wall time and above all known tickets; heartbeats carry the highest known ticket.
-//     With clock skew, a client that switches brokers within one heartbeat interval may get a lower ticket. If its
-//     CONNECT did arrive later, the query is repeated with a ticket above the reported one.
+//   - A ticket is at least the wall time and above all known tickets; heartbeats carry the highest known ticket. With
+//     clock skew, a client that switches brokers within one heartbeat interval may get a lower ticket. If the CONNECT
+//     with the lower ticket really arrived later, its broker repeats the query with a ticket above the one in the
+//     reply.
 //   - A session that was handed over reverts to its previous owner unless the receiver confirms the takeover.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -34,7 +36,7 @@ import { packSession, type TransferredSession, unpackSession } from './session-t
  * Timeout for a peer's reply. An old connection closes within milliseconds, and its appends complete within a second.
  */
 export const REPLY_MS_MAX = 10_000;
-/** Timeout for the receiver of a session to write the record and confirm. */
+/** How long the broker that receives a session may take to write the record and confirm the takeover. */
 const OUTCOME_MS_MAX = 10_000;
 /**
  * Replaces `OUTCOME_MS_MAX` while another CONNECT of the client is pending. The session record then identifies the
@@ -50,7 +52,9 @@ export interface ConnectTicket {
   readonly sinceMs: number;
 }
 
-/** Returns the error for a CONNECT whose authentication took so long that the client has reconnected. */
+/**
+ * Returns the error for an outdated CONNECT: its authentication took so long that the client has reconnected meanwhile.
+ */
 export function overtaken(clientId: string): MqttError {
   const why = `client "${clientId}" reconnected before this connection was admitted`;
   return new MqttError('CONNECTION_CLOSED', why, { reasonCode: ReasonCode.serverUnavailable });
@@ -93,8 +97,8 @@ export interface TakeoverResult {
   /** False if a peer did not reply and may therefore have the session. */
   readonly isComplete: boolean;
   /**
-   * Must be called once. `taken`: this broker now owns the session. `returned`: it does not, but may have written with
-   * `epoch`.
+   * Must be called once. `taken`: this broker now owns the session. `returned`: this broker does not own the session,
+   * but may have written state under `epoch`.
    */
   settle(outcome: 'taken' | 'returned', epoch?: number): void;
 }
@@ -276,7 +280,8 @@ export class SessionTakeover {
         if (newest === undefined) return;
         if (outcome === 'taken') this.taken++;
         sendJson(newest.from, FrameType.outcome, { id: newest.id, taken: outcome === 'taken', epoch });
-        // Not earlier: if the record could not be written, it may name one of the others, which must keep the session.
+        // The other brokers are told only now. If the record could not be written, it may still name one of them, and
+        // that broker must keep the session.
         for (const { from, id } of others)
           sendJson(from, FrameType.outcome, { id, taken: outcome === 'taken', epoch: UNWRITTEN });
       },
@@ -368,8 +373,8 @@ export class SessionTakeover {
   }
 
   /**
-   * Returns whether the CONNECT arrived after the existing connection, and has the lower ticket only because of clock
-   * skew.
+   * Returns whether the CONNECT arrived after the existing connection was made. If so, its ticket is lower only because
+   * of clock skew.
    */
   #isLater({ question, ticket }: Waiting, fields: Readonly<Record<string, unknown>>): boolean {
     const { clock, tickets } = this.#deps;

@@ -10,9 +10,10 @@
 //     configured stream therefore takes effect only after all brokers have been stopped. Until then, its topics are
 //     stored like other topics.
 //   - The last broker to stop has no quorum and cannot deregister. It stays listed until its lease expires or it
-//     restarts. A broker that needs a slot waits for that, unless a listed broker responds.
-//   - The transaction with which a broker joins also verifies that the layout is unchanged since the broker opened its
-//     shards.
+//     restarts. A broker that needs a slot waits until the stopped broker is off the list. It does not wait if a listed
+//     broker responds.
+//   - A broker joins in a transaction. That transaction also verifies that the layout has not changed since the broker
+//     opened its shards.
 
 import { type Compare, type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -59,7 +60,7 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
   /** Deadline for waiting for unresponsive brokers; undefined until a slot is needed. */
   #waitsUntilMs: number | undefined;
   #revision = 0;
-  /** The spread that agreeOnSpread() left in the layout. */
+  /** The `spread` field of the layout, as it was after agreeOnSpread(). */
   #spread: { readonly agreed: number | undefined } | undefined;
 
   constructor(meta: MetaClient, tenant: string, deps: ShardLayoutDeps) {
@@ -109,8 +110,8 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
   }
 
   /**
-   * Returns true, after a short delay, if the caller should check again: no listed broker responds, and their leases
-   * may still expire.
+   * Returns whether the caller should check the broker list again. That is the case if no listed broker responds and
+   * their leases may still expire. Waits briefly before it returns true.
    */
   async #mayHaveEnded(listed: FoundLayout['listed']): Promise<boolean> {
     const { clock, logger, isReachable } = this.#deps;

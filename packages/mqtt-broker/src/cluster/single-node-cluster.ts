@@ -4,8 +4,8 @@
 //     a write, and session records name no owner.
 //   - State that brokers normally share through the metadata (low watermarks, exclusive filters, the shard layout) is
 //     held in memory.
-//   - There is no lease, so a process pause has no effect. A caller that runs standalone brokers in succession on the
-//     same storage must claim that storage, and must report until when no successor can exist.
+//   - There is no lease, so a process pause has no effect. If a caller runs standalone brokers one after another on the
+//     same storage, it must claim that storage. It must also report the time until which no other broker can take over.
 
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import { BEFORE } from '../session/session-record.js';

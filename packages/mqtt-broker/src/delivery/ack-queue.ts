@@ -25,8 +25,8 @@ export class AckQueue implements OrderedAcks {
   /** Number of QoS 0 messages queued after other messages. They get no ack, but must not be overtaken. */
   waitingQoS0 = 0;
   /**
-   * The error with which storage rejected a queued packet. The client may resend that packet, so its later packets must
-   * not be stored first.
+   * The error with which storage rejected a queued packet. The client may resend that packet, so the packets after it
+   * must not be stored before the resend.
    */
   refusal: unknown;
 
@@ -53,8 +53,8 @@ export class AckQueue implements OrderedAcks {
   }
 
   /**
-   * Sends the ack, or queues it after the pending acks. MQTT 3 treats every ack as success, so use a failure code only
-   * for an unauthorized publish that the client must not retry. [MQTT311-3.3.5-2]
+   * Sends the ack, or queues it after the pending acks. An MQTT 3 client treats every ack as success. So use a failure
+   * code only for an unauthorized publish, which the client must not retry. [MQTT311-3.3.5-2]
    */
   acknowledge(packetId: number, qos: 1 | 2, reason: ReasonCode): void {
     assert(packetId !== 0, 'an acknowledged packet must have an id');

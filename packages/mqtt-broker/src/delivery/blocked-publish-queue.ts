@@ -129,7 +129,10 @@ export class BlockedPublishQueue implements Holder {
   }
 }
 
-/** Copies the whole head. Used when the topic is too long for the bytes before the packet id to go into a block. */
+/**
+ * Copies the whole packet head. Normally the bytes before the packet id go into a block, but a very long topic does not
+ * fit there.
+ */
 function headWithId(frame: PublishFrame, packetId: number): Buffer {
   const head = Buffer.allocUnsafeSlow(frame.headBytes);
   frame.copyHead(head, 0, packetId);

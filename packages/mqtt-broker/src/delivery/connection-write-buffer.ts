@@ -1,18 +1,18 @@
 // The write buffer of one client connection.
 //
-// Encoded packets are buffered and written out once per event-loop iteration (flush-scheduler.ts). Small packets
-// are copied into one buffer, and large packets are written by reference. Frames that are identical for many clients
-// are buffered once (fan-out-frame-buffer.ts).
+// Encoded packets are buffered and written out once per event-loop iteration (flush-scheduler.ts). Small packets are
+// copied into one buffer, and large packets are written by reference. Frames that are identical for many clients are
+// buffered once (fan-out-frame-buffer.ts).
 //
-//   - Bytes are sent in write order, including the bytes of shared batches. The exception is PUBLISH packets, which are
-//     deferred while the socket is congested or the pacer (inflight-byte-limiter.ts) blocks them. Deferred packets stay in order,
-//     but all other packets overtake them.
+//   - Bytes are sent in write order, including the bytes of shared batches. PUBLISH packets are the exception. They are
+//     deferred while the socket is congested, or while the pacer (inflight-byte-limiter.ts) blocks them. Deferred
+//     packets stay in order, but all other packets overtake them.
 //   - A buffer written by reference must not be modified, because the socket may hold it for a long time.
 //   - After close(), writes are no-ops, so callers need not check.
 //   - Buffered bytes are bounded. Above FLUSH_EARLY_BYTES they are flushed immediately. If unsent bytes exceed
 //     `bytesMax` plus one large message, the connection is closed (onOverflow).
-//   - Nothing is written to a transport that has not drained. Further bytes are queued in accounted memory that pins no
-//     other buffers (unsent-byte-queue.ts).
+//   - Nothing is written to a transport that has not drained. Further bytes are queued (unsent-byte-queue.ts). That
+//     queue counts against the memory budget and pins no other buffers.
 
 import { assert } from '@robustmq/stdx/assert';
 import { packetName } from '../protocol/packets.js';
@@ -33,7 +33,7 @@ export const BY_REFERENCE_BYTES = 4096;
 /** Below this size a loop (1 ns per byte) is faster than copy() (14 ns per call). */
 const LOOP_BYTES_MAX = 14;
 const FLUSH_EARLY_BYTES = 256 * 1024;
-/** Deferred bytes that cause congestion, as a multiple of the high-water mark (about one kernel buffer). */
+/** Deferred bytes cause congestion at this multiple of the high-water mark, which is about one kernel buffer. */
 const DEFERRED_HIGH_WATERS = 16;
 /** Limit for unsent response bytes, as a multiple of the high-water mark. */
 const RESPONSES_HIGH_WATERS = 1 / 4;
@@ -53,7 +53,7 @@ export class Outbox implements Flushable, BatchMember {
   #start = 0;
   #position = 0;
   #end = 0;
-  /** Completed segments, in order. The open range or the open part of a shared batch follows, never both. */
+  /** Completed segments, in order. After them comes either the open range or the open part of a shared batch. */
   #segments: Buffer[] | undefined;
   #shared: JoinedBatch | undefined;
   #sharedFrom = 0;
@@ -102,7 +102,7 @@ export class Outbox implements Flushable, BatchMember {
     return this.#owner.clientId;
   }
 
-  /** True from when pending bytes exceed the client's limit until the outbox has drained. */
+  /** Becomes true when the pending bytes exceed the client's limit, and stays true until the outbox has drained. */
   get congested(): boolean {
     // Recheck, because the client's memory share shrinks as other clients use memory.
     if (this.#unsent !== undefined && !this.#isCongested) this.#checkShare(this.#waitingBytes);
@@ -267,8 +267,8 @@ export class Outbox implements Flushable, BatchMember {
     if (this.#keepAliveMs === 0) return true;
     this.#pace ??= this.#newPace();
     if (!this.#pace.admits(bytes)) return false;
-    // Flush the first message on its own. The pacer expects its ack soon, and clients read only complete TLS records
-    // and WebSocket frames.
+    // Flush the first message on its own. The pacer expects a quick ack for that message, but a client cannot read a
+    // TLS record or WebSocket frame until all of it has arrived.
     if (this.#pace.hasSentOne && this.#transport.kind !== 'tcp') {
       this.flush();
       if (this.#state === 'closed') return false;
@@ -352,7 +352,10 @@ export class Outbox implements Flushable, BatchMember {
     this.#appendReference(this.turn.sharedPart(frame, own));
   }
 
-  /** Adds the bytes of a SharedBatch from `from` onward to the output, until this outbox writes its own bytes. */
+  /**
+   * Includes a SharedBatch in this client's output, starting at byte `from`. This lasts until the outbox writes bytes
+   * of its own.
+   */
   joinShared(batch: JoinedBatch, from: number): void {
     if (this.#state === 'closed') return;
     this.#closeShared();
@@ -556,8 +559,8 @@ export class Outbox implements Flushable, BatchMember {
   }
 
   #endIteration(): void {
-    // Use the larger of this flush and half the previous estimate, so that the estimate rises immediately and decays
-    // gradually.
+    // Estimate the next size as the size of this flush, but at least half the previous estimate. The estimate thus
+    // rises immediately and falls gradually.
     const wanted = Math.max(this.#buffered, this.#expected >>> 1);
     this.#expected = Math.min(LARGEST_RANGE_BYTES, Math.max(FIRST_RANGE_BYTES, wanted));
     this.#buffered = 0;
@@ -572,7 +575,8 @@ export class Outbox implements Flushable, BatchMember {
   #checkShare(pending: number): void {
     if (pending === 0 || this.#isCongested) return;
     if (pending <= Math.min(this.#limits.highWaterBytes, this.turn.waiting.share)) return;
-    // Request a drain event, because the limit may be below the transport's own high-water mark, where it emits none.
+    // Request a drain event. The limit may be below the transport's own high-water mark, and below that mark the
+    // transport emits no drain event by itself.
     if (this.#unsent === undefined) this.#transport.reportDrain?.();
     this.#congest();
   }

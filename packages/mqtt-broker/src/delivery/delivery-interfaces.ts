@@ -41,7 +41,10 @@ export interface Assignment {
   readonly at: StoredAt | undefined;
   /** On disconnect, either `return` the message for reassignment or `keep` it until the client reconnects. */
   readonly onDetach: 'return' | 'keep';
-  /** True for a QoS 0 message that is dropped unless a congested member queues it. */
+  /**
+   * True for a QoS 0 message that a congested member may queue within its burst allowance. If no member does, the
+   * message is dropped.
+   */
   readonly isBurst?: boolean;
 }
 
@@ -50,7 +53,9 @@ export interface Assignment {
  * memory (clean-session-delivery.ts), and persistent sessions read from the log (persistent-session-delivery.ts).
  */
 export interface SessionDelivery {
-  /** The part of `capacity` for share groups and replays, whose in-flight messages are also limited in bytes. */
+  /**
+   * Like `capacity`, but for share groups and replays. It is 0 while their in-flight messages exceed the byte limit.
+   */
   readonly assignmentCapacity: number;
   /** Attaches a new connection, after its CONNACK has been written. */
   start(link: DeliveryLink): void;

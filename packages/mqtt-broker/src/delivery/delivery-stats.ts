@@ -9,8 +9,8 @@ import type { BurstRefusal } from './qos0-burst-limit.js';
  *   - tooLarge: larger than the client's Maximum Packet Size. [MQTT-3.1.2-25]
  *   - expired: the message expired before delivery.
  *   - hook: the application's onDeliver hook blocked the message.
- *   - revoked: the subscriber lost read permission while the message was pending, or the publisher lost write
- *     permission before a will or delayed message was due.
+ *   - revoked: the subscriber lost read permission while the message was pending. For a will or a delayed message, it
+ *     can also mean that the publisher lost write permission before the message was due.
  */
 export type DropReason = 'congested' | 'queueFull' | 'tooLarge' | 'expired' | 'hook' | 'revoked';
 

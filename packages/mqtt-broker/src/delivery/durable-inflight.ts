@@ -3,10 +3,10 @@
 // Invariants:
 //   - At QoS 2 the packet id is written to the session log before PUBLISH is sent, and PUBREC is logged before PUBREL
 //     is sent. After a restart the broker therefore resends with the same packet id, and never resends a released
-//     message. A message that cannot be resent is released, because the client would otherwise treat the next message
-//     with that id as a duplicate [MQTT-4.3.3-10].
-//   - Messages are sent in log order, even while one waits for the session log (publish-path.ts). QoS 0 messages queue
-//     after them, so that the client never sees older state last.
+//     message. If a message cannot be resent, the broker sends PUBREL for it. Otherwise the client would treat the next
+//     message with that id as a duplicate [MQTT-4.3.3-10].
+//   - Messages are sent in log order, even while one of them waits for the session log (publish-path.ts). QoS 0
+//     messages are queued after the waiting messages, so that an older value never arrives after a newer one.
 //   - If a session log write fails, the connection is closed and the write is retried on the next connection.
 //   - A stored QoS 2 message of a share group or replay belongs to the session once it is logged. It stays with this
 //     client [MQTT-4.8.2-4] across restarts, and the group or replay advances past it.
@@ -40,7 +40,10 @@ export interface Inflight {
   readonly packetId: number;
   readonly qos: 1 | 2;
   readonly source: DeliverySource;
-  /** Undefined for a message outside the message shards (a retained message), which `message` then holds. */
+  /**
+   * Undefined for a message that is not in a message shard, that is, a retained message. The entry then holds the
+   * message itself in `message`.
+   */
   readonly at: StoredAt | undefined;
   message: OutgoingMessage | undefined;
   /**
@@ -80,7 +83,7 @@ export interface DurableInflightDeps {
   readonly onReleased: (entry: Inflight) => void;
 }
 
-/** A frame that is queued until it, or an earlier QoS 2 message, is in the session log. */
+/** A queued frame. It waits until its own message, or an earlier QoS 2 message, is recorded in the session log. */
 interface Outgoing {
   readonly entry: Pick<Inflight, 'packetId' | 'stage' | 'attempt'>;
   readonly frame: PublishFrame;
@@ -96,8 +99,8 @@ export class DurableInflight {
   /** Entries by packet id, in send order. PUBREC moves an entry to the end. */
   readonly #entries = new ChurnMap<number, Inflight>();
   /**
-   * QoS 2 messages at or above the committed cursor that the client has received. They must not be redelivered after a
-   * restart.
+   * QoS 2 messages that the client has received, but that the committed cursor has not passed yet. They must not be
+   * redelivered after a restart.
    */
   readonly #done = new OffsetSets();
   /** Messages that were in flight before a restart. Log reads skip them. */
@@ -224,8 +227,8 @@ export class DurableInflight {
   }
 
   /**
-   * Returns a message that is still unacknowledged although the client has received `doneMax` later messages of the
-   * shard. Those must be tracked until it is acknowledged.
+   * Returns a message that is still unacknowledged, although the client has received `doneMax` later messages of the
+   * same shard. The later messages must be tracked until that message is acknowledged.
    */
   overdue(shard: number, doneMax: number): Inflight | undefined {
     const oldestDone = this.#done.oldestOf(shard);
@@ -253,8 +256,8 @@ export class DurableInflight {
   }
 
   /**
-   * Writes the current stage to the session log. PUBREC is not logged for a message that cannot be resent, because a
-   * restart releases that message anyway.
+   * Writes the current stage to the session log. If a message cannot be resent, its PUBREC is not logged, because the
+   * broker releases such a message after a restart anyway.
    */
   logStage(entry: Inflight): void {
     entry.step = 'fine';
@@ -285,8 +288,8 @@ export class DurableInflight {
   }
 
   /**
-   * Returns the positions of the session's own unacknowledged messages. Released messages are acknowledged, and may be
-   * below the cursor, where later deliveries are no longer tracked.
+   * Returns the positions of the session's own unacknowledged messages. Released messages are left out. The client has
+   * acknowledged them, and they may be below the cursor, where later deliveries are no longer tracked.
    */
   ownRanges(): UnreadRange[] {
     return [...this.#entries.values()].flatMap(({ source, at, stage }) =>
@@ -295,8 +298,8 @@ export class DurableInflight {
   }
 
   /**
-   * Prunes the deduplication state below the committed cursors. Restored in-flight messages limit the pruning, because
-   * they move the next cursor back.
+   * Prunes the deduplication state below the committed cursors. A restored in-flight message can be below those cursors
+   * and moves the next cursor back. The state from that message onward is therefore kept.
    */
   committed(cursors: readonly number[]): void {
     if (this.#done.isEmpty) return;

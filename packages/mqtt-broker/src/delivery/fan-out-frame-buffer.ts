@@ -1,8 +1,8 @@
 // Buffers frames once for many clients that receive identical bytes.
 //
 // A QoS 0 message is the same frame for all its subscribers. A SharedBatch holds the frames of one event-loop iteration
-// for a fixed set of outboxes. Each frame is copied once, and each outbox writes a view of the same memory. An outbox
-// that writes bytes of its own leaves the batch and rejoins at the next frame, which preserves the order on each
+// for a fixed set of outboxes. Each frame is copied once, and each outbox writes a view of the same memory. When an
+// outbox writes bytes of its own, it leaves the batch and rejoins at the next frame. This preserves the order on each
 // connection (connection-write-buffer.ts).
 //
 //   - A member is either joined (its newest segment is open on this batch) or listed in #apart or #skipped.
@@ -15,7 +15,8 @@ import type { FlushScheduler } from './flush-scheduler.js';
 
 const FIRST_BYTES = 4 * 1024;
 /**
- * Above this size the batch is flushed and continues in a new buffer, which limits the memory that a slow socket pins.
+ * Above this size, the batch is flushed and continues in a new buffer. This limits the memory that a slow socket can
+ * pin.
  */
 const BYTES_MAX = 256 * 1024;
 

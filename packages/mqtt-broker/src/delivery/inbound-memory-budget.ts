@@ -54,7 +54,8 @@ export class InboundMemoryBudget {
   }
 
   /**
-   * Requests a reservation. If the result is `waits`, onReserved() is called later. An existing one stays valid.
+   * Requests a reservation. If the result is `waits`, onReserved() is called later. If the reader already has a
+   * reservation, that reservation stays valid.
    */
   request(reader: LargeReader, bytes: number): 'has-place' | 'waits' {
     assert(bytes > 0, 'a packet must not be empty');

@@ -7,39 +7,48 @@
 //   - One message is always admitted, whatever its size.
 //   - The limit at most doubles per round trip, because a rate-limited link passes an initial burst faster than its
 //     sustained rate.
-//   - A client that batches its acks looks like a slow link, until it has been silent for longer than the slowest link
-//     would need. The limit is then lifted for this connection, and only the message count in send-window.ts applies.
-//   - A very long round trip or an early outage also lifts the limit. If the connection then closes with most of its
-//     data unacknowledged, the session's next connection waits a full keep alive before lifting the limit.
-//   - A client that acks on a timer is never silent for that long. Its acks arrive together, whereas a slow link
-//     spreads them out. The pacer probes with a larger limit, and lifts the limit if the acks arrive together again.
+//   - A client that batches its acks looks at first like a client on a slow link. If it stays silent for longer than
+//     even the slowest link would need, the link cannot be the cause. The limit is then lifted for this connection, and
+//     only the message count in send-window.ts applies.
+//   - A very long round trip or an early outage also lifts the limit. The connection may then close with most of its
+//     data unacknowledged. In that case, the session's next connection waits a full keep alive before it lifts the
+//     limit.
+//   - A client that acks on a timer is never silent long enough to lift the limit this way. Its acks arrive together,
+//     whereas a slow link spreads them out. The pacer probes with a larger limit, and lifts the limit if the acks
+//     arrive together again.
 //   - The clock is read at most three times per round trip. After the first few samples it is not read while little
 //     data is in flight.
 
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 
-/** Rate (10 kbit/s) and round trip of the slowest link that can be distinguished from a client that withholds acks. */
+/**
+ * The rate (10 kbit/s) and round trip of the slowest supported link. An even slower link looks like a client that
+ * withholds its acks.
+ */
 const SLOWEST_BYTES_PER_MS = 1.25;
 const SLOWEST_ROUND_TRIP_MS = 1500;
-/** Shorter than the one second for which publishers are paused for a full queue (limits/publisher-backpressure.ts). */
+/**
+ * A full queue pauses publishers for one second (limits/publisher-backpressure.ts). This timeout is shorter than that
+ * pause.
+ */
 const EXPEDITED_MS = 600;
 const INITIAL_BYTES_MAX = 32 * KiB;
 /** Client libraries commonly wait ten seconds for a response, whatever their keep alive. */
 const PREFERRED_TARGET_MS = 5000;
 const TARGET_MS_MIN = 1000;
-/** The limit oscillates between these multiples of what the link carries in the target time. */
+/** The limit moves between these two multiples of the bytes that the link can carry in the target time. */
 const SHRINK_TO = 0.75;
 const GROW_TO = 1.25;
 /**
- * Number of initial samples taken even with little data in flight, to detect a batching client before its first
- * backlog.
+ * This many initial samples are taken even if little data is in flight. They detect a client that batches its acks
+ * before that client has a backlog.
  */
 const EARLY_SAMPLES = 8;
 /** Acks count as batched if the second half of a sample takes less than this fraction of the sample's duration. */
 const BATCHED_SHARE = 0.1;
 const PROBE_FACTOR_MAX = 4;
-/** The fraction of the keep alive that a probe takes if the link turns out to be slow. */
+/** If the link turns out to be slow, a probe lasts this fraction of the keep alive. */
 const PROBE_SHARE = 0.4;
 /** The messages of one TLS record are acknowledged together on any link. */
 const RECORD_BYTES = 16 * KiB;
@@ -63,7 +72,10 @@ interface Sample {
   readonly end: number;
   /** Whether the limit deferred a message. The limit is raised only in that case. */
   readonly isLimited: boolean;
-  /** The arrival time of the first ack that covered half of `bytes`, and the bytes then still unacknowledged. */
+  /**
+   * Set by the ack that reaches half of `bytes`: the arrival time of that ack, and the bytes that were still
+   * unacknowledged.
+   */
   half?: { readonly atMs: number; readonly restBytes: number };
 }
 
@@ -84,12 +96,13 @@ export class InflightByteLimiter {
   #sample: Sample | undefined;
   /** Consecutive samples above the target. */
   #lateSamples = 0;
-  /** Consecutive samples that were later than even the slowest link would be. */
+  /** Number of consecutive samples that took longer than even the slowest link would need. */
   #unexplainedSamples = 0;
   #earlySamples = EARLY_SAMPLES;
   /**
-   * The arrival pattern of the last delayed acks. `withheld` means batched, and later than on the slowest link.
-   * `spread` is final, because a retransmission on a slow link looks like a batch.
+   * The arrival pattern of the last delayed acks. `withheld` means that the acks were batched and arrived later than
+   * they would on the slowest link. Once the pattern is `spread`, it never changes, because a retransmission on a slow
+   * link would look like a batch.
    */
   #pattern: 'unknown' | 'batched' | 'withheld' | 'spread' = 'unknown';
   #isMeasured: boolean;
@@ -111,7 +124,10 @@ export class InflightByteLimiter {
     return this.#sent > 0 && this.#sent === this.#firstBytes;
   }
 
-  /** Whether the limit was lifted although the client has acknowledged some, but less than half, of the bytes sent. */
+  /**
+   * Whether the session's next connection should start as slow. After the limit was lifted, this is true if the client
+   * has acknowledged some of the bytes sent, but less than half.
+   */
   get staysSlow(): boolean {
     if (this.#limit !== Number.POSITIVE_INFINITY) return this.#options.isKnownSlow;
     return this.#acknowledged > 0 && 2 * this.#acknowledged < this.#sent;
@@ -208,7 +224,8 @@ export class InflightByteLimiter {
   #adapt({ bytes, isLimited }: Sample, tookMs: number): void {
     this.#isMeasured ||= isLimited;
     this.#lateSamples = tookMs > this.#targetMs ? this.#lateSamples + 1 : 0;
-    // Still late after the limit was lowered, so the cause is a long round trip or a client timer rather than queueing.
+    // The acks are still late although the limit was lowered. So the cause is not queueing, but a long round trip or a
+    // timer in the client.
     if (this.#lateSamples >= 2) this.#targetMs = Math.min(this.#targetMsMax, 2 * tookMs);
     const bytesInTarget = (bytes * this.#targetMs) / tookMs;
     const slowestMs = Math.max(this.#targetMs, bytes / SLOWEST_BYTES_PER_MS + SLOWEST_ROUND_TRIP_MS);

@@ -14,7 +14,8 @@ const LARGE_BYTES = 64 * 1024;
 /** Backpressure starts at this many bytes: half of the default burst allowance. */
 const HOLDING_BYTES = 8 * MiB;
 /**
- * Time spent waiting for a subscriber that reads at least this fast is not charged to the publisher's pause allowance.
+ * A publisher may be paused only for a limited time. If the subscriber reads at least this fast, the pause does not
+ * count against that time.
  */
 const READ_BYTES_PER_MS = 10_000;
 const NO_CAPACITY = { bytesMax: 0, messagesMax: 0 } as const;

@@ -2,8 +2,9 @@ import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { DeliveryStats } from './delivery-stats.js';
 
 /**
- * Returns whether a queued message is unexpired. Counts an expired message as dropped [MQTT-3.3.2-5], and otherwise
- * reduces its expiry interval. [MQTT-3.3.2-6] `client` names the recipient, if that is a single client or group.
+ * Returns whether a queued message has not expired yet. An expired message is counted as dropped. [MQTT-3.3.2-5] For
+ * any other message, the expiry interval is reduced by the time waited. [MQTT-3.3.2-6] `client` names the recipient, if
+ * there is a single client or group.
  */
 export function checkExpiry(message: OutgoingMessage, nowMs: number, stats: DeliveryStats, client?: string): boolean {
   if (message.expiresAtMs === undefined) return true;

@@ -5,9 +5,9 @@
 // only on its own backlog.
 //
 // After a restart or failover, the index is restored from a checkpoint (index-checkpoints.ts). The rest of the log is
-// "unscanned" until BacklogScan has matched it. A client that reconnects earlier and is nearly caught up reads the
-// remainder itself. Other clients wait for the scan, because a fleet of clients that each read it would overload the
-// broker.
+// "unscanned" until BacklogScan has matched it. If a client reconnects before then and is nearly caught up, its session
+// reads the unscanned part itself. Other clients wait for the scan, because the broker would be overloaded if a whole
+// fleet read that part separately.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -20,11 +20,11 @@ import type { FilterOffsets } from './queued-offsets-by-filter.js';
 
 /** Maximum number of ranges on the node (64 MiB). Above it, adjacent ranges are merged. */
 const RANGES_MAX = 4_194_304;
-/** A reader never waits for the scan if it has at most this many unexplored records (one page). */
+/** If a reader has at most this many unscanned records (one page), it never waits for the scan. */
 const SELF_READ_RECORDS_MAX = 256;
 /**
- * A reader may also read this fraction of the remaining `selfReadBudget`, so that all readers together never read
- * more than the scan does.
+ * A reader also skips the wait if its records fit in this fraction of the remaining `selfReadBudget`. The budget
+ * ensures that all readers together never read more than the scan does.
  */
 const SELF_READ_FRACTION = 1 / 8;
 
@@ -75,7 +75,10 @@ export class OfflineIndex {
     if (!offsets.isEmpty) this.#indexed.add(offsets);
   }
 
-  /** Adds ranges whose messages have not been matched against a restored or adopted reader. */
+  /**
+   * Adds ranges that must be scanned for a restored or adopted reader, because their messages have not been matched
+   * against its filters.
+   */
   addUnscanned(ranges: Iterable<UnreadRange>): void {
     this.additions++;
     this.#unscannedNext ??= this.#unscanned.map(() => new OffsetRanges());
@@ -86,7 +89,7 @@ export class OfflineIndex {
     }
   }
 
-  /** Whether too many records are unexplored for a session to read them itself. */
+  /** Whether there are so many unscanned records that a session should not read them itself. */
   get needsScan(): boolean {
     return this.#unscannedFrom([], this.#scans + 1) > SELF_READ_RECORDS_MAX;
   }
@@ -151,7 +154,8 @@ export class OfflineIndex {
   }
 
   /**
-   * Counts the unscanned records from the offsets `since`, for a reader that is covered by scans up to number `last`.
+   * Counts a reader's unscanned records, starting at the offsets `since`. `last` is the number of the last scan that
+   * applies to the reader.
    */
   #unscannedFrom(since: readonly number[], last: number): number {
     let records = 0;

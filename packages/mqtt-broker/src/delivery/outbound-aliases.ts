@@ -1,8 +1,8 @@
 // Assigns outbound topic aliases for one client (MQTT5 §3.3.2.3.4).
 //
 //   - Aliases range from 1 to the client's Topic Alias Maximum. [MQTT-3.1.2-26]
-//   - The caller must write the returned frame immediately, so that a frame that binds an alias is never overtaken or
-//     dropped. A caller that may still drop or delay the message must not request an alias.
+//   - The caller must write the returned frame immediately. The frame may bind an alias, so it must never be overtaken
+//     or dropped. A caller that may still drop or delay the message must not request an alias.
 //
 // Aliases are assigned first come, first served, and are never rebound. Rebinding them to busier topics would require
 // counting every message.

@@ -1,16 +1,16 @@
 // The broker-wide memory pool for outbound bytes that slow clients have not read yet.
 //
 // A blocked socket pins every buffer written to it, and a small view pins its whole parent buffer. So further writes
-// are packed into blocks of this pool and accounted for.
+// are packed into blocks of this pool, where they count against the limit.
 //
 //   - `bytes` counts whole blocks, and counts each large buffer once regardless of how many clients share it.
 //   - Bytes sent to several clients in one event-loop iteration are copied at most twice, not once per client.
-//   - A client may use only a fraction of the free memory below two thirds of `bytesMax`. So the first client that
-//     stops reading cannot take it all, and the total stays below that mark.
-//   - Partly written large messages can still push usage above four fifths. The client that has been blocked the
-//     longest is then disconnected.
-//   - Blocks are allocated from slabs. Unused slabs are released, and are large enough to be returned to the operating
-//     system.
+//   - Clients share two thirds of `bytesMax`, and each client may use only a fraction of what is still free. The first
+//     client that stops reading therefore cannot take all of the memory, and the total stays below two thirds.
+//   - Partly written large messages can still push usage above four fifths of `bytesMax`. The client that has been
+//     blocked the longest is then disconnected.
+//   - Blocks are allocated from slabs. Unused slabs are released. A slab is large enough for its memory to go back to
+//     the operating system.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -25,10 +25,12 @@ const SLAB_BLOCKS = 128;
 const COPIED_FOR_ALL_BYTES_MIN = 4096;
 /** Number of slabs retained for reuse. */
 const SPARE_SLABS = 2;
-/** The fraction of the free memory below USED_SHARE of the limit that one client may use. */
+/** Clients share USED_SHARE of the limit. One client may use this fraction of what is still free. */
 const SHARE_OF_FREE = 1 / 8;
 const USED_SHARE = 2 / 3;
-/** The fraction of the limit that bursts may fill, and the fraction of its unused part that one client may use. */
+/**
+ * Bursts may fill BURSTS_SHARE of the limit. One client may use BURST_SHARE_OF_FREE of what is still free in that part.
+ */
 const BURSTS_SHARE = 1 / 2;
 const BURST_SHARE_OF_FREE = 1 / 6;
 /**
@@ -69,7 +71,10 @@ export class OutboundMemoryPool {
   /** Slabs with free blocks, newest last. */
   #slabsWithSpace: Slab[] = [];
   readonly #shared = new Map<Buffer, number>();
-  /** Buffers queued in this event-loop iteration, each mapped to its shared copy once a second client queues it. */
+  /**
+   * Buffers that were queued in this event-loop iteration. When a second client queues the same buffer, a shared copy
+   * is made and stored as the value.
+   */
   readonly #copies = new Map<Buffer, Buffer | undefined>();
   #releasedBytes = 0;
   #gcTimer: Timer | undefined;
@@ -92,7 +97,7 @@ export class OutboundMemoryPool {
 
   /**
    * Returns the current limit of deferred bytes for one client. Bytes above `ordinaryBytes` come from a smaller part of
-   * the pool, so that a few clients that never read cannot use up the `share` of all others.
+   * the pool. Otherwise a few clients that never read could use up the `share` of all other clients.
    */
   deferredShare(ordinaryBytes: number): number {
     const spare = (this.#bytesMax * BURSTS_SHARE - this.bytes - this.queuedBytes) * BURST_SHARE_OF_FREE;

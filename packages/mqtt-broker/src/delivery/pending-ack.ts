@@ -22,8 +22,8 @@ export interface PendingAck {
   /** The queue that holds this ack. If the client reconnects, the new connection's queue takes over. */
   acks: OrderedAcks | undefined;
   /**
-   * Set if the client reuses the packet id before this message is stored. Recovery may find both messages, and must
-   * know that the client no longer expects an ack for this one.
+   * Set if the client reuses the packet id before this message is stored. Recovery may find both the old and the new
+   * message. It must know that the client no longer expects an ack for the old one.
    */
   onForgottenStored?: ((at: StoredAt) => void) | undefined;
 }

@@ -68,7 +68,7 @@ export interface DeliveryOrigin {
   readonly deliveries: readonly RestoredDelivery[];
   /** QoS 2 messages above `positions` that the client has already received. */
   readonly done: readonly StoredAt[];
-  /** Ranges below `positions` that the previous broker had not dispatched to the session. */
+  /** Ranges below `positions` with messages that the previous broker had not yet dispatched to the session. */
   readonly unread?: readonly UnreadRange[];
 }
 
@@ -89,7 +89,7 @@ const NOTHING = { deliveries: [], done: [] } as const;
 const PLAIN_GRANT = { retainAsPublished: false, subscriptionIdentifiers: undefined } as const;
 /** Maximum ranges per shard that migrate with a session, which amounts to a few kilobytes. */
 const RANGES_MOVED_MAX = 256;
-/** Limit of received QoS 2 messages tracked after an unacknowledged message, as a multiple of `inflightMax`. */
+/** While a QoS 2 message is unacknowledged, the client may receive this many send windows of later ones. */
 const WINDOWS_DONE_MAX = 64;
 /** Below this send quota, a read waits for the remaining acks of the current event-loop iteration. */
 const IMMEDIATE_READ_QUOTA = 64;
@@ -197,13 +197,13 @@ export class PersistentSessionDelivery
     return lowest;
   }
 
-  /** Returns the positions below which the client still has unacknowledged messages. */
+  /** Filters the given positions. A position is kept if the client still has unacknowledged messages below it. */
   waitingBelow(positionsByShard: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
     const cursors = this.cursors();
     return new Map(Array.from(positionsByShard).filter(([shard, offset]) => (cursors[shard] ?? 0) < offset));
   }
 
-  /** Reads everything below these offsets, because the offline index covers only current QoS 1 and 2 grants. */
+  /** Reads every record below these offsets. The offline index covers only current QoS 1 and 2 subscriptions. */
   readBelow(offsets: ReadonlyMap<number, number>): void {
     this.#positions.readBelow(offsets);
   }
@@ -230,7 +230,7 @@ export class PersistentSessionDelivery
     });
   }
 
-  /** Returns the ranges of the unacknowledged messages for which the session does not rely on the offline index. */
+  /** Returns the unacknowledged ranges that the session tracks itself, rather than through the offline index. */
   unindexedRanges(): RangesByShard {
     const unread = [...this.#positions.unindexedRanges()];
     const inflight = this.#flight?.inflight.ownRanges() ?? [];
@@ -445,7 +445,7 @@ export class PersistentSessionDelivery
     return 0;
   }
 
-  /** Returns whether a crashed broker may have sent the message. The session log decides for non-shared QoS 2. */
+  /** Returns whether a crashed broker may have sent the message. For non-shared QoS 2, the session log knows. */
   #attemptOf({ at, assignment }: Pick<DurableSending, 'at' | 'assignment'>, qos: 1 | 2): Inflight['attempt'] {
     const isKnown = assignment === undefined ? qos === 2 : assignment.onDetach === 'return';
     return at === undefined || isKnown || !this.#deps.mayHaveBeenSent(at) ? 'first' : 'perhaps-again';
@@ -562,8 +562,8 @@ export class PersistentSessionDelivery
   }
 
   /**
-   * Abandons an in-flight message that cannot be resent. At QoS 2 the client may have received it, and treats the
-   * packet id as a duplicate until PUBREL. So the broker sends PUBREL as if PUBREC had arrived.
+   * Abandons an in-flight message that cannot be resent. At QoS 2, the client may have received it and would treat the
+   * next message with that packet id as a duplicate. So the broker sends PUBREL as if PUBREC had arrived.
    */
   #abandon(entry: Inflight): void {
     assert(entry.stage === 'sent', 'only a sent message can be abandoned');
@@ -576,7 +576,7 @@ export class PersistentSessionDelivery
     }
   }
 
-  /** Handles a message read from the log. No SUBSCRIBE has checked the permission for an imported message. */
+  /** Handles a message read from the log. An imported one needs a permission check, since it had no SUBSCRIBE. */
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {
     const terms = this.#inflight.isKnown(at) ? undefined : this.#deps.grantFor(message, at);
     const isImported = at.shard === 0 && at.offset < (this.#deps.log.importedEnd ?? 0);

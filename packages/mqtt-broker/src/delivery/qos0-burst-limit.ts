@@ -12,8 +12,8 @@ export interface BurstLimits {
   readonly burstBytes: number;
   readonly burstMs: number;
   /**
-   * The `burstMs` timer starts only above this size. A smaller queue may be a trickle next to other traffic, such as
-   * retained messages.
+   * The `burstMs` timer starts only when the queue exceeds this size. A smaller queue may hold just a few messages that
+   * wait behind other traffic, such as retained messages.
    */
   readonly highWaterBytes: number;
 }

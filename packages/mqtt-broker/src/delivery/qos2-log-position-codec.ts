@@ -1,7 +1,7 @@
 // The source of a QoS 2 message, which determines how the session log encodes its position:
 //   - own: the session's own subscriptions. Encoded as the position in the message shards.
-//   - group: a share group. Encoded with the highest bit of the shard number set, because the session's own
-//     subscriptions may also match the message and must not skip it.
+//   - group: a share group. Encoded with the highest bit of the shard number set. The bit is needed because the
+//     session's own subscriptions may also match the message, and must not skip it.
 //   - replay: encoded like `group`. After a restart the subscriptions tell the two apart.
 //   - other: not in a message shard (a retained message). Encoded as NOWHERE.
 
@@ -15,8 +15,8 @@ export type DeliverySource = 'own' | 'group' | 'replay' | 'other';
 export type LoggedPosition = StoredAt;
 
 /**
- * Differs from every message shard number, with or without the highest bit, and from DELAYED_SHARD
- * (delivery-interfaces.ts).
+ * The shard number differs from that of every message shard, whether or not the highest bit is set. It also differs
+ * from DELAYED_SHARD (delivery-interfaces.ts).
  */
 export const NO_POSITION: LoggedPosition = { shard: 0xfffe, offset: 0 };
 

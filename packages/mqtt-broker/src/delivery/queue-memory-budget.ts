@@ -23,7 +23,7 @@ export class QueueMemoryBudget {
   bytes = 0;
   /**
    * The origin of the message being dispatched. A publisher on a peer broker keeps sending until the pause request
-   * reaches it, and its messages are not dropped meanwhile.
+   * reaches that broker. The messages that arrive meanwhile are not dropped.
    */
   arriving: 'from here' | 'from afar' = 'from here';
 

@@ -10,8 +10,8 @@ export abstract class FilterOffsets {
   #byShard: Map<number, OffsetRanges> | undefined;
 
   /**
-   * Lowers each shard's offset to the first one that an offline session still needs. Runs incrementally, because many
-   * sessions may share the filter.
+   * For each shard, lowers the value in `offsets` to the first offset that an offline session still needs. Runs
+   * incrementally, because many sessions may share the filter.
    */
   abstract lower(offsets: Map<number, number>): Iterable<void>;
 

@@ -28,8 +28,8 @@ export interface Handshakes<Sent extends Sending> {
 }
 
 /**
- * Sends a message if the client may read it. A message that the application's hook blocks, or that exceeds the client's
- * Maximum Packet Size, is counted as dropped. `handshakes` is required for QoS 1 and 2.
+ * Sends a message if the client may read it. The message is counted as dropped if the application's hook blocks it, or
+ * if it exceeds the client's Maximum Packet Size. `handshakes` is required for QoS 1 and 2.
  */
 export function sendPublish<Sent extends Sending>(
   port: SessionPort,

@@ -3,10 +3,10 @@
 // Invariants:
 //   - The quota starts at the lower of the client's Receive Maximum and `inflightMax`. Each PUBLISH decrements it.
 //     PUBACK, PUBCOMP and a failure PUBREC increment it, up to the initial value (MQTT5 §4.9). A handshake resumed from
-//     an earlier connection also uses quota, so that its PUBCOMP does not free quota that was never taken.
+//     an earlier connection also uses quota. Otherwise its PUBCOMP would free quota that was never taken.
 //   - A packet id stays in use until its handshake completes, across connections.
 //   - An ack of the wrong type for the message's QoS is a protocol error. Ignoring it would leave the message in flight
-//     forever. The connection is closed or, if the violation is tolerated, the message counts as acknowledged.
+//     forever. If the violation is tolerated, the message counts as acknowledged. Otherwise the connection is closed.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ackFirstByte, encodeAck } from '../protocol/encode.js';
@@ -20,8 +20,13 @@ import type { SessionPort } from './session-connection-interface.js';
 const PUBREL_FIRST_BYTE = ackFirstByte(PacketType.pubrel);
 
 /**
- * The effect of an ack. It completed the delivery (`settled`, or `cut-short` for the wrong ack type), was a first or
- * duplicate PUBREC (`released`, `repeated`), matched no message (`unknown`), or needs no response (`unanswered`).
+ * The effect of an ack:
+ *   - `settled`: it completed the delivery.
+ *   - `cut-short`: it completed the delivery, but had the wrong type.
+ *   - `released`: it was the first PUBREC.
+ *   - `repeated`: it was a duplicate PUBREC.
+ *   - `unknown`: it matched no message.
+ *   - `unanswered`: it needs no response.
  */
 export type AckEffect = 'settled' | 'cut-short' | 'released' | 'repeated' | 'unknown' | 'unanswered';
 

@@ -27,8 +27,8 @@ export interface SessionPort extends ClientIdentity {
   /** Set if the application observes this client. */
   observer?: ClientObserver | undefined;
   /**
-   * Per-message read authorization. Set while the client's subscriptions are being reauthorized, and while one of them
-   * is only partly readable.
+   * Checks the read permission for each message. Set while the client's subscriptions are being reauthorized. Also set
+   * while the client may read only some of the topics of a subscription.
    */
   mayRead?: ((topicName: string) => boolean) | undefined;
   /** One-shot callback, invoked when the socket has drained or the client has disconnected. */

@@ -16,8 +16,8 @@ import type { DeliveryStats, DroppedMessage } from './delivery-stats.js';
 import type { QueueMemoryBudget } from './queue-memory-budget.js';
 
 /**
- * Headroom for messages that publishers on a peer broker send before the pause request reaches them. It covers
- * milliseconds at the highest rate.
+ * Extra queue capacity for messages that publishers on a peer broker send before the pause request reaches them. At the
+ * highest message rate, it lasts for milliseconds.
  */
 const PEER_HEADROOM = { messages: 32_768, bytes: 4 * MiB } as const;
 const NO_HEADROOM = { messages: 0, bytes: 0 } as const;

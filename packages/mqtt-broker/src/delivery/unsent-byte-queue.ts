@@ -3,7 +3,7 @@ import { BLOCK_BYTES, type Block, type OutboundMemoryPool } from './outbound-mem
 
 /** Buffers of at least this size are queued by reference, so that many clients can share them. */
 const SHARED_BYTES_MIN = 128 * 1024;
-/** Minimum size at which a buffer still pending in the socket is accounted for. */
+/** A buffer that is still pending in the socket counts against the memory budget if it has at least this size. */
 export const COUNTED_BYTES_MIN = 16 * 1024;
 /** Bytes passed to a socket in one write. */
 const WRITE_BYTES = 256 * 1024;

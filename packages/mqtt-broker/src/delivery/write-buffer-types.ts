@@ -18,8 +18,8 @@ export interface OutboxOwner extends TracedClient {
   onResponsesPileUp(): void;
   onResponsesSent(): void;
   /**
-   * Called when more than `bytesMax` bytes are unsent, or when the node's memory limit is exceeded and this client has
-   * been blocked the longest. The owner closes the connection.
+   * Called when more than `bytesMax` bytes are unsent. Also called when the node exceeds its memory limit, for the
+   * client that has been blocked the longest. The owner closes the connection.
    */
   onOverflow(pendingBytes: number, limit: 'unread' | 'node_queue'): void;
 }

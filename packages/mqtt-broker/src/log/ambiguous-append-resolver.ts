@@ -1,8 +1,8 @@
 // Determines whether an append with a lost response was applied.
 //
 // Such an append may still be applied later, for example when a node's replicas recover. But storage preserves the
-// order of a writer's appends, so it cannot be applied after a later append. A search up to a later stored record is
-// therefore conclusive.
+// order of a writer's appends, so the append cannot be applied once a later append is stored. A search that ends at the
+// record of a later append is therefore conclusive.
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -25,7 +25,10 @@ export interface SearchedRange {
 
 export type SearchOutcome =
   | { readonly kind: 'found'; readonly firstOffset: Offset; readonly before?: Offset }
-  /** `before` is the offset of the fence, if one was needed. An earlier append is either below it or never applied. */
+  /**
+   * `before` is the offset of the fence record, if one was needed. An append that was sent before the fence is either
+   * below that offset or will never be applied.
+   */
   | { readonly kind: 'absent'; readonly before?: Offset }
   /** The shard could not be read, temporarily or permanently. */
   | { readonly kind: 'unread'; readonly next: 'later' | 'never' };
@@ -41,8 +44,9 @@ export interface SearchedStorage {
 }
 
 /**
- * Returns the offset of `appended` if `found`, which has the same key, must have replaced it. That proves that the
- * append was applied. `gone` means that it was applied and its offset is not needed.
+ * Compares `appended` with `found`, a stored record with the same key. If `found` must have replaced `appended`, the
+ * append was applied, and the function returns the offset of `appended`. `gone` means that the append was applied, but
+ * its offset is not needed.
  */
 export type SuccessorOf = (found: Buffer, appended: Buffer) => number | 'gone' | undefined;
 
@@ -115,7 +119,10 @@ function findByContent(
   };
 }
 
-/** Finds a batch in a compacted shard, where only its last record, or that record's successor, is certain to exist. */
+/**
+ * Finds a batch in a compacted shard. Compaction may have deleted all records of the batch except the last, and the
+ * last may have been replaced by its successor.
+ */
 function findLast(
   records: readonly AppendRecord[],
   {
@@ -135,8 +142,8 @@ function findLast(
 }
 
 /**
- * Returns whether reading the shard can reveal the outcome. After a permanent failure it cannot, because the records
- * read may still be lost.
+ * Returns whether reading the shard can reveal the outcome of the append. This is false after a permanent failure,
+ * because records that can be read now may still be lost.
  */
 export function isResponseLost(error: unknown): boolean {
   return error instanceof StorageError && error.code === 'UNKNOWN_OUTCOME';
@@ -153,8 +160,8 @@ export function notApplied(cause: unknown): StorageError {
 }
 
 /**
- * Returns the error for records queued after a rejected record. Returns undefined if the rejection is permanent,
- * because no retry can then break the order.
+ * Returns the error for the records that were queued after a rejected record. If the rejection is permanent, returns
+ * undefined: the rejected record will not be retried, so the order cannot break.
  */
 export function errorForLaterRecords(error: unknown): unknown {
   if (!(error instanceof StorageError)) return error;

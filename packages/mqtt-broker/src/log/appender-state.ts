@@ -52,7 +52,10 @@ export interface AppenderShard<P> {
   end: Offset;
   accumulating: Batch<P> | undefined;
   readonly inFlight: Batch<P>[];
-  /** The last batch that had been sent when storage rejected a batch. All batches up to this one are rejected too. */
+  /**
+   * When storage rejects a batch, this is set to the last batch already sent. All batches up to this one are rejected
+   * too.
+   */
   lastRefused: Batch<P> | undefined;
   /** State of the search for the first in-flight batch, after its response was lost. */
   search: 'none' | 'running' | Timer;
@@ -61,8 +64,8 @@ export interface AppenderShard<P> {
 }
 
 /**
- * Returns the range that contains the first in-flight batch if it was appended. Returns undefined while the end of that
- * range depends on the outcome of a later batch.
+ * Returns the range to search for the first in-flight batch. If the batch was appended, it is in this range. Returns
+ * undefined while the end of the range depends on the outcome of a later batch.
  */
 export function searchedRange<P>({ id, end, inFlight }: AppenderShard<P>): SearchedRange | undefined {
   assert(inFlight[0]?.outcome.kind === 'lost', 'only the first in-flight batch, if lost, is searched for');
@@ -85,7 +88,7 @@ export function lastSent<P>({ inFlight }: AppenderShard<P>): Batch<P> | undefine
   return inFlight.findLast(({ outcome }) => outcome.kind !== 'waiting');
 }
 
-/** Records that every lost batch, if it was appended, is below the fence. */
+/** Records the offset of the fence. Every lost batch is either below that offset or was never appended. */
 export function recordFence<P>({ inFlight }: AppenderShard<P>, at: Offset): void {
   for (const { outcome } of inFlight) if (outcome.kind === 'lost') outcome.before ??= at;
 }

@@ -22,7 +22,10 @@ export interface StoredCheckpoint {
 interface ShardEnd {
   readonly id: ShardId;
   readonly end: number;
-  /** Identifies the record before `end`. It differs if the log was rolled back and its offsets were reused. */
+  /**
+   * Identifies the record before `end`. If the log was rolled back and its offsets were reused, the value no longer
+   * matches the log.
+   */
   readonly last: string | undefined;
 }
 
@@ -97,7 +100,10 @@ export class CheckpointStore {
     this.#own = id;
   }
 
-  /** Returns the last complete checkpoint. Its end is 0 in each message shard that is not the one it described. */
+  /**
+   * Returns the last complete checkpoint. If a message shard no longer has the content that the checkpoint described,
+   * the checkpoint's end offset for that shard is 0.
+   */
   async read(epoch: number): Promise<StoredCheckpoint | undefined> {
     const found = await this.#readLast(this.#idOf(epoch));
     if (found === undefined || crc32(found.body) !== found.header.crc) return undefined;

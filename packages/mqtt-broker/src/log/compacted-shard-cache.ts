@@ -2,8 +2,9 @@
 //
 // Invariants:
 //   - The mirror receives the records of a key in offset order, and the last record wins.
-//   - While this broker is the only writer, the mirror receives a record once it is stored, so it matches what a
-//     restart would load. When peers also write the shard (share()), the mirror receives records as they are read.
+//   - While this broker is the only writer, the mirror receives each record as soon as the record is stored. The mirror
+//     thus matches what a restart would load. When peers also write the shard (share()), the mirror receives records as
+//     they are read.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import {
@@ -53,8 +54,8 @@ export interface MirroredShardOptions extends Pick<ShardAppenderDeps<unknown>, '
   /** A key that no record uses. See ShardAppenderDeps.fence. */
   readonly unusedKey: string;
   /**
-   * When the mirror receives local records of a shared shard: as soon as they are stored (`when kept`), or in offset
-   * order with the records of peers (`in turn`).
+   * If peers also write the shard, this sets when the mirror receives this broker's own records. `when kept`: as soon
+   * as they are stored. `in turn`: in offset order, together with the records of peers.
    */
   readonly ownRecords: 'when kept' | 'in turn';
 }

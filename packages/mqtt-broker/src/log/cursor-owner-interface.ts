@@ -26,8 +26,8 @@ export interface CursorOwners {
   groups(): Iterable<CursorOwner>;
   sessions(): Iterable<CursorOwner>;
   /**
-   * Returns, by message shard, the offset above which there may be messages from local clients whose positions are not
-   * yet known.
+   * Returns an offset for each message shard. Messages from local clients whose positions are not known yet can only be
+   * above that offset.
    */
   settledEnds(): readonly number[];
   /** Returns whether the lists include every reader whose cursors this broker must persist. */

@@ -1,5 +1,6 @@
 // Encodes the marker that replaces a delayed QoS 2 message after it is published. The broker that accepted the message
-// may not have logged its packet. The marker lets the session's next broker detect a resend of that packet.
+// may not have recorded the PUBLISH packet in its session log. With the marker, the session's next broker can still
+// detect a resend of the packet.
 //
 // The marker is a stored message with an empty topic. Its payload is the original offset, in eight bytes.
 

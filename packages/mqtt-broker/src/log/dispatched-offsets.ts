@@ -46,8 +46,8 @@ export class DispatchedOffsets {
   }
 
   /**
-   * Advances the dispatched offset. Call before dispatching the message, so that a reader that reads up to this offset
-   * gets no duplicate.
+   * Advances the dispatched offset. Call this before dispatching the message. A reader that reads up to the dispatched
+   * offset then gets no duplicate.
    */
   moveTo({ shard, offset }: StoredAt): void {
     assert(offset >= this.endOf(shard), 'messages must be dispatched in offset order');

@@ -2,8 +2,8 @@ import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import type { ReplayStart } from '../protocol/replay-position-parser.js';
 
 /**
- * Returns the offset at which a replay starts, clamped between the log start and `end`, the offset after the last
- * published message. Errors: StorageError.
+ * Returns the offset at which a replay starts. The result lies between the log start and `end`, which is the offset
+ * after the last published message. Errors: StorageError.
  */
 export async function findReplayStart(
   start: ReplayStart,

@@ -2,7 +2,8 @@
 //
 // A checkpoint states which messages below its end offsets a reader may still need:
 //   - A share group needs only the ranges of its entry.
-//   - A session needs only the ranges of its entry and, after the last of those, the ranges of its filters.
+//   - A session needs the ranges of its entry. Beyond the last of those ranges, it needs only the ranges of its
+//     filters.
 //
 // Like a committed cursor, this remains true whatever happens later: acknowledgements are final, and a new subscription
 // receives no earlier messages. So a checkpoint never expires, and nothing has to invalidate it.

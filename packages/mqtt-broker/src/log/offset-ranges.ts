@@ -18,7 +18,7 @@ const GAP = 16;
  * Maximum ranges per list (32 KiB). Above it, adjacent ranges are merged and the reader skips more unrelated records.
  */
 const RANGES_MAX = 2048;
-/** The consumed prefix is removed once it is half of the array and at least this long. */
+/** Consumed entries are removed from the array once they fill half of it and there are at least this many. */
 const TAKEN_WORTH_DROPPING = 64;
 
 export class OffsetRanges {

@@ -39,7 +39,10 @@ export interface MessageShards extends OpenShards {
   readonly storages: readonly string[];
 }
 
-/** Version 0.1.0 used this many shards, each limited by messageRetentionBytes. A single shard gets the same total. */
+/**
+ * Version 0.1.0 used this many shards, and limited each of them to messageRetentionBytes. A single shard gets the sum
+ * of those limits.
+ */
 const LEGACY_SHARD_COUNT = 16;
 
 export interface MessageShardDeps {

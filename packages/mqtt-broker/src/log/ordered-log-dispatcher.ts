@@ -43,7 +43,7 @@ export class OrderedLogDispatcher {
     return 'later';
   }
 
-  /** Skips a record that no client receives, which saves a read if all earlier records have been dispatched. */
+  /** Skips a record that no client receives. If all earlier records have been dispatched, this saves a read. */
   pass({ shard, offset }: StoredAt): void {
     const { dispatched } = this.#deps;
     if (offset === dispatched.endOf(shard)) dispatched.moveTo({ shard, offset: offset + 1 });

@@ -1,11 +1,11 @@
-// Removes retired message shards. Version 0.1.0 spread messages over sixteen shards. Unless more shards are configured,
-// new messages go to the first shard, and startup removes the others once they are fully consumed.
+// Removes retired message shards. Version 0.1.0 spread messages over sixteen shards. Now new messages go only to the
+// first shard, unless more shards are configured. Startup removes the other shards once they are fully consumed.
 //
 //   - A non-empty shard keeps all lower shards in place, because stored session state refers to shards by number.
-//   - Shards are checked and removed in parallel, because no client is served meanwhile. A crash may leave any subset,
-//     which the next startup removes.
-//   - Streams and storage rules use the shard numbers that follow. If any exist, no shard is removed. New ones get
-//     their numbers once all retired shards are gone.
+//   - Shards are checked and removed in parallel, because no client is served meanwhile. A crash may leave any of them
+//     behind, and the next startup removes those.
+//   - Streams and storage rules use the shard numbers that follow. If a stream or storage rule already has a number, no
+//     shard is removed. New streams and rules get their numbers once all retired shards are gone.
 
 import { assert } from '@robustmq/stdx/assert';
 import { type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';

@@ -5,19 +5,20 @@
 //
 // Invariants:
 //   - onStored is called in offset order, which is the order of enqueue() and enqueueAfterPending().
-//   - A publication without a record (QoS 0, or no persistent subscriber) is released after everything enqueued before
-//     it, so that it does not overtake an earlier message of its publisher.
+//   - A publication without a record (QoS 0, or no persistent subscriber) is released after everything that was
+//     enqueued before it. It therefore cannot overtake an earlier message of its publisher.
 //   - `end` advances past a record before onStored is called for it. A reader that reads up to `end` therefore sees
 //     every dispatched record exactly once.
-//   - An append with a lost response (UNKNOWN_OUTCOME) stays pending until a read of the shard reveals its outcome, and
-//     later appends wait for it. A false failure would make the client publish a duplicate, or make its next packet
-//     with that id look like a resend. Idempotent appends are retried by their owners instead.
-//   - An append that is not found may still be applied, but not after a later append, so a fence is appended if there
-//     is none. Logs without a fence (session logs) treat the append as failed, and the next startup finds it if it was
-//     applied later.
-//   - With `failAfterRefused`, records enqueued after a failed record and before its failure was reported fail too.
-//     Otherwise the publisher's retry could reorder them. Storage enforces this for batches already sent, and this
-//     class for the rest.
+//   - An append with a lost response (UNKNOWN_OUTCOME) stays pending until a read of the shard reveals its outcome.
+//     Later appends wait for it. If a stored record were reported as failed, the client could publish a duplicate, or
+//     its next packet with the same id could look like a resend. Idempotent appends are retried by their owners
+//     instead.
+//   - If the read does not find the append, storage may still apply it until a later append is stored. So if there is
+//     no later append, a fence record is appended. Session logs have no fence record, and treat the append as failed.
+//     If storage applies it later, the next startup finds it.
+//   - With `failAfterRefused`, a failed record also fails the later records that were enqueued before the failure was
+//     reported. Otherwise the publisher's retry could change their order. Storage enforces this rule for batches that
+//     were already sent, and this class enforces it for the rest.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -63,15 +64,15 @@ assert(2 * BATCH_RECORDS_MAX <= appendingMessagesMax.standard, 'the record limit
 /** Delay between attempts to read a shard whose storage is unavailable. */
 const SEARCH_RETRY_MS = 1000;
 /**
- * An append can be in doubt for the whole of an outage. After this time it is reported as overdue, and records enqueued
- * after it are rejected.
+ * The outcome of an append can stay unknown for a whole outage. After this time, the append is reported as overdue, and
+ * the records enqueued after it are rejected.
  */
 const WAITING_MS_MAX = 30_000;
 
 export interface ShardAppenderHandler<P> {
   /**
-   * Called when the publication's record is stored. `later` means that peers have appended earlier records, so it is
-   * dispatched when the shard is read.
+   * Called when the publication's record is stored. `later` means that peers have appended earlier records. The record
+   * is then dispatched when the shard is read.
    */
   onStored(publication: P, shard: number, offset: Offset, dispatch: 'now' | 'later'): void;
   /** Called when an earlier attempt already stored the record. The record has been dispatched or will be read. */
@@ -442,7 +443,8 @@ export class ShardAppender<P> {
   }
 
   /**
-   * Fails a batch. If earlier batches are still in flight, its record-less publications move to the preceding batch.
+   * Fails a batch. The batch may have publications without a record. If earlier batches are still in flight, those
+   * publications move to the preceding batch.
    */
   #drop(target: AppenderShard<P>, batch: Batch<P>, error: unknown): void {
     const place = target.inFlight.indexOf(batch);

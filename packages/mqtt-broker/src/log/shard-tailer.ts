@@ -22,7 +22,7 @@ export interface FollowedShardDeps {
 
 /**
  * Tails a shard that peer brokers also write, for a reader that holds the whole shard in memory. Emits new records in
- * offset order until stop(). After a failure it resumes at the same offset, or after records that have no intact
+ * offset order until stop(). After a failure, it resumes at the same offset. It skips records that have no intact
  * replica.
  */
 export class ShardTailer {
@@ -81,9 +81,7 @@ export class ShardTailer {
     this.#resumeFollowing();
   }
 
-  /**
-   * Resumes tailing. Ignores CLOSED, because after a failover this broker's storage is closed before the broker itself.
-   */
+  /** Resumes tailing. Ignores CLOSED: after a failover, the storage is closed while this broker is still running. */
   #resumeFollowing(): void {
     try {
       this.#stop = this.#follow();

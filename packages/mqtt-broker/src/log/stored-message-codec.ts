@@ -11,11 +11,11 @@
 //   v + n bytes  properties, encoded as in PUBLISH (§2.2.2)  only when 20; message properties only
 //   the rest     payload
 //
-// Numbers are big-endian. The header is self-describing, so a reader can get the topic, times and QoS without
-// decoding the properties or payload. Storage checksums each record, so this format has no checksum.
+// Numbers are big-endian. The header is self-describing, so a reader can get the topic, times and QoS without decoding
+// the properties or payload. Storage checksums each record, so this format has no checksum.
 //
-// The packet id and epoch of a QoS 2 packet are stored in the same record as its message. So the write that stores
-// the message also makes a resend detectable, which exactly-once delivery requires.
+// The packet id and epoch of a QoS 2 packet are stored in the same record as its message. As soon as the message is
+// stored, the broker can therefore detect a resend. Exactly-once delivery requires this.
 
 import { assert } from '@robustmq/stdx/assert';
 import { readU64, writeU64 } from '@robustmq/stdx/u64';

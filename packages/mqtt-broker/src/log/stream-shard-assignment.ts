@@ -6,8 +6,9 @@
 //   - `mqtt/<tenant>/at/<storage>/<name>` holds the messages in that storage. The name is `messages` for storage rules.
 //
 // Invariants:
-//   - A slot determines the shard number, to which stored session state refers. A holder therefore keeps its slot even
-//     if it is removed from the configuration. A new holder takes the next slot.
+//   - A slot determines the shard number, and stored session state refers to that number. A stream or storage (the
+//     slot's holder) therefore keeps its slot even if it is removed from the configuration. A new holder takes the next
+//     slot.
 //   - Startup fails if a storage that holds a shard is unavailable, because the shard may contain queued messages.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -45,7 +46,8 @@ export type SlotLabels = readonly (string | undefined)[];
 export interface SlotAgreement {
   /**
    * Returns the agreed slots. `inStorage` lists the slots whose shards exist, and the number of shards before them.
-   * `assign` adds the new holders, but its result is ignored while they have to wait.
+   * `assign` gives slots to the new holders. Its result is ignored while other brokers are running, so the new holders
+   * must wait.
    */
   agree(
     inStorage: { readonly labels: SlotLabels; readonly behind: number },
@@ -122,7 +124,8 @@ function hold(labels: string[], { slot, label }: { readonly slot: number; readon
 
 /**
  * Assigns slots to new holders. An in-memory stream leaves no shard after a restart, so it takes the first free slot. A
- * persistent stream never reuses a slot, because sessions may have cursors there beyond its log end.
+ * persistent stream never reuses a slot, because sessions may still have cursors for that slot. Those cursors could be
+ * beyond the log end of the new stream.
  */
 function withSlots(known: SlotLabels, holders: readonly SlotHolder[]): SlotLabels {
   const labels = Array.from(known); // without holes

@@ -12,7 +12,8 @@ import { type OffsetRange, OffsetRanges } from './offset-ranges.js';
 /** One reader's view of the offline index. */
 export interface OfflineIndexView {
   /**
-   * The number of the last backlog scan that applies to a reader created now. Ranges of later scans do not apply to it.
+   * Backlog scans are numbered. For a reader that is created now, this is the number of the last scan that applies. The
+   * ranges of later scans do not apply to that reader.
    */
   readonly nextScan: number;
   firstFrom(at: StoredAt, search: number): number | undefined;
@@ -96,8 +97,8 @@ export class UnreadOffsetTracker {
   }
 
   /**
-   * Makes the reader read everything below these offsets regardless of the offline index, including messages dispatched
-   * after it goes offline.
+   * Makes the reader read every record below these offsets, regardless of the offline index. This includes messages
+   * that are dispatched after the reader goes offline.
    */
   readBelow(offsets: ReadonlyMap<number, number>): void {
     this.#readTo = new Map([...(this.#readTo ?? []), ...offsets]);

@@ -29,8 +29,8 @@ import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.j
 import type { LocalListeners } from './in-process-subscribers.js';
 
 /**
- * Number of receivers from which QoS 0 frames are written to a shared batch. The batch is rebuilt whenever a receiver
- * is added or removed.
+ * If a topic has at least this many receivers, QoS 0 frames are written to a shared batch. The batch is rebuilt
+ * whenever a receiver is added or removed.
  */
 const WIDE = MANY;
 /** Maximum size of a frame that is copied into a batch. Larger frames are passed by reference. */
@@ -190,8 +190,8 @@ export class Dispatcher {
       if (this.#pathOf(message, receiver, at) !== path) continue;
       if (path === 'log' && at !== undefined) this.#deliverRead(message, receiver, at);
       else if (receiver.session.lifetime === 'transient') this.#deliver(message, receiver, undefined);
-      // A persistent session subscribed above QoS 0, but the message was published before the peers received that
-      // filter. Deliver it at QoS 0, even if the send window is full.
+      // This persistent session subscribed at QoS 1 or 2, but the message was published before the peers received the
+      // filter. Deliver the message at QoS 0, even if the send window is full.
       else if (came === 'in time') this.#deliver(message, receiver.qos > 0 ? atQoS0(receiver) : receiver, undefined);
     }
     for (const group of this.groupsOf(match)) {

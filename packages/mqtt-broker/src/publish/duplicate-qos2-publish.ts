@@ -1,8 +1,8 @@
 // Handles a retransmitted QoS 2 packet without publishing its message a second time. [MQTT-4.3.3-10]
 //
-// For a `restored` packet, it is unknown whether the message was retained (retain-qos2-duplicate.ts) and whether the
-// broker that stored it forwarded it before stopping. Both steps are repeated before the acknowledgement. If either
-// fails, the client is disconnected.
+// For a `restored` packet, two steps may be missing. The message may not have been retained (retain-qos2-duplicate.ts),
+// and the broker that stored the message may have stopped before forwarding it. Both steps are repeated before the
+// acknowledgement. If either fails, the client is disconnected.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -77,9 +77,10 @@ export class RepeatedPublish {
   }
 
   /**
-   * Retains a retransmitted message again if the topic's current message is from an earlier retransmission by the same
-   * client. Clients retransmit in the original order [MQTT-4.6.0-1], so that message is older. It was stored later only
-   * because its first attempt was not stored. Returns undefined if nothing needs to be done.
+   * Retains a retransmitted message again if an older message has replaced it. This is the case if the topic's retained
+   * message comes from an earlier retransmission by the same client. Clients retransmit in the original order
+   * [MQTT-4.6.0-1], so the earlier retransmission is the older message. It was stored later only because its first
+   * attempt was not stored. Returns undefined if nothing needs to be done.
    */
   #putBack(link: LinkToClient, packet: PublishPacket): Promise<void> | undefined {
     const { retained } = this.#deps;

@@ -5,9 +5,9 @@
 //     open.
 //   - If storing failed, an MQTT 5 client gets an error reason code and an MQTT 3 client is disconnected without an
 //     acknowledgement.
-//   - A QoS 2 packet of a persistent session is never rejected if its message is or may be stored. A negative PUBREC
-//     would free the packet id (MQTT5 §4.3.3), and after a restart the broker would mistake the next packet with that
-//     id for a retransmission. Instead, the client is disconnected and resends the packet.
+//   - If the message of a QoS 2 packet from a persistent session may be stored, the packet is never rejected. Instead,
+//     the client is disconnected and resends the packet. A negative PUBREC would free the packet id (MQTT5 §4.3.3).
+//     After a restart, the broker would then mistake the next packet with that id for a retransmission.
 
 import { assert } from '@robustmq/stdx/assert';
 import { idOfPosition, type MessageDeduplicator } from '../cluster/message-deduplication.js';

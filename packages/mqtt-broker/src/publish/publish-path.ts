@@ -1,17 +1,18 @@
 // Implements the publish path: from the PUBLISH packet through storage and dispatch to the acknowledgement.
 //
 // Invariants:
-//   - A QoS 1 or 2 message is acknowledged with success only after it is stored wherever it is needed: in its message
-//     shard if a persistent session subscribes to it, and in the retained shard if it is retained. While another broker
-//     may have taken over, it is stored even without a persistent subscriber (replaced-broker-check.ts).
+//   - A QoS 1 or 2 message is acknowledged with success only after it is stored wherever it is needed. If a persistent
+//     session subscribes to it, it is stored in its message shard. If it is retained, it is stored in the retained
+//     shard. If another broker may have taken over from this one, the message is stored even without a persistent
+//     subscriber (replaced-broker-check.ts).
 //   - If storing fails, an MQTT 5 client gets an error reason code and an MQTT 3 client is disconnected without an
-//     acknowledgement. The client then retries. Its later messages are also rejected until it can have seen the
-//     failure, because they would otherwise be stored before the retried message.
-//   - A QoS 2 packet is published only once until PUBREL, however often it is retransmitted (duplicate-qos2-publish.ts).
-//     [MQTT-4.3.3-10]
-//   - Messages from one publisher to one topic are delivered in arrival order, so a message that needs no storage waits
-//     for an earlier message that does. The protocol requires no order across QoS levels [MQTT-4.6.0-6], but clients
-//     rely on it.
+//     acknowledgement. The client then retries. Messages that the client sent before it could see the failure are
+//     rejected too. Otherwise they would be stored before the retried message.
+//   - A QoS 2 packet is published only once until PUBREL, however often it is retransmitted
+//     (duplicate-qos2-publish.ts). [MQTT-4.3.3-10]
+//   - Messages from one publisher to one topic are delivered in arrival order. A message that needs no storage
+//     therefore waits until earlier messages are stored. The protocol requires no order across QoS levels
+//     [MQTT-4.6.0-6], but clients rely on it.
 //   - A publisher that uses only QoS 0 never waits for storage, except for retained messages. Retained messages are
 //     delivered in one order across all publishers, so that subscribers end up with the value that is retained.
 
@@ -390,8 +391,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     assert(publication.producerId !== undefined, 'only an idempotent append can be a duplicate');
     assert(publication.at === undefined, 'a message must have only one position');
     publication.at = { shard, offset };
-    // The broker that stored the message may have missed the append response, or failed before it delivered to the
-    // sessions that do not read the log.
+    // The broker that stored the message may not have delivered it to the sessions that do not read the log. That
+    // broker may have missed the append response, or may have failed first.
     this.#dispatchLater(publication, 'direct');
     this.#sendToBrokers(publication);
     this.settlement.end(publication);
@@ -421,8 +422,9 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
 
   /**
    * Disconnects the publisher of a message whose append has stalled, so that the client resends it. The message can be
-   * neither acknowledged nor rejected, and it blocks all later acknowledgements. Only a persistent session detects a
-   * retransmitted QoS 2 packet, so any other client with QoS 2 in flight stays connected.
+   * neither acknowledged nor rejected, and it blocks all later acknowledgements. A client with a clean session stays
+   * connected if it has QoS 2 messages in flight, because only a persistent session can detect a retransmitted QoS 2
+   * packet.
    */
   onOverdue({ acks, packetId, session }: PendingPublish): void {
     if (acks === undefined || packetId === 0) return;
@@ -431,8 +433,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /**
-   * Dispatches a message in a later event-loop iteration than its arrival. `direct` skips the sessions that read it
-   * from the log.
+   * Dispatches a message that arrived in an earlier event-loop iteration. `direct` skips the sessions that read the
+   * message from the log.
    */
   #dispatchLater(publication: PendingPublish, to: 'all' | 'direct'): void {
     const { message, acks, at } = publication;
@@ -515,7 +517,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     if (end > this.#deps.dispatched.endOf(shard)) this.#follower.onGrown({ shard, offset: end });
   }
 
-  /** Dispatches a message read from the log. A peer stored it, or this broker stored it after a peer's message. */
+  /** Dispatches a message read from the log. It is either a peer's message, or a local one stored after a peer's. */
   #onRead(message: OutgoingMessage, place: StoredAt, nowMs: number): void {
     const { dispatcher, stats, retained, onDispatched } = this.#deps;
     if (message.retain) retained.recordInTransit(message);
@@ -549,8 +551,8 @@ function readAt({ message, at }: PendingPublish): StoredAt | undefined {
 }
 
 /**
- * Returns the deduplication id of a packet that its client may resend to another broker, which then finds the message
- * in the log.
+ * Returns the deduplication id of a packet that the client may resend to another broker. That broker would then find
+ * the message in the log.
  */
 function repeatableAs({ at, qos, session }: PendingPublish): string | undefined {
   return at !== undefined && qos === 2 && session?.lifetime === 'durable' ? idOfPosition(at) : undefined;
@@ -565,8 +567,8 @@ function needsDeduplication({ message, session }: PendingPublish): boolean {
 }
 
 /**
- * Rejects the message and returns true if it follows a rejected message whose failure the client may not have seen yet.
- * QoS 0 messages are exempt, because they have no delivery guarantee and are not resent.
+ * Rejects the message if an earlier message was rejected and the client may not have seen that failure yet. Returns
+ * true in that case. QoS 0 messages are exempt, because they have no delivery guarantee and are not resent.
  */
 function isRefusedToo(publication: PendingPublish): boolean {
   const { packetId, acks } = publication;

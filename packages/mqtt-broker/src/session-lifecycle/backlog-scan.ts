@@ -1,9 +1,9 @@
 // Scans the message shards for queued messages that were stored before this broker started, and so are missing from the
 // offline index (offline-index.ts).
 //
-// One pass over a shard covers all filters, so that no session blocks trimming needlessly or reads the messages of
-// other sessions. A client that reconnects during the scan waits for it. If the scan fails, each session reads the log
-// itself.
+// One pass over a shard covers all filters. Afterwards, no session blocks trimming needlessly or has to read the
+// messages of other sessions. A client that reconnects during the scan waits for it. If the scan fails, each session
+// reads the log itself.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';

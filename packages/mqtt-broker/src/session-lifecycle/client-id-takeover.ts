@@ -1,8 +1,8 @@
 // Closes a connection that is taken over by a new connection with the same client id.
 //
 // Buffered packets of the old connection are processed first, because the last one may be a DISCONNECT that cancels the
-// will. A connection without buffered packets closes immediately. Any other closes after at most LAST_PACKETS_MS,
-// because its client may still be sending. A large message is published without waiting for peers.
+// will. A connection without buffered packets closes immediately. A connection with buffered packets gets at most
+// LAST_PACKETS_MS, because its client may keep sending. A large message is published without waiting for peers.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -14,7 +14,7 @@ import type { LinkToClient } from '../session/session.js';
 import { addressOf } from '../transport/transport.js';
 import type { NewOwner } from './session-lifetime-rules.js';
 
-/** The longest that this delays the new connection's CONNACK. */
+/** A takeover delays the new connection's CONNACK by at most this long. */
 const LAST_PACKETS_MS = 1000;
 
 interface TakeoversDeps {

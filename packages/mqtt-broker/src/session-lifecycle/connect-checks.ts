@@ -13,8 +13,8 @@ export function checkIsNewest(session: Session | undefined, { ticket }: AttachRe
 }
 
 /**
- * Aborts a CONNECT whose client disconnected while waiting for the client lock, because it would delay the client's
- * next CONNECT. Errors: CONNECTION_CLOSED.
+ * Aborts a CONNECT if its client disconnected while it waited for the client lock. Processing that CONNECT would only
+ * delay the client's next one. Errors: CONNECTION_CLOSED.
  */
 export function checkIsWaiting({ isWaiting }: AttachRequest): void {
   if (!isWaiting()) throw closedBecause(CLOSED_BEFORE_CONNACK.cause);

@@ -1,12 +1,13 @@
 // Substitutes a plausible time while the system clock is not set. A machine without a real-time clock boots in 1970, or
 // at its firmware date, until NTP sets the clock. Sessions, messages and delays stamped with that time would expire as
-// soon as the clock is set. Time therefore continues from the latest stored timestamp until then.
+// soon as the clock is set. Until the clock is set, the broker therefore counts time from the latest stored timestamp.
 //
 //   - A clock before 2026 counts as unset.
-//   - So does a clock that is between one day and ten years behind the latest stored timestamp. That clock may be
-//     correct, if an earlier clock was ahead, and either wrong guess expires sessions early once. But a machine without
-//     a battery can lose its time on every power failure, whereas a clock that runs days ahead is rare. In that rare
-//     case, stored timestamps stay ahead across restarts but still measure age correctly.
+//   - A clock also counts as unset if it is between one day and ten years behind the latest stored timestamp. This is a
+//     guess: the clock may be correct, and an earlier clock may have been ahead. A wrong guess in either direction
+//     expires sessions early once. An unset clock is more likely, because a machine without a battery can lose its time
+//     on every power failure. A clock that runs days ahead is rare. In that rare case, stored timestamps stay ahead
+//     across restarts but still measure age correctly.
 //   - Tokens and bans are dated by other machines, so they use the system clock unless it is before 2026.
 //   - In a cluster only the first rule applies, because stored timestamps may come from a machine whose clock is ahead.
 

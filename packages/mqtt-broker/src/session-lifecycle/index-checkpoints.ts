@@ -1,8 +1,8 @@
 // Writes checkpoints of the offline index (log/index-checkpoint.ts), and restores the backlogs of sessions and share
 // groups from them. After a restart or failover, the backlog scan then covers only the log after the checkpoint.
 //
-// A checkpoint is a cache. A reader that it does not list is scanned for from its cursors, as is every reader if the
-// checkpoint is missing or unreadable.
+// A checkpoint is a cache. If it does not list a reader, the log is scanned from that reader's cursors. If the
+// checkpoint is missing or unreadable, this happens for every reader.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -38,7 +38,10 @@ export interface IndexCheckpointsDeps {
 
 export interface LoadedCheckpoint {
   readonly index: IndexCheckpoint;
-  /** The filters whose ranges are in the offline index, with the value of `OfflineIndex.drops` at that time. */
+  /**
+   * The filters whose ranges were already copied into the offline index. Each has the value that `OfflineIndex.drops`
+   * had when its ranges were copied.
+   */
   readonly restored: Map<FilterOffsets, number>;
 }
 
@@ -53,7 +56,10 @@ export interface ResumePoint {
   readonly checkpoint: LoadedCheckpoint | undefined;
 }
 
-/** The log must grow by this multiple of a checkpoint's size before the next one, which bounds the extra writes. */
+/**
+ * The next checkpoint is written only after the log has grown by this multiple of the last checkpoint's size. This
+ * limits the extra writes.
+ */
 const LOG_BYTES_PER_BYTE = 16;
 /** Bounds the average write rate to 250 kB/s, and thereby the CPU time to about 2% of a core. */
 const PAUSE_MS_PER_BYTE = 1 / 250;
@@ -77,12 +83,15 @@ export class IndexCheckpoints {
   #forGroups: readonly LoadedCheckpoint[] = [];
   /** The log's size at the last checkpoint, or at startup. */
   #baseline: { readonly records: number; readonly bytes: number };
-  /** Number of records below the baseline that a restart would scan, for example for a session that has arrived. */
+  /**
+   * Number of records below the baseline that a restart would have to scan anyway, for example because a session has
+   * arrived from another broker.
+   */
   #staleRecords = 0;
   #lastBytes = 0;
   #notBeforeMs = 0;
   #writing: Promise<void> | undefined;
-  /** The brokers that were running when the shards of stopped brokers were last deleted. */
+  /** The brokers that were running at the last cleanup, which deletes the checkpoint shards of stopped brokers. */
   #cleanedFor: string | undefined;
 
   constructor(deps: IndexCheckpointsDeps) {
@@ -261,7 +270,8 @@ export class IndexCheckpoints {
       await inPortions(clock, this.#collect(writer, ends), () => {});
       this.#notBeforeMs = clock.now() + writer.bytes * PAUSE_MS_PER_BYTE;
       this.#lastBytes = writer.bytes;
-      // A session that was adopted meanwhile may need ranges that its filters did not have when they were collected.
+      // If a session was adopted meanwhile, the checkpoint may be incomplete. The session may need ranges that were
+      // added to its filters after the filters were collected.
       if (offlineIndex.additions !== additions) return;
       if (writer.bytes > BYTES_MAX) throw new RangeError(`the checkpoint exceeds ${BYTES_MAX} bytes`);
       if (writer.bytes > 0) await this.#store.write(cluster.others.epoch, { ends, body: writer.finish() });
@@ -274,8 +284,8 @@ export class IndexCheckpoints {
 
   /**
    * Adds one reader or filter per step. Readers may change between steps. A filter is added before the first session
-   * that relies on it, and a session that has been offline since before `ends` has prevented its ranges from being
-   * dropped.
+   * that relies on it. If that session has been offline since before `ends`, the filter still has all the ranges that
+   * the session needs.
    */
   *#collect(writer: CheckpointWriter, ends: readonly number[]): Generator<void> {
     const { sessions, groups, messages } = this.#deps;

@@ -20,12 +20,13 @@ export interface MetaTimeoutDeps {
 }
 
 /**
- * How long a client waits once the metadata service is known to be unresponsive. By then 3.5 s have passed, and an
- * election takes 1 to 3 s. This also sets the rate at which refused clients reconnect.
+ * How long a client waits once the metadata service is known to be unresponsive. By the end of this wait, 3.5 s have
+ * passed, which is longer than an election (1 to 3 s). This value also sets the rate at which refused clients
+ * reconnect.
  */
 const UNRESPONSIVE_MS_MAX = 1_000;
 const RETRY_MS = 250;
-/** Longer than an election, and half the CONNACK timeout of clients with short timeouts. */
+/** Longer than an election, but only half of the CONNACK timeout that impatient clients use. */
 const CALL_MS_MAX = 5_000;
 
 export class MetaTimeout {

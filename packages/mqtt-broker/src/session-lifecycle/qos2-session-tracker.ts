@@ -3,8 +3,8 @@ import type { SessionState } from '../session/session-log-entry.js';
 import { stateOf } from './unreleased-qos2.js';
 
 /**
- * Tracks the persistent sessions that may have QoS 2 packets in flight. A session log snapshot visits them
- * synchronously, and they are usually a small fraction of all sessions.
+ * Tracks the persistent sessions that may have QoS 2 packets in flight. A session log snapshot is taken synchronously,
+ * so it visits only these sessions. They are usually a small fraction of all sessions.
  */
 export class Qos2SessionTracker {
   readonly #sessions = new Set<Session>();

@@ -32,9 +32,9 @@ function belongsToAnotherUser(
 }
 
 /**
- * Returns whether the client may be unaware of the session, because the broker that created it crashed before CONNACK.
- * Such a client would not subscribe if it received Session Present. If the client did receive CONNACK, it has neither
- * subscribed nor published at QoS 1 or 2, so a new session loses nothing.
+ * Returns whether the client may be unaware of the session. This happens if the broker that created the session crashed
+ * before it sent CONNACK. If such a client received Session Present, it would not subscribe. Starting a new session is
+ * safe even if the client did receive CONNACK, because the client has neither subscribed nor published at QoS 1 or 2.
  */
 function isUnknownToClient({ isUntold, ticket, subscriptionCount, hasIncoming, inflightCount }: Session): boolean {
   return isUntold === true && ticket === 0 && subscriptionCount === 0 && !hasIncoming && inflightCount === 0;

@@ -183,8 +183,8 @@ export class SessionServices {
   }
 
   /**
-   * Confirms ownership before a session is resumed without a record write. If a peer may have adopted the session,
-   * appends to the session log, which rejects if this broker is fenced. Otherwise returns undefined.
+   * Confirms ownership before a session is resumed without a record write. Returns undefined if no peer can have
+   * adopted the session. Otherwise appends to the session log. That append fails if this broker is fenced.
    */
   confirmOwnership({ clientId, epoch }: Session): Promise<void> | undefined {
     const { cluster, sessionLog } = this.deps;
@@ -266,9 +266,9 @@ export class SessionServices {
   }
 
   /**
-   * Returns the start offsets of a new subscription, which must not receive earlier messages even if the session or
-   * this broker lags. A session with QoS 0 subscriptions always needs them, because a QoS 0 message from a peer may
-   * arrive after it was read from the log.
+   * Returns the start offsets of a new subscription. They keep the subscription from receiving earlier messages, even
+   * if the session or this broker lags. A session with QoS 0 subscriptions always needs start offsets. For such a
+   * session, a peer may forward a message at QoS 0 after this broker has already read it from the log.
    */
   #sinceFor({ durable, beginnings, subscriptionsAtQoS0 }: Session): ReadonlyMap<number, number> {
     if (durable === undefined) return FROM_NOW_ON;

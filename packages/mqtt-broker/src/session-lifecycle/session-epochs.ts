@@ -3,8 +3,8 @@ import type { ClusterFacade } from '../cluster/cluster-facade.js';
 
 /**
  * Allocates the initial epochs of new sessions. Epochs increase across the sessions of a client id, although nothing is
- * stored for an ended session. This prevents a will, QoS 2 handshake or record of the new session from being confused
- * with one of the old session.
+ * stored for an ended session. The wills, QoS 2 handshakes and records of the old and the new session can therefore be
+ * told apart.
  */
 export class SessionEpochs {
   readonly #clock: Clock;

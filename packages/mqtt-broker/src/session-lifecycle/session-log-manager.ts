@@ -24,8 +24,8 @@ export interface SessionLogsDeps {
 
 export interface OpenedLog extends RecoveredLog {
   /**
-   * The sessions of the instance that this start continues. Absent for a new instance, which adopts sessions
-   * individually.
+   * If this start continues an earlier broker instance, the sessions of that instance. Absent for a new instance, which
+   * adopts sessions individually.
    */
   readonly inherited?: readonly StoredSession[];
   readonly id: ShardId;
@@ -115,7 +115,10 @@ export class SessionLogManager {
   }
 }
 
-/** Returns, by client id, the epoch at which the session was created or returned from a cluster to a single broker. */
+/**
+ * Returns, by client id, the epoch since which a standalone broker has owned the session. It is the epoch at which the
+ * session was created, or at which it came back from a cluster.
+ */
 function sinceOfHere(stored: readonly StoredSession[]): ReadonlyMap<string, number> {
   const since = new Map<string, number>();
   for (const { clientId, record } of stored) {

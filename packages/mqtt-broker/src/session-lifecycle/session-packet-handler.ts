@@ -1,7 +1,7 @@
 // Links a connection to its session: handles the client's packets and sends the responses.
 //
-// After retire() the link ignores all packets, so that a connection that was taken over cannot modify the session of
-// its successor. [MQTT-3.1.4-3]
+// After retire(), the link ignores all packets. A connection that was taken over therefore cannot modify the session,
+// which now belongs to the new connection. [MQTT-3.1.4-3]
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -181,8 +181,8 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   }
 
   /**
-   * Stores that the client knows about its session. The client publishes at QoS 1 or 2, and would lose its in-flight
-   * packets if the session were discarded.
+   * Records in the session record that the client knows about its session. Called when the client publishes at QoS 1 or
+   * 2, because it would lose its in-flight packets if the session were discarded.
    */
   #storeKnownToClient(): void {
     const { session } = this;

@@ -4,12 +4,12 @@
 // All steps for a client id are serialized by the client lock, so that a client id has one live connection. The old
 // connection is sent 0x8E before the new one is attached. [MQTT-3.1.4-3]
 //
-// Ending a session publishes its will and then removes its subscriptions, record, cursors and timers. While the will
-// cannot be stored or the record cannot be deleted, this broker does not resume the session. A broker that adopts the
-// session may still find a live record, and then finds all its queued messages too.
+// Ending a session publishes its will and then removes its subscriptions, record, cursors and timers. If the will
+// cannot be stored or the record cannot be deleted yet, this broker does not resume the session. Another broker may
+// still find the record and adopt the session. In that case, all queued messages are still there.
 //
-// A new session ends with its connection if no CONNACK was sent, because Session Present is only valid for a client
-// that knows about the session. [MQTT-3.2.2-4] resume-or-discard.ts handles the same case after a crash.
+// If the connection of a new session closes before CONNACK is sent, the session ends. Session Present is valid only for
+// a client that knows about the session. [MQTT-3.2.2-4] resume-or-discard.ts handles the same case after a crash.
 //
 // After close() no timer runs or is set, because a peer may own the sessions by then.
 
@@ -46,7 +46,8 @@ import { deleteRecord, isOver, isSame, lifetimeOf, type NewOwner, saveIfStored }
 import { type LinkOwner, type SessionLinkDeps, SessionPacketHandler } from './session-packet-handler.js';
 
 /**
- * Sessions taken offline concurrently at startup, each with a metadata write. After a crash this affects all clients.
+ * Number of sessions that are taken offline concurrently at startup. Each needs a metadata write, and after a crash
+ * every connected client is affected.
  */
 const STARTUP_CONCURRENCY = 256;
 /** Retry delay for ending a session whose record could not be deleted. */
@@ -148,8 +149,8 @@ export class SessionRegistry implements LinkOwner {
   }
 
   /**
-   * Attaches the client. If it has disconnected meanwhile, detaches it under the same lock, so that its next CONNECT
-   * finds a valid record.
+   * Attaches the client. If the client has disconnected meanwhile, it is detached again before the lock is released.
+   * Its next CONNECT then finds a valid record.
    */
   async #attachLocked(request: AttachRequest): Promise<AttachOutcome> {
     checkIsWaiting(request);
@@ -189,7 +190,7 @@ export class SessionRegistry implements LinkOwner {
   receive(session: Session, record: SessionRecord): void {
     assert(!this.#sessions.has(session.clientId), 'a client must have only one session');
     // The stored record may lack the last epochs of a stopped broker (see isSame()). This broker's session log may also
-    // contain higher epochs, from an adoption that a peer won.
+    // contain higher epochs, if this broker once tried to adopt the session and lost to a peer.
     const epoch = Math.max(record.epoch + 1, this.#epochs.next());
     session.restoreFrom({ ...record, epoch, holder: { broker: this.#others.epoch, since: epoch } });
     this.#add(session);
@@ -468,7 +469,7 @@ export class SessionRegistry implements LinkOwner {
         const offlineSinceMs = before.offlineSinceMs ?? this.#deps.clock.wallTime();
         session.restoreFrom({ ...before, epoch, holder, offlineSinceMs });
         await this.#goOffline(session, this.#deps.clock.wallTime() - offlineSinceMs);
-        // If the record was to change, the writer repairs it.
+        // If the claim tried to change the record, the record writer repairs it. Otherwise schedule the offline write.
         if (record === 'stays' && session.state === 'open') this.deferOfflineWrite(session);
       }
       throw error;
@@ -479,7 +480,7 @@ export class SessionRegistry implements LinkOwner {
   async #leave(link: LinkToClient, reason: DetachReason): Promise<void> {
     const { session } = link;
     assert(session.link === link, 'a connection must be retired only once');
-    // The client never learned of this session, and would mistake a later Session Present for its previous session.
+    // If the client never learned of this session, it would take a later Session Present to mean its previous session.
     const isUntold = !link.isStarted && session.epoch === session.born;
     if (isUntold || (!link.isStarted && link.port.version !== 5)) this.#wills.discard(session); // MQTT3 §3.1.2.5
     link.retire();
@@ -504,7 +505,7 @@ export class SessionRegistry implements LinkOwner {
   async #goOffline(session: Session, offlineMs: number): Promise<void> {
     assert(session.link === undefined, 'an offline session must have no connection');
     assert(session.state === 'open', 'an offline session must be open');
-    if (this.#arriving.has(session)) return; // a peer may own it: see SessionMoves.giveBack()
+    if (this.#arriving.has(session)) return; // a peer may own it: see resolveUnadmitted()
     const leftMs = remainingMs(session, offlineMs);
     if (session.lifetime === 'transient' || leftMs <= 0) {
       await this.#end(session, undefined);
@@ -560,8 +561,8 @@ export class SessionRegistry implements LinkOwner {
   }
 
   /**
-   * Ends a session that is replaced by a new one, whether or not its will can be published. Errors: MetaError. The
-   * session then remains, because a broker that finds its record would resume it. [MQTT-3.1.2-4]
+   * Ends a session that is replaced by a new one, whether or not its will can be published. Errors: MetaError. After an
+   * error, the session remains, because a broker that finds its record would resume it. [MQTT-3.1.2-4]
    */
   async discard(session: Session): Promise<void> {
     await this.#wills.publish(session, () => this.#onWillDone(session));

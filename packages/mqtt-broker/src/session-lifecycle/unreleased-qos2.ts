@@ -94,9 +94,9 @@ export class UnreleasedPackets {
   }
 
   /**
-   * Writes to the session log the packets whose messages are about to be trimmed. Returns, for each message shard, the
-   * offset below which all packets are logged. Failed writes only lower that offset, because trimming must also work on
-   * a full disk.
+   * Records packets in the session log if their messages are about to be trimmed. Returns, for each message shard, the
+   * offset below which all packets are recorded. A failed write lowers that offset but causes no error, because
+   * trimming must also work on a full disk.
    */
   async persistBelow(offsets: readonly number[]): Promise<readonly number[]> {
     const loggedBelow = [...offsets];

@@ -11,10 +11,10 @@
 //     lower; startup raises them to the log start. Groups are queried before sessions, because messages pass from
 //     groups to sessions (durable-inflight.ts).
 //   - The first acknowledgement after an idle period is committed immediately, so that a broker in a crash loop still
-//     makes progress. Later ones are batched, with a delay that grows with the previous batch: 250 ms for a few
-//     sessions, at most `cursorCommitIntervalMs` for many.
-//   - An idle session's cursors advance with the log but are not committed, because that would write every session and
-//     shard each minute. COMMIT_LAG_MIN bounds how much startup must scan for such a session.
+//     makes progress. Later acknowledgements are committed in batches. The larger a batch, the longer the delay after
+//     it: 250 ms for a few sessions, and at most `cursorCommitIntervalMs` for many.
+//   - An idle session's cursors advance with the log but are not committed. Committing them would write an offset for
+//     every session and shard each minute. COMMIT_LAG_MIN bounds how much startup must scan for such a session.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -32,8 +32,9 @@ export interface CommonLog {
   /** Called before this broker computes its low watermarks. */
   beginTrim(): void;
   /**
-   * Publishes this broker's low watermarks. `knowsAll` returns whether this broker knows all sessions whose messages it
-   * must retain. Returns the offset up to which each shard may be trimmed, or no offsets if a peer does the trimming.
+   * Publishes this broker's low watermarks. Returns the offset up to which each shard may be trimmed, or no offsets if
+   * a peer does the trimming. The callback `knowsAll` tells whether this broker knows all sessions whose messages it
+   * must retain.
    */
   agree(needed: readonly number[], knowsAll: () => boolean): Promise<readonly number[]>;
 }
@@ -69,7 +70,10 @@ assert(
   PAUSE_MS_MIN < SESSION_OPTIONS.cursorCommitIntervalMs.standard,
   'the minimum pause must be below the commit interval',
 );
-/** Startup scans a million messages in a few seconds, once for all sessions (backlog-scan.ts). */
+/**
+ * An idle session's cursors are committed once they lag by this many messages. Startup scans a million messages in a
+ * few seconds, once for all sessions (backlog-scan.ts).
+ */
 const COMMIT_LAG_MIN = 1_000_000;
 /** Limit on the lagging cursors committed per trim round. More would cost seconds of CPU per minute. */
 const LAGGING_COMMITS_MAX = 500;
@@ -202,8 +206,8 @@ export class CursorCommitter {
   }
 
   /**
-   * Returns corrections for committed offsets that are beyond the log end because messages were lost
-   * (load-sessions.ts).
+   * If storage has lost messages, committed offsets may be beyond the log end (load-sessions.ts). Returns the
+   * corrections for those offsets.
    */
   #beyond(offsets: readonly GroupOffset[], places: readonly number[]): readonly GroupOffset[] {
     const { ids } = this.#deps.shards;

@@ -2,9 +2,9 @@
 // write, and a client that reconnects in time needs no write at all.
 //
 // Until the write, the record shows the client as connected. After a crash the expiry interval therefore starts at the
-// restart, so the session may expire late but never early. The delay is one second or, for long-lived sessions, at most
-// 1% of the expiry interval. Only otherwise unchanged sessions are deferred: a discarded will, for example, is written
-// immediately.
+// restart, so the session may expire late but never early. The delay is one second. For long-lived sessions it is
+// longer, but at most 1% of the expiry interval. A write is deferred only if nothing else in the session has changed.
+// If a will was discarded, for example, the record is written immediately.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';

@@ -75,14 +75,14 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
   }
 }
 
-/** Returns the milliseconds until a session expires whose client has been offline for `offlineMs`. */
+/** Returns the milliseconds until the session expires, given that its client has been offline for `offlineMs`. */
 export function remainingMs({ expirySeconds }: Session, offlineMs: number): number {
   return expirySeconds === SESSION_NEVER_EXPIRES ? Number.POSITIVE_INFINITY : expirySeconds * 1000 - offlineMs;
 }
 
 /**
- * Sets, at startup, the expiry of each session that was already offline and has no will, which is the common case.
- * Returns all other sessions.
+ * Called at startup. Sets the expiry of each session that was already offline and has no will, which is the common
+ * case. Returns all other sessions.
  */
 export function setOfflineExpiries(
   timers: ExpiryTimers<Session>,

@@ -1,7 +1,8 @@
 // The messages that another broker had queued for a session when the session was imported (import/import-plan.ts).
 //
 // A queue cannot be derived from subscriptions: it omits matching messages that the client has already received, and
-// includes messages of shared or removed subscriptions. So the session record lists its offsets until it is consumed.
+// includes messages of shared or removed subscriptions. So the session record lists the offsets of the queued messages
+// until the client has received them all.
 //
 //   "imported":{"end":900,"ranges":[[10,14],[20,21,7]],"inflight":[[10,513]]}
 //
@@ -19,7 +20,7 @@ export interface ImportedQueue {
   readonly end: number;
   /** The session's messages, in ascending order. */
   readonly ranges: readonly ImportedRange[];
-  /** QoS 1 messages that were sent but not acknowledged. The session log has those of QoS 2. */
+  /** QoS 1 messages that were sent but not acknowledged. Such messages at QoS 2 are in the session log. */
   readonly inflight: readonly (readonly [offset: number, packetId: number])[];
 }
 
@@ -67,8 +68,8 @@ interface ResumePoint {
 }
 
 /**
- * Adds the part of the queue above the session's committed cursor in shard 0, and skips the imported messages of other
- * sessions. `from.positions` may be above that cursor.
+ * Adds the imported queue to a resume point, starting at the session's committed cursor in shard 0. `from.positions`
+ * may be above that cursor. The imported messages of other sessions are skipped.
  */
 export function withImportedQueue(
   from: ResumePoint,
@@ -78,7 +79,8 @@ export function withImportedQueue(
   const [position = 0, ...otherShards] = from.positions;
   if (cursor >= end) return from;
   const unread = ranges.map(([offset, to]) => ({ shard: 0, offset: Math.max(offset, cursor), to }));
-  // A packet id may have been reused since. Its message is then sent under a new one.
+  // The packet id of an imported message may have been reused since the import. The message is then sent under a new
+  // id.
   const used = new Set(from.deliveries.map(({ packetId }) => packetId));
   const resent = inflight
     .filter(([offset, packetId]) => offset >= cursor && !used.has(packetId))

@@ -16,8 +16,8 @@ import type { PublishPacket } from '../protocol/packets.js';
  *   - `storing`: the message is being stored.
  *   - `received`: waiting for PUBREL. A duplicate is acknowledged again. If the message has reached only `some` peers,
  *     the session's next owner forwards it to the rest.
- *   - `restored`: the message was found in its shard after a restart, or could not be retained. On a duplicate, the
- *     broker ensures that it is retained and delivered to sessions that do not read the log.
+ *   - `restored`: the message was found in its shard after a restart, or could not be retained. If a duplicate arrives,
+ *     the broker makes sure that the message is retained, and that sessions that do not read the log receive it.
  *   - `releasing`: PUBREL has arrived and is being written to the session log. No later entry may mention the packet,
  *     or recovery would treat the next packet with this id as a duplicate.
  */
@@ -78,9 +78,9 @@ export class IncomingPackets {
   }
 
   /**
-   * Returns whether an earlier connection left a different message under this packet id, which the client has
-   * forgotten. Some clients omit DUP, so one sign of a duplicate is normally enough. If the packet `predatesRestore`,
-   * the client has probably released it since, so a duplicate must show both signs.
+   * Returns whether an earlier connection left a different message under this packet id. If so, the client has
+   * forgotten that message. Some clients omit DUP, so one sign of a duplicate is normally enough. If the packet
+   * `predatesRestore`, the client has probably released it since, so a duplicate must show both signs.
    */
   isForgotten(
     { packetId, dup }: Pick<PublishPacket, 'packetId' | 'dup'>,

@@ -1,9 +1,9 @@
-// Batches concurrent writes of many sessions into one metadata transaction, which costs a quarter or less of separate
-// transactions. This matters when a fleet reconnects and writes one small record per client.
+// Batches concurrent writes of many sessions into one metadata transaction. That costs at most a quarter as much as
+// separate transactions. This matters when a fleet reconnects and writes one small record per client.
 //
 // If any condition fails, the batch has no effect and each write is retried individually. A batch with an unknown
-// outcome is not retried here: if it was applied, the conditions would fail as if a peer had changed the records. Each
-// caller rereads its record instead.
+// outcome is not retried here. If the batch was applied, the conditions of a retry would fail, as if a peer had changed
+// the records. Each caller rereads its record instead.
 
 import {
   type Compare,

@@ -3,8 +3,9 @@
 //   mqtt/<tenant>/session-log   entries in chronological order (session-log-entry.ts)
 //
 // Entries contain only the positions of messages. An inbound QoS 2 message is stored with its packet id, so recovery
-// finds unreleased packets by scanning the message shards. The log records their release, and records an unreleased
-// packet only when its message is about to be deleted, as when a delayed message is published.
+// finds unreleased packets by scanning the message shards. The log records the release of each packet. It records an
+// unreleased packet only if the packet's message is about to be deleted, for example when a delayed message is
+// published.
 //
 // Invariants:
 //   - A step is stored before the packet that depends on it is sent: PUBLISH after `sent`, PUBREL after `received`,
@@ -51,23 +52,27 @@ export interface SessionLogDeps {
   readonly messageBytes: () => number;
 }
 
-/** Messages are scanned faster than steps are applied, so this many times more of them may follow a snapshot. */
+/**
+ * A snapshot is also due after `entriesMax` times this many messages. The limit is higher than for steps, because
+ * recovery scans a message faster than it applies a step.
+ */
 const MESSAGES_PER_ENTRY = 4;
 /**
- * Startup scans the messages after the snapshot before it accepts clients, so their size is limited too. The limit
- * grows with the snapshot, which bounds the extra writes.
+ * Before the broker accepts clients, it scans the messages stored since the snapshot. So a new snapshot is also due
+ * when those messages reach a size limit. The limit grows with the size of the snapshot, which bounds the extra writes.
  */
 const MESSAGE_BYTES = { min: 16 * 1024 * 1024, perState: 4096 } as const;
 /** Limit on the sessions in a snapshot: the records of one append, minus the start marker. */
 const STATES_MAX = 65_535;
 /**
- * Backoff after a snapshot had too many sessions, because counting them blocks the event loop as long as a snapshot
- * does.
+ * How long to wait after a snapshot was skipped for having too many sessions. Counting the sessions blocks the event
+ * loop for as long as a snapshot does.
  */
 const OVERSIZE_BACKOFF_MS = 60_000;
 
 /**
- * Allows writes when storage is full, because QoS 2 subscribers need this log to consume, and consuming frees space.
+ * Allows writes when storage is full. QoS 2 subscribers cannot receive messages without this log, and delivering
+ * messages frees space.
  */
 const RECLAIM = { priority: 'reclaim' } as const;
 
@@ -134,9 +139,9 @@ export class Qos2SessionLog {
   }
 
   /**
-   * Takes a snapshot if enough steps or messages have accumulated. `states` must return the current session states,
-   * covering exactly the messages published below `now`. An explicit `entriesMax` bypasses the backoff after too many
-   * sessions.
+   * Takes a snapshot if enough steps or messages have accumulated. `states` must return the current session states.
+   * They must cover exactly the messages below the offsets in `now`. Passing `entriesMax` bypasses the backoff
+   * (OVERSIZE_BACKOFF_MS).
    */
   async snapshotIfDue(
     now: LogEnds,

@@ -13,8 +13,9 @@
 //     8 × n bytes  per shard, the offset at which recovery starts to scan; the snapshot covers earlier messages
 //     8 bytes      the log end offset of the delayed-message shard
 //
-//   6, the full state of one session, after 5 in the same append. Outside a snapshot it adds to the known state,
-//   for example a packet whose delayed message is being deleted:
+//   6, the state of one session. In a snapshot, this entry follows entry 5 in the same append and holds the full state.
+//   Outside a snapshot, it adds to the state that is already known. For example, it records a packet whose delayed
+//   message is being deleted.
 //     8 bytes      session epoch
 //     4 + n bytes  client id
 //     4 bytes      m, then m of: 1 byte (1 outbound sent, 2 outbound released, 3 outbound done, 4 inbound),
@@ -61,7 +62,10 @@ export interface SessionState {
 
 export interface SnapshotStart {
   readonly kind: 'snapshot';
-  /** For each message shard, the offset below which the snapshot covers the messages of this broker's clients. */
+  /**
+   * For each message shard, the offset at which recovery starts to scan. If this broker's clients published a message
+   * below that offset, the snapshot already holds its QoS 2 state.
+   */
   readonly ends: readonly number[];
   readonly delayedEnd: number;
 }

@@ -57,7 +57,7 @@ export interface RecoveredLog {
   /** The size of the messages after the snapshot. */
   readonly scannedBytes: number;
   /**
-   * `lowered` means that the log refers to lost messages (load-sessions.ts), so a snapshot must be taken before any
+   * `lowered` means that the log refers to lost messages (load-sessions.ts). A snapshot must then be taken before any
    * message is written.
    */
   readonly places: 'true' | 'lowered';
@@ -116,8 +116,8 @@ class Recovery {
       for (const { offset, payload } of records) this.#applyMessage({ shard, offset }, payload);
       from = next;
       this.#deps.onProgress?.(`scanning ${id} for QoS 2 state, ${scanProgress(start, from, until)} messages so far`);
-      // Delayed messages published during the scan are replaced by markers after the original log end, so scan those
-      // too.
+      // If a delayed message is published during the scan, its marker is appended after the original log end. So scan
+      // that part too.
       if (shard === DELAYED_SHARD && from >= until) until = (await this.#deps.storage.describeShard(id)).end;
     }
   }

@@ -1,17 +1,17 @@
 // Writes the stored record of one session, one write at a time. Calls made during a write share the next write, which
 // carries the latest state. Only a changed record and changed subscriptions are written.
 //
-// After a write with an unknown outcome, the stored record is read before the next write, so that this broker's own
-// write is not mistaken for a peer's. A slow metadata service may apply the write after that read. The next write is
-// then rejected, and the record is read again.
+// After a write with an unknown outcome, the stored record is read before the next write. Otherwise this broker could
+// mistake its own write for a peer's. A slow metadata service may apply the uncertain write only after that read. The
+// next write is then rejected, and the record is read again.
 //
-// A new session replaces a leftover record of an ended session, which may be deleting that record concurrently
-// (stale-record-cleanup.ts).
+// If an ended session has left a record behind, a new session replaces it. The ended session may be deleting that
+// record at the same time (stale-record-cleanup.ts).
 //
-// A failed write for an offline client is retried until it succeeds. Otherwise the record could stay stale for days,
-// and a restart would treat the client as connected and publish a will that it has discarded [MQTT-3.14.4-3]. A newer
-// write, the end of the session or close() cancels the retry. For a connected client, the next write happens when it
-// disconnects.
+// A failed write for an offline client is retried until it succeeds. Otherwise the record could stay stale for days.
+// After a restart, the broker would then treat the client as connected, and publish a will that the client has
+// discarded [MQTT-3.14.4-3]. A newer write, the end of the session or close() cancels the retry. For a connected
+// client, the next write happens when it disconnects.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -29,7 +29,10 @@ const RETRY_MS = 5000;
  */
 const RECONNECT_WAIT_MS = 15_000;
 
-/** Attempts to replace the record of an ended session. It may appear absent, then present, then deleted. */
+/**
+ * Number of attempts to replace the record of an ended session. Successive attempts may find that record absent, then
+ * present, and then deleted.
+ */
 const REPLACING_ATTEMPTS = 3;
 /**
  * Attempts after a write with an unknown outcome. Only one of the pending writes can succeed, because they all expect
@@ -77,8 +80,8 @@ export class SessionRecordWriter {
   readonly #session: SessionToWrite;
   #revision: number | 'unknown';
   /**
-   * The revision before the write with the unknown outcome. With `any`, the next write may also replace a newer record,
-   * if it belongs to an ended session or to a peer that released the session.
+   * The revision before the write with the unknown outcome. With `any`, the next write may also replace a newer record.
+   * That record must belong to an ended session, or to a peer that has released the session.
    */
   #before: number | 'any' = 'any';
   /** The last peer that received and released the session. Its record may be overwritten. */
@@ -127,8 +130,9 @@ export class SessionRecordWriter {
   }
 
   /**
-   * Resolves when a write that started after this call is durable. The write is dropped with CONNECTION_CLOSED if no
-   * caller needs it at send time and no earlier change is unsaved. Other errors: SESSION_FENCED, MetaError.
+   * Resolves when a write that started after this call is durable. If no caller still needs the write when it is about
+   * to be sent, it is dropped with CONNECTION_CLOSED. It is never dropped while an earlier change is unsaved. Other
+   * errors: SESSION_FENCED, MetaError.
    */
   save(isWanted?: () => boolean): Promise<void> {
     const isPending = this.#record === 'changed'; // for example a discarded will

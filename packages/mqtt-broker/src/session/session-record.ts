@@ -22,15 +22,15 @@ export interface WillRecord {
   /** The user who set the will. The publish permission is checked again when the will is due. */
   readonly username: string | undefined;
   /**
-   * The epoch of the connection that set the will. It identifies the will, even across a crash (will-publisher.ts). The
-   * session's epoch may be higher after a refused CONNECT, or lower in the stored record.
+   * The epoch of the connection that set the will. It identifies the will, even across a crash (will-publisher.ts). It
+   * can differ from the session's epoch, which may be higher after a refused CONNECT and may be lower in the stored
+   * record.
    */
   readonly epoch: number;
 }
 
 /**
- * The epoch of the broker instance that every single-broker cluster continues (single-node-cluster.ts). Also stands for
- * an unknown owner.
+ * The epoch that a standalone broker uses at every start (single-node-cluster.ts). Also stands for an unknown owner.
  */
 export const BEFORE = 0;
 
@@ -46,8 +46,8 @@ export interface SessionHolder {
 }
 
 /**
- * Returns the owner of a new session. BEFORE is omitted, because an owner requires consumer group generations, which
- * some storage backends lack.
+ * Returns the owner of a new session, or undefined for BEFORE. A session with an owner needs consumer group
+ * generations, which some storage backends lack.
  */
 export function holderFor(broker: number, since: number): SessionHolder | undefined {
   return broker === BEFORE ? undefined : { broker, since };
@@ -59,8 +59,8 @@ export interface SessionRecord {
   /** The session's first epoch. Any state with a lower epoch belongs to an ended session of this client id. */
   readonly born: number;
   /**
-   * Each message shard's log end offset when the session was created, which is the minimum of its cursor. Empty for a
-   * clean session.
+   * The log end offset of each message shard when the session was created. The session's cursors are never below these
+   * offsets. Empty for a clean session.
    */
   readonly beginnings: readonly number[];
   /** Increases with each owner of this client id. A writer with a lower epoch is fenced. */

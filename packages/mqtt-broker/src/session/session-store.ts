@@ -7,9 +7,9 @@
 // session and this writer is fenced. Subscriptions have separate keys, because the record changes with every
 // connection.
 //
-// A session with too many subscriptions for one transaction is written in several, with the record last. If the broker
-// crashes while it converts a format 1 record, that record still contains all subscriptions, and the next start deletes
-// the partial keys.
+// A session with too many subscriptions for one transaction is written in several transactions, with the record last.
+// If the broker crashes while it converts a format 1 record, that record still contains all subscriptions. The next
+// start then deletes the subscription keys that were already written.
 //
 // Callers must serialize the writes of each client id.
 
@@ -277,8 +277,8 @@ export class SessionStore {
       Promise.all([this.#meta.get(this.#prefix + clientId), this.#readAll(own)]),
     );
     if (kv === undefined) return undefined;
-    // The subscriptions must not be older than the record. Newer ones are safe, because a write based on this record
-    // then fails.
+    // The subscriptions must not be older than the record. Newer subscriptions are safe: the record has then changed
+    // too, so a write based on this copy fails.
     if (kv.modRevision > revision) return this.readWithSubscriptions(clientId);
     const subscriptions = new Map<FoundSubscription, KeyValue>();
     for (const one of beside) {
@@ -338,8 +338,8 @@ export class SessionStore {
   }
 
   /**
-   * Deletes subscriptions of ended sessions unless they have changed, because a new session, possibly on a peer, reuses
-   * the keys.
+   * Deletes the subscriptions of ended sessions. A key that has changed is left alone, because a new session reuses the
+   * keys, possibly on a peer.
    */
   async #removeUnchanged(left: readonly KeyValue[]): Promise<void> {
     for (let i = 0; i < left.length; i += OPERATIONS_MAX) {
@@ -425,7 +425,7 @@ export class SessionStore {
 
   /**
    * Shortens the timeouts for shutdown. Without a metadata quorum, a single call would use up the shutdown timeout.
-   * From now on, all calls fail once any call takes longer than an election. The next start uses the records written so
+   * From now on, if one call takes longer than an election, all calls fail. The next start uses the records written so
    * far.
    */
   expedite(clock: Clock, onUnresponsive: () => void): void {

@@ -90,8 +90,8 @@ export class Session implements GroupMember {
   readonly clientId: string;
   readonly lifetime: 'transient' | 'durable';
   /**
-   * A single subscription, which is the common case, or a Map by topic filter. A Map with one entry would take 184
-   * bytes. A single plain subscription needs only its record.
+   * Holds a single subscription, which is the common case, or a Map by topic filter. A Map with one entry would take
+   * 184 bytes. If the single subscription is a plain one, only its record is held.
    */
   #subscriptions: SubscriptionRecord | ActiveSubscription | Map<string, ActiveSubscription> | undefined;
   /** Cache of the granted options by topic, used while reading the log. Cleared when a subscription changes. */
@@ -106,8 +106,8 @@ export class Session implements GroupMember {
   /** Free numbers of ended subscriptions. Computed only once numbers are reused. */
   #freeNumbers: number[] | undefined;
   /**
-   * For each message shard, the highest offset at which any subscription, even an ended one, started or was downgraded
-   * to QoS 0.
+   * For each message shard, the highest offset at which a subscription started or was downgraded to QoS 0.
+   * Subscriptions that have ended count too.
    */
   #lastSince: Map<number, number> | undefined;
   readonly #makeWriter: ((session: Session) => SessionRecordWriter) | undefined;
@@ -136,7 +136,7 @@ export class Session implements GroupMember {
   /** Wills of earlier connections that are not stored as messages yet. */
   lateWills: readonly WillRecord[] | undefined;
   expiresAtMs: number | undefined;
-  /** True while the stored record may not show that the client knows about the session. */
+  /** True while the stored record may still say that the client is unaware of the session. */
   isUntold: true | undefined;
   /** This broker, if it is part of a cluster. */
   holder: SessionHolder | undefined;
@@ -225,7 +225,7 @@ export class Session implements GroupMember {
     }
   }
 
-  /** Whether a subscription that was downgraded to QoS 0 still has unacknowledged messages from before. */
+  /** Whether a subscription still has unacknowledged messages that were queued before its downgrade to QoS 0. */
   get hasEarlierBacklog(): boolean {
     if (this.subscriptionsAtQoS0 === 0) return false;
     return [...this.subscriptions.values()].some(({ record }) => this.isEarlierQueued(record));
@@ -352,7 +352,10 @@ export class Session implements GroupMember {
     };
   }
 
-  /** Raises the start offset too, because an older cursor would match the imported messages of other sessions. */
+  /**
+   * Drops the imported queue once the client has received all of it. Also raises the session's start offset, because a
+   * lower cursor would match the imported messages of other sessions.
+   */
   #dropConsumedImport(): void {
     if (this.imported === undefined || (this.durable?.cursors()[0] ?? 0) < this.imported.end) return;
     this.beginnings = [this.imported.end, ...this.beginnings.slice(1)];
@@ -362,7 +365,7 @@ export class Session implements GroupMember {
   /** The reverse of record(). */
   restoreFrom(record: SessionRecord): void {
     const all = { lateWills: undefined, holder: undefined, isUntold: undefined, imported: undefined, ...record };
-    // The type arguments make a field that Session lacks a compile error.
+    // With these type arguments, compilation fails if the record has a field that Session lacks.
     Object.assign<Required<SessionRecord>, Required<SessionRecord>>(this, all);
   }
 

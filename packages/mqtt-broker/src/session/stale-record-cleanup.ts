@@ -1,5 +1,5 @@
-// Deletes, with retries, the records of clean sessions that were stored only for their will, and records that a refused
-// CONNECT may have left. All other sessions end only after their record is deleted (session-registry.ts).
+// Deletes leftover session records, with retries. These belong to clean sessions that were stored only for their will,
+// or were left by a refused CONNECT. All other sessions end only after their record is deleted (session-registry.ts).
 //
 // A leftover record is harmful: startup would treat the session as live and publish a will that the client has
 // discarded [MQTT-3.14.4-3]. A newer session of the same client may replace the record before a retry. The old writer

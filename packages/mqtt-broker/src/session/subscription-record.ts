@@ -24,8 +24,8 @@ export interface SubscriptionRecord {
   readonly retainHandling: RetainHandling;
   readonly identifier: number | undefined;
   /**
-   * The log end offset at subscribe time, for each message shard in which the session's cursor was lower. The
-   * subscription does not receive earlier messages.
+   * The subscription receives no messages below these offsets. They are the log end offsets at the time of the
+   * SUBSCRIBE. A message shard is listed only if the session's cursor was below its log end.
    */
   readonly since: ReadonlyMap<number, number>;
   /** Earlier grants, which preserve the messages that were queued when the QoS was downgraded to 0. [MQTT-3.8.4-4] */

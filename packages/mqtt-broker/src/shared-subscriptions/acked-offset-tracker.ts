@@ -27,8 +27,8 @@ export class AckedOffsetTracker {
   }
 
   /**
-   * Returns the offsets merged with the group's current progress. `unread` is the first undispatched offset of each
-   * message shard. `assigned` are the unacknowledged messages.
+   * Returns the tracked offsets, merged with the group's current progress. `unread` is the first undispatched offset of
+   * each message shard. `assigned` are the unacknowledged messages.
    */
   offsetsWith(unread: readonly number[], assigned: Iterable<StoredAt>): DeliveredOffsetsByShard {
     const to = unread.map((offset, shard) => Math.max(offset, this.#to[shard] ?? 0));

@@ -121,8 +121,8 @@ export class ForwardedMessageDelivery {
   }
 
   /**
-   * Lowers the low watermark before confirming a QoS 2 message. The session may now own the message, so the log must
-   * not be trimmed past it when the coordinator releases it.
+   * Lowers the low watermark before confirming a QoS 2 message. After the confirmation, the coordinator no longer keeps
+   * the message in the log. The session may now own the message, so this broker must prevent it from being trimmed.
    */
   async #pinLowWatermark(durable: PersistentSessionDelivery, answer: Forwarded['answer']): Promise<void> {
     const { clock, lowWatermarks } = this.#deps;

@@ -6,12 +6,13 @@
 //   - Each broker reports its members to the coordinator, and reports them all again when the coordinator changes.
 //   - SUBACK is delayed until the coordinator has persisted the group's cursor. The group therefore receives every
 //     message that is acknowledged after SUBACK.
-//   - A group's cursor outlives its last member for a while, because the member may have migrated to a broker that
-//     reports it later. Members may also return with the sessions of a stopped or unreachable broker. While that is
-//     possible, no group is deleted and the log is not trimmed.
-//   - Groups whose last member was on a failed coordinator are found through their stored names (stored-group-names.ts).
-//   - A group that needs no cursor (ShareDispatcher.needsCursor) queues messages in memory. A group that loses its last
-//     persistent member keeps its cursor until the other members have received the messages in the log.
+//   - A group's cursor is kept for a while after the last member has left. That member may have migrated to a broker
+//     that has not reported it yet. Members may also return with the sessions of a stopped or unreachable broker. While
+//     that is possible, no group is deleted and the log is not trimmed.
+//   - Groups whose last member was on a failed coordinator are found through their stored names
+//     (stored-group-names.ts).
+//   - A group that needs no cursor (ShareDispatcher.needsCursor) queues messages in memory. If a group loses its last
+//     persistent member, it keeps its cursor until the other members have received the messages in the log.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -285,8 +286,8 @@ export class GroupCoordinator {
   }
 
   /**
-   * Whether this broker knows the cursors of all groups, so that trimming removes no message that a group needs. False
-   * during shutdown, when cursors are no longer loaded for new members.
+   * Whether this broker knows the cursors of all groups. If it does not, trimming could remove a message that a group
+   * needs. False during shutdown, when cursors are no longer loaded for new members.
    */
   get hasAllCursors(): boolean {
     const isOpen = !this.#ended.signal.aborted;
@@ -385,8 +386,8 @@ export class GroupCoordinator {
   }
 
   /**
-   * Resolves when the cursor is stored, the group no longer needs one, or this broker stops. Each failed attempt
-   * rejects the new local members. New remote members time out instead.
+   * Resolves when the cursor is stored, the group no longer needs one, or this broker stops. When an attempt fails, the
+   * SUBSCRIBE of each new local member is rejected. For a new remote member, the SUBSCRIBE times out instead.
    */
   async #commitCursor(backlog: ShareBacklog): Promise<void> {
     const { clock, logger, shares, cursors, persisted } = this.#deps;

@@ -135,7 +135,7 @@ export class ShareBacklog implements CursorOwner {
     this.#positions = undefined;
   }
 
-  /** Returns the offset from which positions are recorded for the offline group. */
+  /** If the group is offline, returns the offset from which it relies on the offline index. */
   offlineSince(shard: number): number | undefined {
     return this.#positions?.offlineSince(shard);
   }

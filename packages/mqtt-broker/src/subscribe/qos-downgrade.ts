@@ -10,7 +10,8 @@ const EARLIER_MAX = 8;
 
 /**
  * Returns the earlier grants of a subscription. Queued messages keep their QoS when the client downgrades to QoS 0.
- * [MQTT-3.8.4-4] `ends` are the log end offsets, including messages from peers that this broker has not dispatched yet.
+ * [MQTT-3.8.4-4] `ends` are the log end offsets. They also cover messages from peers that this broker has not
+ * dispatched yet.
  */
 export function earlierOf(
   { durable }: Session,

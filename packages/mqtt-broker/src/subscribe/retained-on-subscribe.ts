@@ -1,13 +1,14 @@
 // Sends the retained messages for a SUBSCRIBE. They follow SUBACK and reflect everything published before the
 // SUBSCRIBE.
 //
-//   - This broker may not have them all yet, because a peer retained them or storage is slow. It sends what it has
-//     within a second, and sends all of them once it has caught up.
-//   - For a persistent session they are then recorded as pending, which survives a disconnect or broker failure
-//     (undelivered-retained-tracker.ts). If the session migrates earlier, the new broker sends them.
-//   - A message retained just after the SUBSCRIBE may arrive twice, live and as a retained message. Timestamps cannot
-//     prevent this, because a topic's timestamps may run ahead of the clock and a slow client may have missed the live
-//     message.
+//   - This broker may not have all retained messages yet, because a peer retained them or storage is slow. Within a
+//     second, it sends those that it has. Once it has caught up, it sends the full set.
+//   - For a persistent session, the messages are then marked as pending. The mark survives a disconnect or broker
+//     failure (undelivered-retained-tracker.ts). If the session migrates before the mark is set, the new broker sends
+//     them.
+//   - A message retained just after the SUBSCRIBE may arrive twice, live and as a retained message. Comparing
+//     timestamps cannot prevent this, because a topic's timestamps may run ahead of the clock. Also, a slow client may
+//     have missed the live message.
 
 import type { Logger } from '@robustmq/stdx/logger';
 import type { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
@@ -56,8 +57,8 @@ export class RetainedOnSubscribe {
     const isPending = held.record.retained === 'owed';
     // Most subscriptions match no retained message, and a read costs an event-loop iteration.
     if (!isPending && !retained.mayMatch(target.filter)) return;
-    // A newer subscription to this filter sends the retained messages itself. If it requested none, they are still sent
-    // for the older subscription.
+    // If a newer subscription to this filter requested the retained messages, they are sent for that subscription
+    // instead. Otherwise they are still sent for the older subscription.
     const isReplaced = held.record !== record;
     if (isReplaced && held.record.retainHandling === 0) return;
     retainedReader.begin(session, isPending ? held : this.#markPending(session, held));

@@ -30,7 +30,7 @@ export function sendUnsuback(
   if (unsuback) port.outbox.write(unsuback);
 }
 
-/** Longer than it takes to remove an unreachable broker from the broker list and take over its shared subscriptions. */
+/** Long enough to remove an unreachable broker from the broker list and take over its shared subscriptions. */
 const SUBACK_MS_MAX = 25_000;
 
 /** Waits for the steps that a SUBACK depends on. Rejects if a step fails, or on timeout. */

@@ -103,7 +103,10 @@ export class Subscriptions {
   #beyondOwn = 0;
   /** The local session that holds each exclusive filter. */
   readonly #exclusive = new Map<string, Session>();
-  /** Maps each subscription that could not be stored to its predecessor, so that a later rollback skips it. */
+  /**
+   * Maps each subscription that could not be stored to the subscription that it replaced. A later rollback uses this
+   * map to skip subscriptions that were never stored.
+   */
   readonly #notStored = new WeakMap<SubscriptionRecord, ActiveSubscription | undefined>();
 
   constructor(deps: SubscriptionsDeps) {
@@ -185,8 +188,8 @@ export class Subscriptions {
     const reasonCodes: ReasonCode[] = packet.topicFilters.map((topicFilter) =>
       this.#withdraw(session, topicFilter) ? ReasonCode.success : ReasonCode.noSubscriptionExisted,
     );
-    // A crash before this write restores the subscription, but the client has no UNSUBACK and retries. The write
-    // includes earlier changes that could not be stored.
+    // If the broker crashes before this write, the subscription is restored. That is safe, because the client has
+    // received no UNSUBACK and retries. The write includes earlier changes that could not be stored.
     const kept = (await this.#persist(session, 'the end of a subscription')) === 'kept';
     const codes = kept ? reasonCodes : reasonCodes.map(() => ReasonCode.unspecifiedError);
     if (packet.topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
@@ -292,8 +295,8 @@ export class Subscriptions {
   }
 
   /**
-   * Moves a received session's exclusive filters to this broker. Must be called only once the record names this broker,
-   * or a broker that lost the race would take them from the session's owner.
+   * Moves a received session's exclusive filters to this broker. Call this only after the session record names this
+   * broker. Otherwise a broker that lost the race for the session would take the filters from the real owner.
    */
   reacquireExclusive(session: Session): void {
     for (const { record, target } of session.subscriptions.values())
@@ -421,8 +424,8 @@ export class Subscriptions {
   }
 
   /**
-   * Returns the offsets from which a subscription upgraded from QoS 0 reads the messages stored by peers. Returns
-   * undefined for a new subscription, or one that does not read the log.
+   * For a subscription that is upgraded from QoS 0, returns the offsets from which it reads the messages that peers
+   * have stored. Returns undefined for a new subscription, or for one that does not read the log.
    */
   #sinceRaised(
     session: Session,

@@ -1,10 +1,11 @@
 // Authorizes existing subscriptions again, because permissions may have been revoked since they were granted.
 //
-//   - After a permission change, all connected clients are checked in batches, and a client with many subscriptions in
-//     several batches. Until its last batch, each message for such a client is checked against the access rules.
+//   - After a permission change, all connected clients are checked in batches. A client with many subscriptions needs
+//     several batches. Until the last of them is done, each message for that client is checked against the access
+//     rules.
 //   - A reconnecting client is checked before anything is sent to it. A client with many subscriptions is checked in
-//     batches before it is attached, and again if permissions change meanwhile.
-//   - A client's queued messages are checked after all its subscriptions.
+//     batches before it is attached. If permissions change meanwhile, the check is repeated.
+//   - A client's queued messages are checked once all its subscriptions have been checked.
 //   - A client that may read only part of a subscription is checked for each message while it is connected.
 
 import type { Clock } from '@robustmq/stdx/clock';
@@ -23,8 +24,8 @@ const WITHDRAWN = 'its subscription has ended because its permission was revoked
 /** Subscriptions of one session that are checked between two clock reads. */
 const STEP_SUBSCRIPTIONS = 256;
 /**
- * Limit on batched rounds, so that repeated permission changes cannot lock a client out. It is then checked in one
- * pass.
+ * Maximum number of times that the batched check is run, so that repeated permission changes cannot lock a client out.
+ * After that, the client is checked in one pass.
  */
 const ROUNDS_MAX = 4;
 
@@ -46,7 +47,7 @@ export class SubscriptionRecheck {
   readonly #deps: SubscriptionRecheckDeps;
   readonly #loop: PortionedLoop<void>;
   #changes = 0;
-  /** For each connection, the value of `#changes` when its subscriptions were checked in advance. */
+  /** For each connection, the value that `#changes` had when precheck() checked the connection's subscriptions. */
   readonly #prechecked = new WeakMap<SessionPort, number>();
 
   constructor(deps: SubscriptionRecheckDeps) {
@@ -170,8 +171,8 @@ function* stepsThrough({ subscriptions }: Session): Generator<readonly string[]>
 }
 
 /**
- * Returns a predicate for topics that match a revoked subscription and no remaining one. Many messages may be queued,
- * so the filter trie is built once, on first use.
+ * Returns a predicate that accepts a topic if it matches a revoked subscription but none of the remaining
+ * subscriptions. Many messages may be queued, so the filter trie is built once, on first use.
  */
 function matcherOfEnded(ended: readonly string[], { subscriptions }: Session): (topicName: string) => boolean {
   let filters: TopicTrie<'ended' | 'held'> | undefined;

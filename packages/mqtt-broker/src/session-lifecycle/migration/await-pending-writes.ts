@@ -4,8 +4,8 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 
 /**
- * Longer than a shard's writer failover. Bounded, so that storage that only this broker cannot reach does not lock a
- * client out.
+ * Longer than the failover of a shard's writer. The wait is limited because storage may be unreachable from this broker
+ * only, and that must not lock a client out.
  */
 export const PENDING_WRITES_MS_MAX = 5_000;
 

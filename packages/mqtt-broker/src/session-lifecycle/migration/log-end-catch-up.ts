@@ -11,11 +11,15 @@ export interface CatchUpDeps {
 }
 
 const CHECK_MS = 2;
-/** Timeout for storage. If a client's messages take longer, the peer refuses the client, which then reconnects. */
+/**
+ * How long to wait for storage. If a client's messages take longer, the peer refuses the client, and the client
+ * reconnects.
+ */
 export const SETTLED_MS_MAX = 3_000;
 
 /**
- * Waits until this broker has dispatched as much of the log as its peers, so that their cursors are not ahead of it.
+ * Waits until this broker has dispatched as much of the log as its peers have. The cursors of a session from a peer are
+ * then not ahead of this broker.
  */
 export class CatchUp {
   readonly #deps: CatchUpDeps;

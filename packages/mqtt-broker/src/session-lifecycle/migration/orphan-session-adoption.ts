@@ -1,9 +1,10 @@
 // Adopts the sessions of a stopped broker. Each remaining broker adopts a share of them.
 //
-//   - The client id and the broker list determine which broker adopts a session. Correctness depends only on the
-//     session record: after a delay, every broker adopts any remaining session.
+//   - The client id and the broker list determine which broker adopts a session. After a delay, any broker may adopt
+//     any remaining session. This is safe, because only the session record decides ownership.
 //   - If a client reconnects first, the broker it connects to adopts its session immediately. Clients that were
-//     connected therefore get a grace period, because a session adopted by another broker would have to migrate again.
+//     connected get a grace period in which to reconnect. If another broker adopted such a session first, the session
+//     would have to migrate again.
 //   - The stopped broker's session log is deleted when no record names that broker. To detect this, all records are
 //     scanned at the start, and again after peers have adopted sessions.
 
@@ -54,11 +55,14 @@ const CONCURRENCY = 64;
 const GRACE_MS = 2000;
 const GRACE_MS_MAX = 15_000;
 const POLL_MS = 250;
-/** Short at first, because brokers that start together finish their shares quickly and clients are waiting. */
+/**
+ * The retry delay is short at first, because clients are waiting, and brokers that start together finish their shares
+ * quickly.
+ */
 const RETRY_MS = { first: 50, longest: 500 };
 /** How long each broker adopts only its own share. */
 const OWN_MS = 1300;
-/** Number of sessions from the peers' shares that are sampled before all records are scanned again. */
+/** Before all records are scanned again, this many sessions from the peers' shares are checked as a sample. */
 const SAMPLE_SIZE = 16;
 
 /** A snapshot of the state that a stopped broker left. */
@@ -160,7 +164,10 @@ export class Adoption {
     return lowered ? await moves.adopt(lowered, orphaned) : undefined;
   }
 
-  /** Returns the epoch of the broker instance whose session log has the in-flight packets of `holder`'s sessions. */
+  /**
+   * Returns the epoch of the broker instance whose session log records the in-flight packets for sessions of this
+   * owner.
+   */
   instanceOf(holder: SessionHolder | undefined): number {
     return holder !== undefined && this.#deps.others.isRemembered(holder.broker) ? holder.broker : BEFORE;
   }

@@ -159,7 +159,8 @@ export class SessionFetcher implements RemoteSessions {
   async #findOrphaned(clientId: string, without: readonly number[], seen: SeenRecord): Promise<'found' | 'not yet'> {
     const { clock, others, adoption, store } = this.#deps;
     const isUnreachable = seen.holder !== undefined && others.isListed(seen.holder) && !without.includes(seen.holder);
-    // A new owner would respond to the request. The record is still polled, because that owner may have stopped.
+    // The record is read only rarely, because a new owner would respond to the request. It is still polled, because the
+    // new owner may have stopped too.
     if (isUnreachable && clock.now() - seen.readMs < POLL_MS) return 'not yet';
     seen.readMs = clock.now();
     const stored = await store.read(clientId);

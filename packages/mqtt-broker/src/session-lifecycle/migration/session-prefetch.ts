@@ -1,8 +1,8 @@
 // Prefetches the sessions of a stopped broker in batches. Reading a single session costs three metadata reads, and a
 // whole fleet reconnects at once.
 //
-// A peer may adopt a session after it was prefetched. This is safe because an adopting broker writes the record
-// conditionally on the revision that it read, so the later write fails.
+// A peer may adopt a session after it was prefetched. This is safe, because a broker's write succeeds only if the
+// record still has the revision that the broker read. The second broker's write therefore fails.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { CursorCommitter } from '../../session/cursor-committer.js';
@@ -64,8 +64,8 @@ export class SessionPrefetch {
   }
 
   /**
-   * Returns a prefetched session and removes it from the cache, so a caller that fails to adopt it must read the
-   * current record. Returns undefined if the session must be read individually.
+   * Returns a prefetched session and removes it from the cache. If the adoption fails, the caller must read the current
+   * record. Returns undefined if the session must be read individually.
    */
   async take(clientId: string): Promise<PrefetchedSession | undefined> {
     const page = this.#pages.get(clientId);

@@ -1,10 +1,10 @@
 // The receiving side of session migration and adoption.
 //
 // Invariants:
-//   - The session record names the owning broker and is updated by compare-and-swap. The broker that loses releases the
-//     session.
-//   - In-flight QoS 2 state is in the new broker's session log before the record names that broker, so that only one
-//     log is needed to recover a session after a crash.
+//   - The session record names the owning broker and is updated by compare-and-swap. If a broker's write loses, that
+//     broker releases the session.
+//   - The new broker writes the in-flight QoS 2 state to its session log before it writes the record. After a crash,
+//     one log is therefore enough to recover the session.
 //   - This broker accepts a session only after it has dispatched as far as the old broker, so that no message is
 //     duplicated or skipped.
 
@@ -124,8 +124,8 @@ export class SessionReceiver {
     checkpoints.restoreSession(session, resume);
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
     const { will, offlineSinceMs = lostAtMs ?? this.#deps.clock.wallTime() } = session;
-    // Without a will, the record still shows the client as connected, because most clients reconnect before it must be
-    // updated.
+    // If there is no will, the record keeps showing the client as connected. Most clients reconnect before the record
+    // must be updated.
     if (will !== undefined) session.offlineSinceMs = offlineSinceMs;
     try {
       // The stopped broker's low watermark no longer protects the session once the record names this broker.
@@ -159,9 +159,9 @@ export class SessionReceiver {
   }
 
   /**
-   * Resolves the ownership of a received session whose client could not be admitted. An unacknowledged write may have
-   * made this broker the owner, and the peer may never learn that the session was returned. Therefore the broker that
-   * can write the record owns the session. Never rejects.
+   * Resolves the ownership of a received session whose client could not be admitted. A write whose response was lost
+   * may have made this broker the owner. The peer, in turn, may never learn that the session was returned. So the owner
+   * is whichever broker can write the record. Never rejects.
    */
   async resolveUnadmitted(session: Session, { settle }: Pick<TakeoverResult, 'settle'>): Promise<void> {
     const { clock, registry } = this.#deps;
@@ -189,8 +189,8 @@ export class SessionReceiver {
       return 'taken';
     } catch (error) {
       if (isTransient(error) && !registry.isClosed) return 'unknown';
-      // After a transient error this broker is shutting down, and the record may name it. Retain the messages until a
-      // peer adopts the session.
+      // A transient error here means that this broker is shutting down. The record may name this broker as the owner,
+      // so keep the messages until a peer adopts the session.
       if (!isTransient(error)) registry.release(session);
       return 'returned';
     }

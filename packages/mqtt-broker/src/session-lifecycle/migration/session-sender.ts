@@ -14,8 +14,8 @@ import { stateOf } from '../unreleased-qos2.js';
 import { waitUntil } from './log-end-catch-up.js';
 
 /**
- * More epochs than an older release uses for a session that it acquires and then releases: one on arrival, one for the
- * connection.
+ * When an older release acquires a session and then releases it, it uses two epochs: one on arrival and one for the
+ * connection. This number is higher than that.
  */
 const RECEIVER_EPOCHS = 3;
 
