@@ -31,8 +31,8 @@ describe('a backup location', () => {
   it.each([
     ['s3://bucket', 's3://bucket', undefined],
     ['s3://bucket/a b/c/', 's3://bucket/a b/c', undefined],
-    ['s3://bucket/2026-01-01T00-00-00Z', 's3://bucket', '2026-01-01T00-00-00Z'],
-    ['s3://bucket/a/2026-01-01T00-00-00Z.json', 's3://bucket/a', '2026-01-01T00-00-00Z'],
+    ['s3://bucket/2026-01-01T00-00-00Z-0000000a', 's3://bucket', '2026-01-01T00-00-00Z-0000000a'],
+    ['s3://bucket/a/2026-01-01T00-00-00Z-0000000a.json', 's3://bucket/a', '2026-01-01T00-00-00Z-0000000a'],
   ])('accepts %s', (from, location, name) => {
     expect(open(from)).toMatchObject({ store: { location }, name });
   });
