@@ -4,15 +4,9 @@
 // Every comment and every paragraph must also be self-contained. It starts with a noun or a verb, not with a reference
 // to the preceding text.
 
-import type { Finding } from './finding.js';
+import type { Finding, Passage } from './finding.js';
 import type { Remark, SourceFile } from './source-file.js';
-
-/** A text and its location. */
-export interface Passage {
-  readonly path: string;
-  readonly line: number;
-  readonly text: string;
-}
+import { checkPhrases } from './words.js';
 
 /** Whether the repository has a file with this name or path suffix. */
 export type HasFile = (name: string) => boolean;
@@ -62,7 +56,7 @@ export function checkBeginning({ path, line, text }: Passage): Finding[] {
 
 export function checkPassage(passage: Passage, hasFile: HasFile): Finding[] {
   const { path, line, text } = passage;
-  const findings = checkLabels(passage);
+  const findings = [...checkLabels(passage), ...checkPhrases(passage)];
   for (const [name] of text.matchAll(FILE_NAME)) {
     if (!hasFile(name.replace(/^(\.{0,2}\/)+/, '')))
       findings.push({ rule: 'cited-file', path, line, what: `there is no ${name}: cite what exists, or say it here` });

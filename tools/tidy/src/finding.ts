@@ -6,6 +6,13 @@ export interface Finding {
   readonly what: string;
 }
 
+/** A line of text and its location. */
+export interface Passage {
+  readonly path: string;
+  readonly line: number;
+  readonly text: string;
+}
+
 export function describeFinding({ rule, path, line, what }: Finding): string {
   return `${path}:${line}  ${what}  [${rule}]`;
 }

@@ -8,5 +8,5 @@ export function report(root: string, args: readonly string[]): { readonly text: 
     folders.length === 0 || folders.some((folder) => path === folder || path.startsWith(`${folder}/`));
   const lines = checkRepository(root).filter(isAsked).map(describeFinding);
   const isTidy = lines.length === 0;
-  return { text: [...lines, isTidy ? 'Tidy.' : `\n${lines.length} to mend.`, ''].join('\n'), isTidy };
+  return { text: [...lines, isTidy ? 'Tidy.' : `\n${lines.length} to fix.`, ''].join('\n'), isTidy };
 }

@@ -1,7 +1,7 @@
-// Identifiers that we avoid, each with its replacement (docs/GLOSSARY.md). A package does not use the terms of a layer
-// that it must not depend on.
+// Identifiers and phrases that we avoid, each with its replacement (docs/GLOSSARY.md). A package does not use the
+// terms of a layer that it must not depend on.
 
-import type { Finding } from './finding.js';
+import type { Finding, Passage } from './finding.js';
 import { type SourceFile, walk } from './source-file.js';
 
 export interface BannedWord {
@@ -40,7 +40,29 @@ export const BANNED_WORDS: readonly BannedWord[] = [
   },
 ];
 
-/** A file whose whole name is one of these may hold anything. */
+/** Phrases that have a standard term in every context. */
+const NONSTANDARD_PHRASES: readonly (readonly [phrase: RegExp, instead: string])[] = [
+  [/\bunder way\b/i, 'in flight, or in progress'],
+  [/\banew\b/i, 'again, or restart'],
+  [/\b(?:stands?|stood) still\b/i, 'stall, or pause'],
+  [/\bstop(?:s|ped)? in order\b/i, 'graceful shutdown'],
+  [/\b(?:is|are|was|were) away\b/i, 'offline, or unavailable'],
+  [/\bhand(?:s|ed)? out\b/i, 'dispatch'],
+  [/\bmend(?:s|ed)?\b/i, 'repair'],
+  [/\bprocessor time\b/i, 'CPU time'],
+  [/\bfirst screen\b/i, 'startup banner'],
+];
+
+/** Checks one line of a comment or a document. Text in backticks is code. */
+export function checkPhrases({ path, line, text }: Passage): Finding[] {
+  const prose = text.replace(/`[^`]*`/g, '');
+  return NONSTANDARD_PHRASES.flatMap(([phrase, instead]) => {
+    const found = phrase.exec(prose)?.[0];
+    return found === undefined ? [] : [{ rule: 'phrase', path, line, what: `"${found}": say ${instead}` }];
+  });
+}
+
+/** Names that do not say what a file contains. */
 const VAGUE_NAMES = new Set([
   'util',
   'utils',

@@ -194,6 +194,11 @@ const a = 1; // Whose?
     expect(checkMarkdown('a.md', page, all)).toEqual([expect.objectContaining({ rule: 'riddle', line: 6 })]);
   });
 
+  it('use standard terms, except in code', () => {
+    const text = '// Counts messages that are under way.\n// Calls `mend`, as recommended.\nconst a = 1;\n';
+    expect(found(text)).toEqual(['1 phrase "under way": say in']);
+  });
+
   it('rules also apply to test titles', () => {
     const test = "it('never falls (W1)', () => {});\nexpect('W1');\n";
     expect(found(test, 'packages/stdx/src/a.test.ts')).toEqual(['1 label W1 means nothing to']);
