@@ -31,10 +31,10 @@ function sectionOf({ name, about, commands }) {
   ].join('\n\n');
 }
 
-/** Returns the flags that more than two commands accept, in order, each with the description of its first command. */
+/** Returns the flags that most commands accept, in order, each with the description of its first command. */
 function sharedFlags(commands) {
   const all = commands.flatMap(({ flags }) => Object.entries(flags));
-  const shared = all.filter(([flag]) => all.filter(([other]) => other === flag).length > 2);
+  const shared = all.filter(([flag]) => all.filter(([other]) => other === flag).length > commands.length / 2);
   return new Map([...new Map(shared.reverse())].reverse());
 }
 
