@@ -80,7 +80,7 @@ describe('the repair of a lost quorum', () => {
     const ended = nodes.start(back, [one, two, three], { startTimeoutMs: 20_000 });
     await expect(ended).rejects.toMatchObject({
       code: 'REMOVED',
-      message: expect.stringContaining('empty nothing and start it without the role meta'),
+      message: expect.stringContaining('delete nothing and start it without the meta role'),
     });
     expect(survivor.service?.status().membership.voters).toEqual([2]);
 
