@@ -23,6 +23,8 @@ import { RuntimeError } from './errors.js';
 
 /** The layout version that this release reads and writes. */
 export const DATA_FORMAT = 1;
+/** Marks a directory with imported sessions. Earlier releases would misread their queues, and refuse this version. */
+const IMPORTED_FORMAT = 2;
 
 const IDENTITY_FILE = 'identity.json';
 const IDENTITY_BYTES_MAX = 64 * 1024;
@@ -48,6 +50,8 @@ export interface DataDirectoryOptions {
   readonly nodeId: number;
   /** The backend that stores the metadata for this directory. Default: `embedded`. */
   readonly metadata?: 'embedded' | 'etcd';
+  /** Whether the directory holds imported sessions. Applies when the identity is written. */
+  readonly isImported?: boolean;
 }
 
 export interface DataDirectoryDeps {
@@ -177,7 +181,8 @@ function parseIdentity(text: string, path: string): Identity {
   }
   // Check the format first, because another version may have different fields.
   const format = (value as { format?: unknown } | null)?.format; // may be any JSON value
-  if (typeof format === 'number' && format !== DATA_FORMAT) throw formatMismatch(path, format);
+  if (typeof format === 'number' && format !== DATA_FORMAT && format !== IMPORTED_FORMAT)
+    throw formatMismatch(path, format);
   const parsed = identitySchema.safeParse(value);
   if (parsed.success) return parsed.data;
   const where = parsed.error.issues.map((issue) => issue.path.join('.') || 'the object').join(', ');
@@ -194,7 +199,7 @@ function formatMismatch(path: string, format: number): NotDamaged {
       : 'Run the version that wrote it, or start with an empty directory';
   return new NotDamaged(
     'DATA_PATH_MISMATCH',
-    `${path} has format version ${format}, and this program reads ${DATA_FORMAT}. ${advice}`,
+    `${path} has format version ${format}, and this program reads ${DATA_FORMAT} and ${IMPORTED_FORMAT}. ${advice}`,
   );
 }
 
@@ -220,7 +225,7 @@ function rejectMismatch(identity: Identity, options: DataDirectoryOptions): void
 }
 
 /**
- * Rewrites a damaged identity.json. The caller must hold the lock and know which node owns the directory. `id` is the
+ * Rewrites identity.json. The caller must hold the lock and know which node owns the directory. `id` is the
  * directory id that the cluster has on record.
  */
 export async function renewIdentity(
@@ -238,7 +243,7 @@ async function createIdentity(
 ): Promise<Identity> {
   const { disk, clock = systemClock } = deps;
   const identity: Identity = {
-    format: DATA_FORMAT,
+    format: options.isImported ? IMPORTED_FORMAT : DATA_FORMAT,
     id,
     cluster_name: options.clusterName,
     node_id: options.nodeId,

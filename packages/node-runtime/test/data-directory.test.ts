@@ -142,10 +142,10 @@ describe('openDataDirectory', () => {
   it('rejects a newer or older format version, regardless of the other fields', async () => {
     const options = fresh();
     await mkdir(options.path, { recursive: true });
-    await writeFile(join(options.path, 'identity.json'), '{"format":2,"shape":"new"}');
+    await writeFile(join(options.path, 'identity.json'), '{"format":3,"shape":"new"}');
     await expect(openDataDirectory(options, { disk })).rejects.toMatchObject({
       code: 'DATA_PATH_MISMATCH',
-      message: expect.stringMatching(/format version 2, and this program reads 1\. Run the newer version/),
+      message: expect.stringMatching(/format version 3, and this program reads 1 and 2\. Run the newer version/),
     });
     await writeFile(join(options.path, 'identity.json'), '{"format":0}');
     await expect(openDataDirectory(options, { disk })).rejects.toThrow(/Run the version that wrote it/);

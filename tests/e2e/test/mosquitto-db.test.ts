@@ -185,6 +185,8 @@ async function openHandshakes(publisher: MqttClient) {
     await first.end();
     const again = ['import', path('mosquitto.conf'), '--dry-run', '--data-path', path('data')];
     expect((await runCommand([...again, '--config', path('other.toml')])).stderr).toMatch(/is not empty/);
+    // Earlier releases would misread the imported queues, and refuse this format.
+    expect(JSON.parse(readFileSync(path('data/identity.json'), 'utf8'))).toMatchObject({ format: 2 });
 
     await startServer();
     const named = await connect('named', ANN);

@@ -7,7 +7,7 @@ import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
-import { fillDataDirectory } from '../recovery/fill-data-directory.js';
+import { type EmptyDirectories, fillDataDirectory } from '../recovery/fill-data-directory.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
 
 /** An import creates a cluster of one node, whose data is all in the data directory. Errors: CONFIG_INVALID. */
@@ -21,7 +21,7 @@ export function checkTarget({ meta, storage }: Config): void {
 }
 
 export function fillStores(config: Config, fill: (stores: ImportStores) => Promise<void>): Promise<void> {
-  return fillDataDirectory(config, async ({ disk, metaDirectory, journalDirectory }) => {
+  const fillBoth = async ({ disk, metaDirectory, journalDirectory }: EmptyDirectories) => {
     const { node_id: nodeId, cluster_name: clusterName, meta: settings } = config;
     const meta = await startMeta(
       { nodeId, clusterName, dataDirectory: metaDirectory, groups: settings.groups },
@@ -41,5 +41,6 @@ export function fillStores(config: Config, fill: (stores: ImportStores) => Promi
     } finally {
       await journal.close();
     }
-  });
+  };
+  return fillDataDirectory(config, fillBoth, { isImported: true });
 }

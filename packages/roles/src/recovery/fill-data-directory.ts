@@ -3,7 +3,7 @@
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Config, openDataDirectory, RuntimeError } from '@robustmq/node-runtime';
+import { type Config, openDataDirectory, RuntimeError, renewIdentity } from '@robustmq/node-runtime';
 import { type Disk, nodeDisk } from '@robustmq/wal';
 import { preserveOwnership } from '../data-directory/file-ownership.js';
 import { removeRequest, writeRequest } from './recovery-request.js';
@@ -22,11 +22,13 @@ export interface EmptyDirectories {
 export async function fillDataDirectory<Result>(
   config: Config,
   fill: (directories: EmptyDirectories) => Promise<Result>,
+  { isImported = false } = {},
 ): Promise<Result> {
   const { node_id: nodeId, cluster_name: clusterName, data_path: path } = config;
   const disk = nodeDisk();
   using _ownership = preserveOwnership(config);
-  await using data = await openDataDirectory({ path, clusterName, nodeId, metadata: config.meta.backend }, { disk });
+  const options = { path, clusterName, nodeId, metadata: config.meta.backend };
+  await using data = await openDataDirectory(options, { disk });
   const journalDirectory = config.journal.data_dirs[0] ?? data.within('journal');
   const metaDirectory = data.within('meta');
   for (const directory of [journalDirectory, metaDirectory]) await assertEmpty(disk, directory);
@@ -34,6 +36,7 @@ export async function fillDataDirectory<Result>(
   let result: Result;
   try {
     result = await fill({ disk, metaDirectory, journalDirectory });
+    if (isImported) await renewIdentity({ ...options, isImported }, { disk }, data.id);
   } catch (error) {
     // The original error matters more, and the next attempt reports a directory that is not empty.
     for (const directory of [journalDirectory, metaDirectory]) await clear(disk, directory).catch(() => {});
