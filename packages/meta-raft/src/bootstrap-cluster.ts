@@ -47,7 +47,7 @@ export async function bootstrapCluster(options: BootstrapClusterOptions): Promis
   }
 }
 
-/** Exchanges introductions with a founder, and repeats immediately if that changed this node's standing. */
+/** Exchanges introductions with a founder. If the exchange changed this node's `standing`, repeats it immediately. */
 async function exchangeIntroductions({ founding, meet, logger }: BootstrapClusterOptions, peer: NodeId): Promise<void> {
   for (let times = 0; times < 3; times++) {
     const sent = founding.introduction;
@@ -64,8 +64,8 @@ async function exchangeIntroductions({ founding, meet, logger }: BootstrapCluste
 }
 
 /**
- * Returns whether retrying cannot help, as with a wrong secret, id, address or version. A peer that is starting or
- * stopping may still respond later.
+ * Returns whether the error is permanent, such as a wrong secret, id, address or version. An error from a peer that is
+ * starting or stopping is not permanent.
  */
 function isPermanent({ next, code }: MetaError): boolean {
   return next === 'never' && code !== 'NOT_SUPPORTED' && code !== 'CLOSED';

@@ -50,7 +50,7 @@ export async function claimNode(
   const founding = options.join ? undefined : new Bootstrap(file, founders, deps.logger);
   const rejections = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2, windowMs: 60_000 });
   const answer = async (other: Introduction) => {
-    // The response tells the other node that it does not belong here, and it exits.
+    // The other node learns from the response that it does not belong to this cluster, and exits.
     if (file.identity.clusterId !== undefined && file.identity.founders.get(other.node) !== other.incarnation)
       rejections.say(
         { caller: other.node, cluster: other.cluster, founders: other.founders },
@@ -110,7 +110,10 @@ async function bootstrapNode(founding: Bootstrap, options: ResolvedMetaOptions, 
   });
 }
 
-/** Throws on a single-node bootstrap if the other founders may already have created a cluster with this node. */
+/**
+ * Refuses to bootstrap a single-node cluster if the other founders may already have created a cluster that includes
+ * this node.
+ */
 function checkBootstrapAllowed(founding: Bootstrap, { bootstrap, node }: ResolvedMetaOptions): void {
   if (!bootstrap || founding.introduction.standing !== 'agreed' || founding.founders.length === 1) return;
   const others = founding.founders.filter((id) => id !== node).join(', ');

@@ -2,8 +2,8 @@ import { allMembers } from './core/membership.js';
 import type { Membership, NodeId } from './core/types.js';
 
 /**
- * Resolves member addresses from the replicated membership, falling back to the configuration for founders that never
- * moved.
+ * Looks up member addresses in the replicated membership. For a founder whose address never changed, the address comes
+ * from the configuration.
  */
 export class MemberAddresses {
   readonly #configured: ReadonlyMap<NodeId, string>;

@@ -147,8 +147,8 @@ export class NodeCluster implements ClusterAccess {
   }
 
   /**
-   * Returns a warning with advice for each node whose configured address differs from the one in the membership. Peers
-   * use the old address until the member is updated.
+   * Returns a warning, with advice, for each node whose configured address differs from its address in the membership.
+   * Peers keep using the address in the membership until the member is updated.
    */
   addressWarnings(): string[] {
     const { addresses } = this.#parts.options;
@@ -172,8 +172,8 @@ export class NodeCluster implements ClusterAccess {
   }
 
   /**
-   * Returns the membership plus removed nodes that are still in another group. That group may need them to commit their
-   * removal.
+   * Returns the membership, plus any removed nodes that are still in another group. That group may need their
+   * acknowledgements to commit the removal.
    */
   #membersOfAllGroups(): Membership {
     const membership = this.membership();
@@ -212,8 +212,9 @@ export class NodeCluster implements ClusterAccess {
   }
 
   /**
-   * Demotes this node to a learner before shutdown, so that, for example, the other node of a two-node cluster still
-   * has a quorum. After a restart, requestPromotion() restores the vote. Never rejects.
+   * Demotes this node to a learner before shutdown, so that the quorum no longer counts it. In a two-node cluster, for
+   * example, the other node can then continue alone. After a restart, requestPromotion() restores the vote. Never
+   * rejects.
    */
   async demoteBeforeShutdown(): Promise<void> {
     const { options, deps } = this.#parts;

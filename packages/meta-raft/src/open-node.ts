@@ -87,7 +87,7 @@ export async function openNode(
     const recovered = await recoverGroup(name, machine, { options, deps, identity, logStore });
     const copy = new StateCopy(directory, name, { disk, logger });
     machine.copyTo(copy);
-    // The copy is missing after a repair, or in a directory from a version that wrote none.
+    // The state copy is missing after a repair, and in a directory created by a version without this feature.
     if (recovered.raft.log.firstIndex > 1 && !(await copy.exists())) await machine.keepCopy?.();
     const limits = options.group;
     const group = raft.addGroup<CommandResult>({ ...recovered, stateMachine: machine, spool, logger, limits });
@@ -119,7 +119,7 @@ async function openMachine(
   const db = await open();
   const reopening = { open, freeBytes, clock, logger };
   const machine = await MetaStateMachine.open(db, clock, reopening, onLoaded).catch(async (error: unknown) => {
-    await db.close(); // this process may go on to repair it
+    await db.close(); // this process may repair the directory next
     throw error;
   });
   onProgress?.(undefined);

@@ -30,9 +30,9 @@ export interface MetaOptions {
    */
   readonly join?: boolean;
   /**
-   * Makes a fresh node bootstrap a single-node cluster immediately, regardless of `peers`, which the other nodes then
-   * join. Ignored once the node belongs to a cluster. Default false: all `peers` bootstrap together, after each has
-   * reached all the others.
+   * Makes a fresh node bootstrap a single-node cluster immediately, regardless of `peers`. The other nodes then join
+   * that cluster. Ignored once the node belongs to a cluster. Default false: all `peers` bootstrap together, after each
+   * has reached all the others.
    */
   readonly bootstrap?: boolean;
   /**
@@ -60,8 +60,8 @@ export interface MetaOptions {
    */
   readonly historyBytesMax?: number;
   /**
-   * How long startup waits for a leader, and for each sign of progress while catching up, in milliseconds. Default
-   * 30,000; range 1 to 600,000.
+   * The startup timeout in milliseconds. It limits the wait for a leader, and the time without progress while catching
+   * up. Default 30,000; range 1 to 600,000.
    */
   readonly startTimeoutMs?: number;
 }
@@ -100,8 +100,8 @@ const GROUP_LIMITS = {
 } as const;
 
 /**
- * The window per proposal stream. It covers several turns of a busy broker, and is a quarter of the group's limits, so
- * that one stream cannot exhaust them.
+ * The window per proposal stream. It is large enough for several turns of a busy broker. It is only a quarter of the
+ * group's limits, so that one stream cannot exhaust them.
  */
 const PROPOSAL_WINDOW: ProposalWindow = { proposalsMax: 4096, bytesMax: 8 * MiB };
 
@@ -110,14 +110,14 @@ const START_TIMEOUT_MS = 30_000;
 /** On a full disk, the state database needs up to 5 MiB to reopen, and the log 3 MiB to resume (LOG_GROUP_BYTES). */
 const BALLAST_BYTES = 8 * MiB;
 /**
- * The reserve leaves space to compact the log and the state database, both of which rewrite live data. Between two
- * checks, even 20 MB/s (more than a cluster sustains) uses only a sixth of it.
+ * The reserve leaves space to compact the log and the state database, both of which rewrite live data. Even at 20 MB/s,
+ * which is more than a cluster sustains, writes use only a sixth of the reserve between two checks.
  */
 const SPACE = { reserveBytes: 64 * MiB, ballastBytes: BALLAST_BYTES, checkMs: 500 } as const;
 /**
- * A watcher that is offline for longer than the history must list the keys again. The byte limit covers 100,000
- * revisions of one small key, or the offsets that 20,000 busy sessions commit in 80 s. Intermittent devices add two
- * session versions per wake-up.
+ * If a watcher is offline for longer than the history reaches back, it must list the keys again. The byte limit has
+ * room for 100,000 revisions of one small key, or for 80 s of offset commits from 20,000 busy sessions. A device that
+ * connects intermittently adds two versions of its session each time it wakes up.
  */
 const HISTORY: HistoryOptions = { keepMs: 600_000, revisionsMax: 100_000, bytesMax: 256 * MiB };
 /** With less history, a briefly disconnected watcher could not resume. */

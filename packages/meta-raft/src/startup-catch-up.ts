@@ -1,6 +1,8 @@
-// Waits at startup for a leader, and until this node has caught up. The wait has no total limit as long as there is
-// progress. The read barrier is repeated until it completes quickly, because many writes may arrive meanwhile, and
-// ordinary reads would time out waiting for them.
+// Waits at startup until there is a leader and this node has caught up. As long as there is progress, the wait has no
+// time limit.
+//
+// Many new writes may arrive during a slow read barrier, and ordinary reads would time out waiting for them. The
+// barrier is therefore repeated until it completes quickly.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -9,7 +11,9 @@ import { MetaError } from './errors.js';
 
 /** The interval between progress checks. */
 const CHECK_INTERVAL_MS = 1_000;
-/** After this many aborted snapshots with nothing applied in between, further snapshots do not count as progress. */
+/**
+ * If this many snapshots are aborted with nothing applied in between, further snapshots no longer count as progress.
+ */
 const ABORTED_SNAPSHOTS_MAX = 3;
 
 /** The part of a Raft group that catching up uses. */

@@ -29,7 +29,10 @@ const IMPORTED_FORMAT = 2;
 const IDENTITY_FILE = 'identity.json';
 const IDENTITY_BYTES_MAX = 64 * 1024;
 
-/** Files allowed in an uninitialized directory: the lock, a torn first write, and files created by file systems. */
+/**
+ * Files allowed in an uninitialized directory: the lock, an incomplete identity file, and files created by file
+ * systems.
+ */
 const IGNORED_FILES = /^(LOCK(-.*)?|identity\.json\.tmp|lost\+found|\..*)$/;
 
 const identitySchema = z.object({

@@ -2,8 +2,10 @@ import { BESIDE_SOCKETS, openFileLimit, socketsWithin } from '@robustmq/stdx/fil
 import { RuntimeError } from './errors.js';
 
 /**
- * File descriptors reserved for uses other than clients: 512 for segment files; 64 each for refused clients, health
- * probes and authorizer requests; and 192 for logs, LevelDB, peers, storage backends and Node.js itself.
+ * File descriptors reserved for uses other than clients:
+ *   - 512 for segment files;
+ *   - 64 each for refused clients, health probes and authorizer requests;
+ *   - 192 for logs, LevelDB, peers, storage backends and Node.js itself.
  */
 const RESERVED = 896;
 
@@ -15,7 +17,10 @@ const LIMIT_MIN = 1024;
 
 export interface FileDescriptorNeed {
   readonly maxConnections: number;
-  /** Whether max_connections was set explicitly. If so, an insufficient limit is an error instead of lowering it. */
+  /**
+   * Whether max_connections was set explicitly. If so, an open-file limit that is too low is an error. Otherwise
+   * max_connections is lowered to fit.
+   */
   readonly isExplicit: boolean;
   /** The number of listener processes, each with its own limit. Default: this process holds the connections. */
   readonly listenerProcesses?: number;

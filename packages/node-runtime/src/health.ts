@@ -1,8 +1,10 @@
 // Liveness and readiness. Every request runs all checks, so results are never stale.
 //
 // Live means that the process works and a restart would not help. Ready means that clients may be routed to this node.
-// A standby node is healthy but not ready. A check that is declared but not yet bound fails, so that a node is never
-// ready by omission.
+// A standby node is healthy but not ready.
+//
+// Checks are declared first, and bound to a function later. An unbound check fails, so that a forgotten check cannot
+// make a node look ready.
 
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -21,8 +23,8 @@ export type CheckResult =
       readonly ok: false;
       readonly reason: string;
       /**
-       * `reads`: the node serves reads and recovers automatically. `unknown`: the check timed out on a busy machine.
-       * Startup may complete in either state.
+       * `reads` means that the node serves reads and will recover automatically. `unknown` means that the check timed
+       * out on a busy machine. Startup may complete in either state.
        */
       readonly serves?: 'reads' | 'unknown';
     };
@@ -68,7 +70,10 @@ export class Health {
     this.#checks.set(name, check);
   }
 
-  /** Returns a function that restores the current set of checks, for use after later components have stopped. */
+  /**
+   * Returns a function that restores the current set of checks. Call that function after the components that start
+   * later have stopped again.
+   */
   mark(): () => void {
     const checks = new Map(this.#checks);
     const exemptions = this.#exemptions;
@@ -84,8 +89,9 @@ export class Health {
   }
 
   /**
-   * Exempts checks of dependencies that all nodes share. While `isSpared` returns true, other nodes lack the dependency
-   * too, and a failure is reported as degraded. Otherwise no node would be ready and clients could not connect at all.
+   * Exempts the checks of a dependency that all nodes share. `isSpared` returns true while the other nodes lack the
+   * dependency too. A failed check then reports the node as degraded, and it stays ready. Otherwise no node would be
+   * ready, and clients could not connect at all.
    */
   spare(names: readonly string[], isSpared: () => boolean): void {
     this.#exemptions = [...this.#exemptions, { names, isSpared }];

@@ -9,9 +9,9 @@ export interface ConnectionLimit {
 }
 
 /**
- * Limits the connections of a server. At the limit, a new connection evicts the oldest one that is idle or has sent
- * only part of a request, so that idle connections cannot lock out health probes. If every connection has a request in
- * progress, the new one is closed.
+ * Limits the connections of a server, without letting idle connections lock out health probes. At the limit, a new
+ * connection evicts the oldest one that is idle or has sent only part of a request. If every connection has a request
+ * in progress, the new one is closed.
  */
 export function limitConnections(server: Server, { max, isBusy, onFull }: ConnectionLimit): void {
   const open = new Set<Socket>(); // oldest first

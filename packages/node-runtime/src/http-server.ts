@@ -38,8 +38,8 @@ export interface HttpServerDeps {
 }
 
 /**
- * Resolves to true when the response has been written or the connection has closed. Resolves to false, without reading
- * the body or writing anything, if it does not handle the request.
+ * If it handles the request, resolves to true once the response has been written or the connection has closed.
+ * Otherwise resolves to false, without reading the body or writing anything.
  */
 export type HttpHandler = (request: IncomingMessage, response: ServerResponse) => Promise<boolean>;
 
@@ -53,7 +53,7 @@ export interface HttpServer extends AsyncDisposable {
 /** The limit on concurrent connections. file-descriptor-check.ts reserves this many descriptors. */
 const CONNECTIONS_MAX = 64;
 const HEADERS_MAX = 64;
-/** Fits a percent-encoded topic or client id of 65,535 bytes in the query string. */
+/** Large enough for a query string with a percent-encoded topic or client id of 65,535 bytes. */
 const HEADER_BYTES_MAX = 256 * 1024;
 /** A client that takes longer to send its request is disconnected. */
 const REQUEST_MS_MAX = 5000;

@@ -32,7 +32,7 @@ export interface RuntimeLogger extends Logger {
   /** The level of this logger and of children created later. `silent` disables logging. */
   level: string;
   child(fields: object): RuntimeLogger;
-  /** Changes the level of this logger and of the children that have the same level. */
+  /** Changes the level of this logger. Children that had the same level change with it. */
   setLevel?: AddedMember;
   /** Writes buffered lines synchronously. Called before the process exits. */
   flush(): void;
@@ -141,8 +141,8 @@ const truncated = (text: string, charactersMax: number): string =>
     : `${maskUrlsIn(text.slice(0, 2 * charactersMax)).slice(0, charactersMax)}… (${text.length} characters)`;
 
 /**
- * Doubles the backslash of escaped control characters, so that the pretty printer, which decodes the JSON, prints `\n`
- * instead of a newline. Other escapes are unchanged.
+ * Doubles the backslash of each escaped control character. The pretty printer decodes the JSON, and would otherwise
+ * print a real newline for `\n`. Other escapes are unchanged.
  */
 function escapeForPrettyPrinter(line: string): string {
   return line.replace(/\\(u[0-9a-fA-F]{4}|.)/g, (sequence, kind: string) => {

@@ -22,7 +22,7 @@ export interface PrometheusMetrics extends MetricsRegistry {
 
 /** The registry that createMetrics() returns. */
 export interface NodeMetrics extends PrometheusMetrics {
-  /** The scrape waits for a promise that `read` returns, which must therefore settle soon and never reject. */
+  /** If `read` returns a promise, the scrape waits for it. The promise must therefore settle soon and never reject. */
   gauge(description: MetricDescription, read: () => number | readonly MetricSample[] | Promise<number>): void;
   /** Returns a scoped registry for a component that may stop before the process. end() unregisters its metrics. */
   part(): NodeMetrics & { end(): void };
@@ -75,8 +75,8 @@ class ProcessRegistry extends Registry {
     this.delay.enable();
     const text = await super.metrics();
     this.delay.reset();
-    // prom-client names three gauges like counters, which `promtool check metrics` rejects. Their names must keep
-    // working, and an untyped metric may have any name.
+    // prom-client gives three gauges names that end in `_total`, which `promtool check metrics` rejects. The names must
+    // not change, so the gauges are declared untyped. An untyped metric may have any name.
     return text.replaceAll(/^(# TYPE nodejs_\w+_total) gauge$/gm, '$1 untyped');
   }
 }

@@ -1,8 +1,8 @@
 // Claims a node id by writing the key `nodes/<id>` under a lease.
 //
 // At most one process is registered under a node id. The key is written only if it is absent, belongs to this process,
-// or belongs to an earlier process on the same data directory. That process must be dead, because this process holds
-// the directory lock.
+// or belongs to an earlier process on the same data directory. The earlier process must be dead, because this process
+// holds the directory lock.
 
 import { type KeyValue, type LeaseId, type MetaClient, MetaError, unchanged } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -148,7 +148,9 @@ interface WriteOptions {
 }
 
 interface WaitOptions {
-  /** Starts after the revision of the read, because the revision that wrote the key may have been compacted. */
+  /**
+   * The watch starts after the revision of the read. The revision that wrote the key may already have been compacted.
+   */
   readonly fromRevision: number;
   readonly leftMs: number;
   readonly signal: AbortSignal | undefined;

@@ -7,7 +7,7 @@ import type { MetricSample } from '@robustmq/stdx/metrics';
 
 type Kinds = ReadonlyMap<string, number>;
 
-/** A count is cached for this multiple of the time it took, which limits counting to 0.1% of the time. */
+/** A count is cached for this many times as long as the counting took. Counting thus uses at most 0.1% of the time. */
 const CACHE_FACTOR = 1000;
 const DESCRIPTORS = '/proc/self/fd';
 

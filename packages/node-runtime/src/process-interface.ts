@@ -55,8 +55,8 @@ function whenFlushed(then: () => void, [next, ...others]: readonly NodeJS.WriteS
 }
 
 /**
- * Opens a handle that keeps the process alive. Clock timers do not, so Node.js would otherwise exit with code 0 while
- * startup is waiting for a peer.
+ * Opens a handle that keeps the process alive. Clock timers do not keep it alive. Without the handle, Node.js would
+ * exit with code 0 while startup is waiting for a peer.
  */
 function openHandle(): () => void {
   const { port1 } = new MessageChannel();

@@ -41,7 +41,7 @@ export interface NodeRegistration extends AsyncDisposable {
   readonly record: NodeRecord;
   /** The current lease. It changes if the node has to register again. */
   readonly lease: LeaseId;
-  /** The time on this process's clock until which the lease is guaranteed not to have expired. */
+  /** The lease cannot expire before this time on this process's clock. */
   readonly heldUntilMs: number;
   /** The health check: whether a heartbeat was confirmed within the last TTL. */
   check(): CheckResult;
@@ -66,7 +66,7 @@ export async function registerNode(options: RegisterNodeOptions, deps: RegisterN
 
 type State =
   | { readonly kind: 'registering' }
-  /** `confirmedMs` is the send time of the last confirmed heartbeat. The TTL starts no earlier than that. */
+  /** `confirmedMs` is the time at which the last confirmed heartbeat was sent. The TTL cannot have started earlier. */
   | { readonly kind: 'registered'; readonly confirmedMs: number }
   | { readonly kind: 'replaced'; readonly error: RuntimeError }
   | { readonly kind: 'closed' };
@@ -135,7 +135,8 @@ class Registration implements NodeRegistration {
         await this.#register({ waitMs: this.#ttlMs + this.#heartbeatMs, signal });
         return;
       } catch (error) {
-        // Retrying is safe, because a record left by an unknown outcome has this process's incarnation.
+        // Retrying is safe. If the failed attempt did write the record, the record has this process's incarnation and
+        // may be overwritten.
         const mayRetry = error instanceof CodedError && (error.next === 'later' || error.next === 'unknown');
         if (!mayRetry || signal?.aborted) throw error;
         this.#note(errorMessage(error));

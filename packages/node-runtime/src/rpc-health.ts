@@ -35,7 +35,10 @@ export interface Newcomer {
 
 const DIRECTORY = 'data-directory/';
 
-/** The service name that asks whether a process other than `callerId` uses a data directory with this id. */
+/**
+ * Returns the service name for a health check that asks: does a process other than `callerId` use a data directory with
+ * this id?
+ */
 export const directoryProbeName = (directoryId: string, callerId: string): string =>
   `${DIRECTORY}${directoryId}/${callerId}`;
 

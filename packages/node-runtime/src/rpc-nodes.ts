@@ -44,7 +44,9 @@ export interface NodeAnswers {
 /** The gRPC metadata key for the id of the intended node. Earlier versions do not send it. */
 const TARGET_NODE_KEY = 'robustmq-to';
 
-/** Creates the service. Calls intended for an id other than `node` fail, because an address may be misconfigured. */
+/**
+ * Creates the service. An address may be misconfigured, so a call fails if it is meant for a node other than `node`.
+ */
 export function nodeService({ broker, clients, change, ask }: NodeAnswers, node?: number): NodeServiceServer {
   const settle = <Answer>(
     { metadata }: { readonly metadata: Metadata },

@@ -8,7 +8,8 @@ import { HealthClient } from './gen/grpc/health/v1/health.js';
 import { directoryProbeName, introductionName, type Newcomer } from './rpc-health.js';
 
 /**
- * `gone`: the process responded earlier, and now its port is closed or belongs to another process. `silent`: unknown.
+ * `gone` means that the process responded earlier, but its port is now closed or belongs to another process. `silent`
+ * means that its state is unknown.
  */
 export type PeerState = 'answers' | 'silent' | 'gone';
 
@@ -48,7 +49,9 @@ export class PeerLiveness {
     });
   }
 
-  /** Whether a process other than `askedBy` is running at that address on a data directory with this id. */
+  /**
+   * Returns whether a process at that address uses a data directory with this id. The process `askedBy` does not count.
+   */
   async hasDirectory(
     grpc: string,
     { directoryId, askedBy }: { readonly directoryId: string; readonly askedBy: string },

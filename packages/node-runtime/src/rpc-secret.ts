@@ -8,9 +8,9 @@ import {
 } from '@grpc/grpc-js';
 
 /**
- * Returns an interceptor that accepts calls to open paths, and calls with `authorization: Bearer <secret>` or, as etcd
- * clients send it, `token: <secret>`. Other calls fail with UNAUTHENTICATED before any message is read, and are
- * reported to `onRefused`.
+ * Returns an interceptor that requires the shared secret, except for calls to open paths. A call sends it as
+ * `authorization: Bearer <secret>`, or as `token: <secret>` like etcd clients. A call without it fails with
+ * UNAUTHENTICATED before any message is read, and is reported to `onRefused`.
  */
 export function requireSecret(
   secret: string,

@@ -43,7 +43,10 @@ export interface RpcServerOptions {
   readonly processId?: string;
   /** The id of the data directory. A process on a copy of the directory checks it and refuses to start. */
   readonly directoryId?: string;
-  /** The identity of this node, used to warn about a starting process with the same node id or another cluster name. */
+  /**
+   * The identity of this node. It is used to warn if a starting process has the same node id or a different cluster
+   * name.
+   */
   readonly node?: Omit<Newcomer, 'processId'>;
   /**
    * How long close() waits for in-flight calls before canceling them, in milliseconds. Default: 2,000. Unary calls
@@ -78,9 +81,11 @@ export interface RpcServer extends AsyncDisposable {
 const MESSAGE_BYTES_MAX = 72 * MiB;
 
 /**
- * The keepalive that cleans up the streams of a dead client. It can be slow, because other nodes detect the failure
- * through leases and their own keepalive pings every second. The timeout is 5 seconds, because a live process may pause
- * for a second in garbage collection, and Node.js runs due timers before it reads a pending response.
+ * The keepalive that cleans up the streams of a dead client. It can be slow, because nodes have faster ways to detect a
+ * failure: leases, and the pings that clients send every second.
+ *
+ * The timeout is 5 seconds, because a live process may pause for a second in garbage collection. After such a pause,
+ * Node.js runs due timers before it reads a pending response.
  */
 const KEEPALIVE_EVERY_MS = 10_000;
 const KEEPALIVE_TIMEOUT_MS = 5000;

@@ -23,8 +23,8 @@ export interface RunContext {
   /** Resolves when shutdown is requested by SIGTERM, SIGINT or fail(). */
   shutdownRequested(): Promise<StopReason>;
   /**
-   * Sets the SIGHUP listener, replacing any earlier one. SIGHUP, which a closed terminal also sends, then does not
-   * terminate the process.
+   * Sets the SIGHUP listener, replacing any earlier one. With a listener, SIGHUP no longer terminates the process, even
+   * if it comes from a closed terminal.
    */
   onHangUp?: AddedMember;
   /** Starts a graceful shutdown after a fatal component failure. The error determines the exit code. */
@@ -39,7 +39,7 @@ export interface RunningParts {
   readonly shutdownDeadlineMs?: number;
   /** Describes the component that is being closed; see StartSteps.activity. */
   readonly activity?: () => string | undefined;
-  /** Is offered each unhandled error. The process continues if it returns true. */
+  /** Called with each unhandled error. If it returns true, the process continues. */
   readonly handlesFault?: (fault: unknown) => boolean;
 }
 

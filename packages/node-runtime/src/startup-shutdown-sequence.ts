@@ -1,11 +1,11 @@
 // Runs startup as a sequence of named steps, and shutdown as the same sequence in reverse.
 //
 // The result of each step is closed exactly once, in reverse order, even if a later step or another close fails. A step
-// that misses its deadline is abandoned, and a result that it returns later is closed immediately. Closing waits a
-// limited time for abandoned steps, because they may hold files that the next startup needs.
+// that misses its deadline is abandoned. If it returns a result later, that result is closed immediately. Closing waits
+// a limited time for abandoned steps, because they may hold files that the next startup needs.
 //
-// A step whose duration grows with the data reports progress, which resets its deadline. Otherwise it could time out at
-// every startup and never finish.
+// Some steps take longer the more data there is. They report progress, and each report resets the deadline. Otherwise
+// such a step could time out at every startup and never finish.
 
 import { assert } from '@robustmq/stdx/assert';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
@@ -40,8 +40,8 @@ export interface StepOptions {
 }
 
 /**
- * The body of a step. It should stop when the signal aborts, and report what it is waiting for, which a timeout error
- * then includes.
+ * The body of a step. It should stop when the signal aborts. It should also report what it is waiting for, so that a
+ * timeout error can include that.
  */
 export type StepWork<Result> = (signal: AbortSignal, note: (waitingFor: string) => void) => Result | Promise<Result>;
 

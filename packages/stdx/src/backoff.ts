@@ -28,7 +28,7 @@ export class Backoff {
   }
 
   nextDelayMs(): number {
-    // 2^30 times any first delay exceeds every limit, so cap the exponent to avoid an overflow.
+    // Cap the exponent to avoid an overflow. Any first delay multiplied by 2^30 is already above the maximum delay.
     const exponent = Math.min(this.#attempts++, 30);
     const ceiling = Math.min(this.#options.longestMs, this.#options.firstMs * 2 ** exponent);
     return ceiling / 2 + (this.#prng.next() * ceiling) / 2;

@@ -1,5 +1,8 @@
 const BLOCK_BYTES = 64 * 1024;
-/** Larger buffers are allocated separately, because the rest of a block is wasted when the next buffer does not fit. */
+/**
+ * Larger buffers are allocated separately. If a buffer does not fit into the current block, the rest of that block is
+ * wasted.
+ */
 const PACKED_BYTES_MAX = BLOCK_BYTES / 8;
 
 /**

@@ -15,8 +15,8 @@ export class ByteWriter {
   }
 
   /**
-   * Returns a view of the written bytes. Do not use the writer again, except with restart() once the view is no longer
-   * needed.
+   * Returns a view of the written bytes. To reuse the writer, wait until the view is no longer needed, and then call
+   * restart().
    */
   finish(): Buffer {
     return this.#buffer.subarray(0, this.#length);

@@ -1,12 +1,13 @@
-// A Map and a Set for short-lived entries, which avoid a V8 garbage collection problem.
+// A Map and a Set for short-lived entries. They avoid a V8 garbage collection problem.
 //
-// V8 allocates a new table for a Map when the old one is full, even if most entries were deleted. The old table still
-// references its entries and the new table. Once one table is in the old generation, minor collections retain all its
-// successors and their entries. This Map replaces its table itself, so that old tables reference no successor.
+// When the internal table of a Map is full, V8 allocates a new table, even if most entries were deleted. The old table
+// still references its entries and the new table. Once one table is in the old generation, minor collections therefore
+// retain all later tables and their entries. ChurnMap copies its entries to a fresh Map instead, so that old tables do
+// not reference new ones.
 
 /**
- * The number of deletions after which the remaining entries are copied to a new table. Slightly more than V8 would wait
- * for.
+ * After this many deletions, the remaining entries are copied to a new table. V8 would replace the table slightly
+ * earlier.
  */
 const DELETIONS = 64;
 /** Larger maps are not copied. Most of their entries are long-lived, and copying would take too long. */

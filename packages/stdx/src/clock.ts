@@ -8,8 +8,8 @@ import { assert } from './assert.js';
 import { type Duration, milliseconds } from './duration.js';
 
 /**
- * Captured at load time, because fake timers in tests replace the global, and event-loop iterations must continue while
- * time is frozen.
+ * Captured at load time, because fake timers in tests replace the global function. Event-loop iterations must continue
+ * while time is frozen.
  */
 const { setImmediate: inLaterTurn } = timers;
 

@@ -48,8 +48,9 @@ export abstract class CodedError<Code extends string = string> extends Error {
 }
 
 /**
- * Returns the message of any thrown value. Unwraps two Node.js errors whose reason is elsewhere: a fetch() failure,
- * which has it in `cause`, and a connection failure to a multi-address host, which has it in `errors`.
+ * Returns the message of any thrown value. Two Node.js errors have their reason elsewhere, and are unwrapped:
+ *   - a fetch() failure has it in `cause`;
+ *   - a failed connection to a host with several addresses has it in `errors`.
  */
 export function errorMessage(thrown: unknown): string {
   const { message, cause, errors }: { message?: unknown; cause?: unknown; errors?: unknown } = Object(thrown);

@@ -1,9 +1,9 @@
 // A point in time on both the monotonic clock and the wall clock. Used for deadlines that other nodes enforce
 // independently, such as a lease.
 //
-// Clock.now() stops while the machine is suspended, because on Linux it is CLOCK_MONOTONIC, as are the timers. The wall
-// clock is correct after a resume, but it may also have been set ahead. A deadline has therefore passed if either clock
-// says so, and the caller should confirm that with its peers before it gives anything up.
+// On Linux, Clock.now() and the timers use CLOCK_MONOTONIC, which stops while the machine is suspended. The wall clock
+// is correct after a resume. A deadline therefore counts as passed if either clock says so. But the wall clock may also
+// have been set ahead, so the caller should check with its peers before it gives anything up.
 
 import type { Clock } from './clock.js';
 

@@ -1,14 +1,14 @@
 // A non-decreasing wall clock for in-memory records that are displayed later, such as events and chart points.
 //
-// If the wall clock is set back by an hour, older records would appear to be in the future for that hour. With this
-// clock they keep their order, and are displayed as if the wall clock had always been correct.
+// If the system's wall clock is set back by an hour, existing records would seem to be in the future for the next hour.
+// With this clock they keep their order, and are displayed as if the system's clock had always been correct.
 
 import type { Clock } from './clock.js';
 import { type Moment, momentOf } from './dual-clock-timestamp.js';
 
 /**
- * The step of the charts. Corrections are multiples of it, so that records stay in their step, and smaller clock
- * changes are ignored.
+ * The interval between chart points. Corrections are multiples of it, so that each record stays in its interval.
+ * Smaller clock changes are ignored.
  */
 const STEP_MS = 5_000;
 
@@ -24,8 +24,8 @@ export class RecordTime {
   }
 
   /**
-   * Returns Unix milliseconds that keep advancing when the wall clock is set back. They jump when it is set ahead,
-   * because the machine may have been suspended.
+   * Returns Unix milliseconds. The value keeps advancing when the wall clock is set back. It jumps when the wall clock
+   * jumps ahead, because the machine may have been suspended.
    */
   now(): number {
     const moment = momentOf(this.#clock);
@@ -36,7 +36,10 @@ export class RecordTime {
     return moment.wallMs + this.#behindMs;
   }
 
-  /** Returns the offset to subtract from a record's time for display, and to add to a time in a query. */
+  /**
+   * Returns the offset from the wall clock. Subtract it from a record's time for display, and add it to a time in a
+   * query.
+   */
   behindMs(): number {
     this.now();
     return this.#behindMs;

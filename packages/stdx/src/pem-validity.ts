@@ -1,5 +1,6 @@
-// Extracts the validity period and name of the certificates and revocation lists in a PEM file. Node.js cannot parse
-// revocation lists, and the few fields needed have fixed positions in both (RFC 5280 §4.1, §5.1):
+// Extracts the validity period and name of the certificates and revocation lists in a PEM file. This module parses the
+// DER itself, because Node.js cannot parse revocation lists. The few fields it needs have fixed positions (RFC 5280
+// §4.1, §5.1):
 //
 //   certificate       SEQ { SEQ { [0] version?, serial, algorithm, issuer, SEQ { notBefore, notAfter }, subject, … }, … }
 //   revocation list   SEQ { SEQ { version?, algorithm, issuer, thisUpdate, nextUpdate?, … }, … }

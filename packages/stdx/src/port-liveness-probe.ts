@@ -1,5 +1,5 @@
-// Detects that a remote process has exited by probing its port. A refused connection counts only if the port has
-// accepted one before. Otherwise a firewall may be refusing, or the address may belong to a different machine.
+// Detects that a remote process has exited by probing its port. A refused connection counts as an exit only if the port
+// has accepted a connection before. Without that, the refusal could come from a firewall or from the wrong machine.
 
 import { connect } from 'node:net';
 import type { Clock } from './clock.js';

@@ -19,7 +19,7 @@ export interface LimitedLogOptions {
 
 /**
  * Logs at most `linesMax` lines per time window. If lines were suppressed, a summary at the end of the window gives
- * their count and quotes the first one. Use a separate instance per cause if a frequent cause must not hide a rare one.
+ * their count and quotes the first one. Use a separate instance for each cause, or frequent events can hide rare ones.
  */
 export class LimitedLog {
   readonly #clock: Clock;

@@ -1,8 +1,8 @@
 import { hash32 } from './hash32.js';
 
 /**
- * Picks a candidate for a name by rendezvous hashing. Callers with the same candidates pick the same one, and adding or
- * removing a candidate moves only its share of the names. Returns undefined if there are no candidates.
+ * Picks a candidate for a name by rendezvous hashing. Callers with the same candidates pick the same one. Adding or
+ * removing a candidate moves only that candidate's share of the names. Returns undefined if there are no candidates.
  */
 export function chosenFor(name: string, candidates: readonly number[]): number | undefined {
   let chosen: { readonly candidate: number; readonly weight: number } | undefined;

@@ -14,8 +14,8 @@ export interface RetryOptions {
 }
 
 /**
- * Calls `attempt` until it succeeds. Rejects with the last error if it is not retryable or the deadline leaves no time
- * for another attempt. Rejects with the signal's reason if it aborts before an attempt.
+ * Calls `attempt` until it succeeds. Rejects with the last error if that error is not retryable, or if the deadline
+ * leaves no time for another attempt. If the signal aborts before an attempt, rejects with the signal's reason.
  */
 export async function retry<Result>(attempt: () => Promise<Result>, options: RetryOptions): Promise<Result> {
   const { clock, delays, isRetryable, deadlineMs = Number.POSITIVE_INFINITY, signal } = options;

@@ -17,7 +17,10 @@ export function nearestKey(unknown: string, known: readonly string[]): string | 
   return nearest;
 }
 
-/** Returns the relative edit distance of the whole keys or, with a penalty, of their last components. */
+/**
+ * Returns the relative edit distance of two keys. It also compares only their last components, with a penalty, and uses
+ * the smaller result.
+ */
 function differenceOf(unknown: string, candidate: string): number {
   const whole = editDistance(unknown, candidate) / unknown.length;
   const ofUnknown = unknown.slice(unknown.lastIndexOf('.') + 1);

@@ -42,7 +42,8 @@ export function decodePem(bytes: Buffer): Buffer {
   const ofDer = encoding === undefined ? pemOfDer(bytes) : undefined;
   if (ofDer !== undefined) return ofDer;
   const text = withLines(encoding === undefined ? bytes.toString('latin1') : new TextDecoder(encoding).decode(bytes));
-  // OpenSSL silently skips a block whose markers are not on lines of their own, as after `cat` or an indented paste.
+  // OpenSSL silently skips a block unless its markers are on lines of their own. Joining files with `cat`, or pasting
+  // with indentation, can break that.
   const repaired = text.replace(PEM_BLOCK, (block: string, label: string, body: string, at: number) => {
     const base64 = body.replace(/\\[rn]|\s/g, '').replace(/.{64}(?=.)/g, '$&\n');
     const regular = REGULAR_BODY.test(body) ? block : `-----BEGIN ${label}-----\n${base64}\n-----END ${label}-----`;

@@ -3,8 +3,8 @@ import type { Clock } from './clock.js';
 import { nextTurn } from './pause.js';
 
 /**
- * The length of one time slice. Another client's packet waits for at most two slices: one before it is read and one
- * before the response.
+ * The length of one time slice. It delays another client's packet by at most two slices: one before the packet is read,
+ * and one before the response is sent.
  */
 const PORTION_MS = 2;
 
@@ -23,7 +23,7 @@ export async function inPortions<Item>(
   }
 }
 
-/** The time per event-loop iteration that all users of a SharedPortions share. */
+/** The time budget per event-loop iteration. All loops of one SharedPortions share it. */
 const SHARED_MS = 1;
 /** Maximum items between two clock reads, if the items are cheap. */
 const STRIDE_MAX = 32;

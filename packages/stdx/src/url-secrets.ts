@@ -10,7 +10,9 @@ const TOKEN_AS_USER = /(https?:\/\/)[^\s:/@"']{1,512}:?@/gi;
 const maskToken = (text: string): string => text.replace(TOKEN_AS_USER, `$1${MASK}@`);
 const maskParameters = (text: string): string => text.replace(SECRET_PARAMETER, `$1${MASK}`);
 
-/** Masks the secrets in a URL, even if it is malformed, for example by a `#`, `/` or space in its password. */
+/**
+ * Masks the secrets in a URL. This works for malformed URLs too, such as one with a `#`, `/` or space in its password.
+ */
 export function maskUrl(given: string): string {
   const url = maskToken(given);
   const start = /^\s*[a-z][\w+.-]*:\/+/i.exec(url)?.[0].length ?? 0;

@@ -213,8 +213,8 @@ function toPutOperation(
 }
 
 /**
- * Returns the longest list length as etcd counts it: a nested transaction's length adds to its parent's. Throws
- * TOO_LARGE if the nesting is too deep.
+ * Returns the length of the transaction's longest list. As in etcd, the length of a nested transaction is added to the
+ * length of its parent. Throws TOO_LARGE if the nesting is too deep.
  */
 function longestList({ when, then, otherwise }: StateTransaction, depth: number): number {
   if (depth > TRANSACTION_DEPTH_MAX) {

@@ -20,8 +20,8 @@ import { NamespacedMetaClient } from './namespaced-meta-client.js';
 import { tlsCredentials } from './tls-credentials.js';
 
 /**
- * etcd drops connections that ping more often than every five seconds (--grpc-keepalive-min-time), or while no call is
- * in flight.
+ * etcd drops a connection that pings more often than every five seconds (--grpc-keepalive-min-time). It also drops one
+ * that pings while no call is in flight.
  */
 const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.keepalive_time_ms': 10_000,
@@ -44,8 +44,8 @@ export function connectEtcd(options: ConnectEtcdOptions, deps: ConnectMetaDeps =
       secret: undefined,
       credentials: credentialsOf(tls),
       channelOptions: CHANNEL_OPTIONS,
-      // A member without a leader would leave a watch silent. With this header it rejects the call, and the client
-      // tries another member.
+      // A member without a leader would accept a watch but send no events. With this header, the member rejects the
+      // call, and the client tries another member.
       headers: { [REQUIRE_LEADER_KEY]: 'true' },
       ...(user ? { login: new EtcdLogin({ user, timeoutMs: attemptTimeoutMs, clock, logger }) } : {}),
     }),

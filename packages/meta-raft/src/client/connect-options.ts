@@ -32,9 +32,11 @@ export interface ConnectMetaOptions {
    */
   readonly attemptTimeoutMs?: number;
   /**
-   * `deduplicated` (default) retries writes with an unknown outcome, because the RobustMQ service applies them only
-   * once. Writes then share one stream if the service supports it. `when-safe` is for services without deduplication:
-   * it retries only writes that definitely failed or are idempotent, and uses one call per write.
+   * When to retry a write.
+   *   - `deduplicated` (default) also retries writes with an unknown outcome, because the RobustMQ service applies them
+   *     only once. Writes share one stream if the service supports it.
+   *   - `when-safe` is for services without deduplication. It retries only writes that definitely failed or are
+   *     idempotent. Each write uses its own call.
    */
   readonly writeRetries?: 'deduplicated' | 'when-safe';
 }

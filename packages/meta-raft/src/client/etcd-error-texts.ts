@@ -1,5 +1,5 @@
 // etcd error texts that the RobustMQ service does not use, or uses differently. They take precedence over the shared
-// texts in rpc-status.ts. `next` determines whether a write may be retried, so it is "unknown" wherever etcd may
+// texts in rpc-status.ts. The field `next` determines whether a write may be retried. It is "unknown" if etcd may
 // already have proposed the write.
 
 import type { NextStep } from '@robustmq/stdx/coded-error';

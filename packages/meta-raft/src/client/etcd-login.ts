@@ -56,8 +56,8 @@ export class EtcdLogin {
   }
 
   /**
-   * Logs in if necessary, or returns undefined if there is nothing to wait for. After a rejection (MetaError), the next
-   * call tries again.
+   * Logs in if necessary. Returns undefined if there is nothing to wait for. If the login fails, rejects with a
+   * MetaError, and the next call tries again.
    */
   ready(server: LoginServer): Promise<void> | undefined {
     if (this.#state.kind === 'in' || this.#state.kind === 'not wanted') return undefined;

@@ -66,7 +66,7 @@ export function queryFromWire(message: RangeRequest): RangeQuery {
   const returns = message.countOnly ? 'count' : message.keysOnly ? 'keys' : 'keys-and-values';
   const by = SORT_TARGETS.get(message.sortTarget);
   const descending = message.sortOrder === RangeRequest_SortOrder.DESCEND;
-  // etcd sorts ascending if a request has a sort target other than the key, but no order.
+  // If a request sorts by something other than the key and gives no order, etcd sorts in ascending order.
   const sorts = by !== undefined && (message.sortOrder !== RangeRequest_SortOrder.NONE || by !== 'key');
   return {
     range: rangeFromWire(message),
@@ -220,8 +220,8 @@ function conditionFromWire(message: Compare): Condition {
 }
 
 /**
- * Converts a comparison with a negative number into one that is always or never true, as in etcd. The state has only
- * unsigned numbers.
+ * The state has only unsigned numbers, so a comparison with a negative number is replaced. The new comparison is always
+ * true or always false, and gives the same result as etcd.
  */
 function comparable(is: Relation, than: number): { readonly is: Relation; readonly than: number } {
   if (than >= 0) return { is, than };

@@ -1,5 +1,5 @@
-// Fences metadata writes by epoch. A process that takes over raises the fence, after which no write of an earlier
-// process succeeds, however late it arrives.
+// Fences metadata writes by epoch. A process that takes over raises the fence to its own epoch. From then on, all
+// writes of earlier processes fail, even delayed ones.
 //
 // The fence key holds the highest epoch so far, in decimal. Every write of a FencedMetaClient is a transaction that
 // succeeds only while the key equals the client's epoch.
@@ -83,8 +83,8 @@ export class FencedMetaClient implements MetaClient {
     if (this.#fencedError) throw this.#fencedError; // fencing is permanent
     const result = await this.#inner.transact({ when: [...when, this.#fenceCondition], then, otherwise }, options);
     if (result.succeeded) return result;
-    // Check the fence only after a failure, because most transactions succeed. The fence only rises, so if it matches
-    // now, it matched then.
+    // Check the fence only after a failure, because most transactions succeed. The fence only rises. If it equals this
+    // client's epoch now, it also did during the transaction.
     const { key, epoch } = this.#fence;
     const current = await this.#inner.get(key, options);
     if (current?.value.toString() === String(epoch)) return result;

@@ -1,5 +1,6 @@
-// Adds a timeout for the first bytes on a gRPC connection. The kernel accepts connections even for a stalled process,
-// and grpc-js waits for it indefinitely. If that machine is then reset, an idle client is never notified.
+// Adds a timeout for the first bytes on a gRPC connection. The kernel accepts connections even for a stalled server
+// process, and grpc-js then waits indefinitely. If the server's machine is later reset, an idle client is never
+// notified.
 
 import { type CallCredentials, ChannelCredentials, type experimental } from '@grpc/grpc-js';
 

@@ -248,7 +248,10 @@ export class GrpcMetaClient implements MetaClient {
     return toRangeResult(answer, result.revision);
   }
 
-  /** Sends a command over the proposal stream. Resolves with undefined, without effect, if the endpoint has none. */
+  /**
+   * Sends a command over the proposal stream. If the endpoint has no such stream, the command has no effect and the
+   * result is undefined.
+   */
   async #streamed(command: Command, options: SubmitOptions): Promise<Transacted | undefined> {
     const endpoint = this.#init.endpoints.current;
     if (this.#lacksDeduplication || !this.#proposals.isOfferedBy(endpoint)) return undefined;

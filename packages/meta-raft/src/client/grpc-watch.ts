@@ -44,7 +44,10 @@ type WatchPhase =
   | { readonly phase: 'ended' }
   | { readonly phase: 'broken'; readonly error: MetaError };
 
-/** The maximum number of buffered batches. Beyond it, the stream is paused and the server's cursor waits. */
+/**
+ * The maximum number of buffered batches. When the buffer is full, the stream is paused, and the server holds back
+ * further events.
+ */
 const BATCHES_MAX = 16;
 /**
  * Token errors. etcd 3.4 also reports an expired token as "permission denied", so the watch logs in once more before it
@@ -129,7 +132,7 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
     const { endpoints, range } = this.#init;
     const endpoint = endpoints.current;
     const metadata = endpoints.metadata();
-    // Without this header, a member that is stalled or has no leader would leave the watch silent.
+    // Without this header, a member that is stalled or has no leader would accept the watch but send no events.
     metadata.set(REQUIRE_LEADER_KEY, 'true');
     const call = endpoint.watch.watch(metadata);
     call.on('data', (response: WatchResponse) => this.#receive(call, response));
@@ -177,8 +180,8 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
     const versions = this.#fragments;
     this.#fragments = [];
     const last = versions.at(-1);
-    // Use the events' revision, because a real etcd's header revision may be ahead of them. A response without events
-    // is a progress notification, so its header revision applies.
+    // Use the revision of the last event, because a real etcd may send a higher revision in the header. A response
+    // without events is a progress notification. Only then is the header's revision used.
     this.#nextRevision = Math.max(this.#nextRevision ?? 0, (last?.modRevision ?? revision) + 1);
     if (!last) return;
     this.#batches.push(toWatchBatch(versions, last.modRevision));
@@ -187,8 +190,9 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
   }
 
   /**
-   * Handles a member whose revision is below this watch's: either it lags, or the service was restored from a snapshot.
-   * After a restore, the watch would miss all changes until the revision caught up.
+   * Handles a member whose revision is lower than the one this watch has reached. Either the member lags, or the
+   * service was restored from a snapshot. After a restore, the watch would miss all changes until the service reached
+   * the watch's revision again.
    */
   async #checkRollback(call: WatchCall, reached: number): Promise<void> {
     const newest = await this.#init.newestRevision().catch(() => undefined);

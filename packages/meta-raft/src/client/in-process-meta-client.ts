@@ -96,8 +96,8 @@ export class LocalMetaClient implements MetaClient {
   }
 
   async grantLease(ttlMs: number, options: CallOptions = {}): Promise<Lease> {
-    // With 2^48 ids, a million leases collide with a probability below 0.2 %, and the second grant then fails
-    // explicitly.
+    // There are 2^48 ids, so the chance of a collision among a million leases is below 0.2 %. A grant with a colliding
+    // id fails with an error.
     const id = String(this.#deps.prng.between(1, 2 ** 48));
     const body: CommandBody = { kind: 'grant-lease', id, ttlMs: toTtlMs(ttlMs) };
     const granted = accepted(await this.#propose(body, options), 'lease-granted');

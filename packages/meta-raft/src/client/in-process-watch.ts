@@ -5,7 +5,7 @@ import type { TakeLimits, Watcher, WatchHub, WatchTake } from '../state/watch-hu
 import { toWatchBatch } from './call-to-command-mapping.js';
 import type { WatchBatch } from './meta-client-interface.js';
 
-/** A batch ends with the revision that reaches one of these limits. */
+/** Once a batch reaches one of these limits, it ends after the current revision. */
 const BATCH_LIMITS: TakeLimits = { versions: 1000, bytes: MiB };
 
 export interface LocalWatchInit {

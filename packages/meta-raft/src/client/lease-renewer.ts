@@ -1,9 +1,12 @@
-// Keeps one lease at a time alive, and tracks until when it is certain to be held.
+// Keeps one lease at a time alive, and tracks the earliest moment at which that lease could expire.
 //
 // Invariants:
-//   - A renewal never waits for the response to the previous one: it extends the lease even if responses are lost.
-//   - The TTL counts from the request, by the monotonic and the wall clock: only the latter advances during a suspend.
-//   - No callback is called for a lease that has been replaced, or after stop().
+//   - A renewal never waits for the response to the previous one. The lease is therefore extended even if responses are
+//     lost.
+//   - The TTL counts from the moment the request was sent.
+//   - Both the monotonic clock and the wall clock measure the TTL, because the monotonic clock stops while the machine
+//     is suspended.
+//   - No callback is called after stop(), or for a lease that has been replaced.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
@@ -31,7 +34,7 @@ export interface LeaseRenewerDeps {
 export class LeaseRenewer {
   readonly #options: LeaseRenewerOptions;
   readonly #deps: LeaseRenewerDeps;
-  /** Renewals in flight; their timeout bounds their number. */
+  /** Renewals in flight. The set stays small, because each renewal times out. */
   readonly #renewals = new Set<AbortController>();
   #id: LeaseId | undefined;
   #heldUntil = LONG_AGO;
@@ -44,7 +47,7 @@ export class LeaseRenewer {
     this.#deps = deps;
   }
 
-  /** The current lease; undefined before the first one, and after it has expired or was revoked. */
+  /** The current lease. Undefined if none has been acquired yet, or if the last one has expired or was revoked. */
   get id(): LeaseId | undefined {
     return this.#id;
   }
@@ -54,12 +57,18 @@ export class LeaseRenewer {
     return this.#heldUntil;
   }
 
-  /** When the first renewal since the last successful one was sent, by Clock.now(); infinite if there is none. */
+  /**
+   * The time (Clock.now()) at which the oldest unconfirmed renewal was sent. Every successful renewal resets it to
+   * Infinity.
+   */
   get unansweredSinceMs(): number {
     return this.#unansweredSinceMs;
   }
 
-  /** Returns the current lease, or grants one, and renews it until stop() or revoke(). Errors: MetaError. */
+  /**
+   * Returns the current lease, or requests a new one if there is none. The lease is renewed until stop() or revoke().
+   * Rejects with a MetaError.
+   */
   acquire(options?: CallOptions): Promise<LeaseId> {
     this.#start();
     if (this.#id !== undefined) return Promise.resolve(this.#id);
@@ -69,7 +78,7 @@ export class LeaseRenewer {
     return this.#granting;
   }
 
-  /** Renews a lease that was granted elsewhere, instead of the current one. */
+  /** Replaces the current lease with one that was granted elsewhere, and keeps renewing the new one. */
   adopt(id: LeaseId, heldUntil = LONG_AGO): void {
     this.#start();
     if (id !== this.#id) this.#replace(id, heldUntil);
@@ -80,7 +89,10 @@ export class LeaseRenewer {
     if (this.#timer !== undefined && this.#unansweredSinceMs === Number.POSITIVE_INFINITY) void this.#renew();
   }
 
-  /** Drops the current lease if a write under it failed because it has expired. Returns whether that was the error. */
+  /**
+   * Call this with the error of a write that used lease `id`. Returns true if the error says that the lease has
+   * expired. If `id` is the current lease, it is then dropped.
+   */
   noteExpiry(id: LeaseId, error: unknown): boolean {
     if (!(error instanceof CodedError) || error.code !== 'LEASE_NOT_FOUND') return false;
     if (id !== this.#id) return true;
@@ -96,7 +108,10 @@ export class LeaseRenewer {
     for (const renewal of this.#renewals) renewal.abort();
   }
 
-  /** Stops renewing and deletes the lease with its keys. Errors: MetaError; the lease then expires by itself. */
+  /**
+   * Stops renewing and deletes the lease with its keys. If the deletion fails, rejects with a MetaError, and the lease
+   * expires by itself.
+   */
   async revoke(options?: CallOptions): Promise<void> {
     this.stop();
     const id = this.#id;

@@ -41,7 +41,7 @@ export class MemberDiscovery {
     if (init.known) this.start();
   }
 
-  /** Starts polling. Called on use of the cluster; idempotent. */
+  /** Starts polling, unless it has already started. Called whenever the client uses the cluster. */
   start(): void {
     if (this.#state !== 'idle') return;
     this.#state = 'watching';
@@ -86,8 +86,8 @@ export class MemberDiscovery {
   }
 
   /**
-   * Probes new addresses, and adds those at which a node of this cluster responds. A member's address may be
-   * unreachable from this client, and a stored address may now belong to another cluster.
+   * Probes new addresses, and adds each one at which a node of this cluster responds. The probe is needed because a
+   * member's address may be unreachable from this client. A stored address may also belong to another cluster by now.
    */
   async #probe({ clusterId, addresses }: KnownMembers): Promise<void> {
     const { endpoints } = this.#init;

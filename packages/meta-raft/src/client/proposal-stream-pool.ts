@@ -33,8 +33,8 @@ export class ProposalStreamPool {
   }
 
   /**
-   * Sends a command. If the endpoint lacks the service, rejects with NOT_SUPPORTED without effect, and isOfferedBy()
-   * then returns false.
+   * Sends a command. If the endpoint lacks the service, the command has no effect and the call rejects with
+   * NOT_SUPPORTED. From then on, isOfferedBy() returns false.
    */
   submit(endpoint: Endpoint, command: Buffer, options: SubmitOptions): Promise<CommandResult> {
     const stream = this.#open.get(endpoint) ?? this.#connect(endpoint);

@@ -1,9 +1,9 @@
 // The client side of one proposal stream (proposal.proto).
 //
-// Every proposal is settled once: by its response, deadline or signal, or by the end of the stream. Unanswered
-// proposals, including abandoned ones, never exceed the server's window. Further proposals wait in a bounded queue, and
-// are rejected if it is full. Lease keep-alives bypass the queue, so that leases do not expire; there are only a few
-// per TTL.
+// Every proposal is settled once: by its response, deadline or signal, or by the end of the stream. The server's window
+// limits the number of unanswered proposals, including those that the caller has abandoned. Further proposals wait in a
+// bounded queue, and are rejected if the queue is full. Lease keep-alives bypass the queue, so that leases do not
+// expire. There are only a few keep-alives per TTL.
 
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -29,7 +29,7 @@ export interface ProposalStreamInit {
   readonly where: 'here' | 'anywhere';
   readonly open: () => ClientDuplexStream<SubmitRequest, SubmitResponse>;
   readonly clock: Clock;
-  /** The maximum number of proposals that wait for the window. */
+  /** The maximum number of proposals that wait for room in the server's window. */
   readonly queuedMax: number;
   /** Called with the leader's host:port when the server reports it. */
   readonly leaderKnown?: (address: string) => void;
@@ -97,7 +97,7 @@ export class ProposalStream {
     return this.#sent.size;
   }
 
-  /** The number of proposals that wait for the window. */
+  /** The number of proposals that wait for room in the server's window. */
   get queued(): number {
     return this.#queue.length;
   }

@@ -4,14 +4,14 @@ import { MetaError } from '../errors.js';
 import type { RequestIdentity } from '../state/command.js';
 import { REQUESTS_PER_CLIENT_MAX } from '../state/request-dedup-table.js';
 
-/** A third of the idle time after which the state evicts a client (request-dedup-table.ts). */
+/** The state evicts a client after an idle hour (request-dedup-table.ts). This interval is a third of that time. */
 const REGISTRATION_INTERVAL_MS = 20 * 60_000;
 
 /**
  * Numbers a client's writes, so that the state machine can deduplicate retries.
  *
- * The client id comes from the system's random source instead of a Prng argument, because two clients with the same id
- * would get each other's results. Tests may pass a fixed id.
+ * Two clients with the same id would get each other's results. The client id therefore comes from the system's random
+ * source, not from a Prng argument. Tests may pass a fixed id.
  */
 export class RequestSequence {
   readonly #client: string;
@@ -27,7 +27,10 @@ export class RequestSequence {
     this.#clock = clock;
   }
 
-  /** Starts a write. Throws OVERLOADED if more writes are in flight than the state can deduplicate for one client. */
+  /**
+   * Starts a write. The state can deduplicate only a limited number of concurrent writes per client. Throws OVERLOADED
+   * beyond that number.
+   */
   begin(): RequestIdentity {
     if (this.#outstanding.size >= REQUESTS_PER_CLIENT_MAX) {
       throw new MetaError(
@@ -45,8 +48,9 @@ export class RequestSequence {
    * Resolves when the client is registered, so that a retry of its first write can be recognized. `register` sends an
    * empty transaction with the given identity, and may retry it freely.
    *
-   * The state evicts clients after an idle hour, so the registration is renewed periodically. It is renewed only while
-   * no write is in flight, because the state would treat the retry of an evicted write as new.
+   * The state evicts a client after an idle hour, so the registration is renewed periodically. The renewal happens only
+   * while no write is in flight. If the client had been evicted, the state would otherwise treat a retry of that write
+   * as a new write.
    */
   ensureRegistered(register: (identity: RequestIdentity) => Promise<void>): Promise<void> {
     const isOld = this.#clock.now() - this.#registeredMs > REGISTRATION_INTERVAL_MS;

@@ -4,9 +4,9 @@ import { MetaError } from '../errors.js';
 import type { StateTransaction } from '../state/command.js';
 
 /**
- * Returns whether a transaction can be applied at most once, because it compares a key's revision and changes that key.
- * Revisions are never reused, so the condition fails permanently after the first success. Conditions on `version`,
- * `value` or absence give no such guarantee, because other writes can make them true again.
+ * Returns whether a transaction can be applied at most once. That is the case if it compares a key's revision and also
+ * changes that key. Revisions are never reused, so the condition fails permanently after the first success. Conditions
+ * on `version`, `value` or absence give no such guarantee, because other writes can make them true again.
  */
 export function isAppliedAtMostOnce({ when, then, otherwise }: StateTransaction): boolean {
   if (otherwise.some(({ op }) => op !== 'range')) return false;

@@ -50,7 +50,7 @@ export async function retrying<T>(options: RetryOptions, call: (attempt: Attempt
 }
 
 function outcome(last: MetaError, ambiguousError: MetaError | undefined): MetaError {
-  // An invalid request fails definitively, regardless of earlier attempts.
+  // If the request is invalid, the failure is definite. Earlier attempts do not matter.
   if (!ambiguousError || last.next === 'unknown' || last.next === 'never') return last;
   return new MetaError(last.code, last.message, { next: 'unknown', cause: last.cause ?? ambiguousError });
 }

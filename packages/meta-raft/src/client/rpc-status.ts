@@ -1,5 +1,6 @@
-// Maps errors to and from gRPC statuses. Stock etcd clients match on the status code and text, so both are etcd's
-// wherever etcd has the same error. Our client reads the error code and the full message from the gRPC metadata.
+// Maps errors to and from gRPC statuses. Stock etcd clients match on the status code and text. If etcd has the same
+// error, we therefore use etcd's code and text. Our client reads the error code and the full message from the gRPC
+// metadata.
 
 import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { errorMessage, type NextStep } from '@robustmq/stdx/coded-error';
@@ -85,7 +86,9 @@ export function toRpcFailure(error: unknown): RpcFailure {
   return { code, details: typeof error.cause === 'string' ? error.cause : text, metadata };
 }
 
-/** The service behind an endpoint: the metadata nodes, or an external etcd, which has other settings. */
+/**
+ * The service behind an endpoint: the metadata nodes or an external etcd. The two are configured by different settings.
+ */
 export type Backend = keyof typeof ADVICE;
 
 const ADVICE = {

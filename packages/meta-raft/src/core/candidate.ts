@@ -37,7 +37,8 @@ export function campaign(state: RaftState, reason: 'election' | 'transfer'): voi
   assert(state.role.kind !== 'leader', 'a leader does not campaign');
   state.enterTerm(state.term + 1);
   state.voteFor(state.id);
-  // The node's own vote counts only once it is durable (handleOwnVote), so that a crash cannot lead to a second vote.
+  // The node's own vote counts only once it is durable (handleOwnVote). Otherwise the node could crash and vote again
+  // in the same term.
   state.role = { kind: 'candidate', votes: new Map() };
   state.restartElectionTimer();
   requestVotes(state, 'vote-request', reason);

@@ -35,8 +35,8 @@ export function acceptLeader(state: RaftState, leader: NodeId): void {
     assert(role.leader === undefined || role.leader === leader, 'a term has one leader');
     role.leader = leader;
     state.electionElapsed = 0;
-    // Undo a timeout that a disconnect shortened. Otherwise a learner would forget its leader again between two
-    // heartbeats.
+    // Restore the normal timeout if a disconnect shortened it. Otherwise a learner would forget its leader again
+    // between two heartbeats.
     state.electionTimeout = Math.max(state.electionTimeout, state.config.electionTicks);
   } else {
     becomeFollower(state, state.term, leader);
@@ -52,7 +52,7 @@ export function handleAppend(state: RaftState, request: AppendRequest): void {
 function mergeEntries(state: RaftState, request: AppendRequest): AppendOutcome {
   const { log } = state;
   const { previous, entries } = request;
-  // A stale request: the log matches every leader's log up to the commit index.
+  // The request is stale. Up to the commit index, this log already matches the log of any leader.
   if (previous.index < log.commitIndex) return { result: 'accepted', matchIndex: log.commitIndex };
   if (!log.contains(previous)) {
     const hint = log.lastAtOrBelow(previous.index, previous.term);
@@ -66,7 +66,8 @@ function mergeEntries(state: RaftState, request: AppendRequest): AppendOutcome {
 }
 
 export function handleHeartbeat(state: RaftState, heartbeat: Heartbeat): void {
-  // The leader caps the commit index at this node's match index, so a shorter log has lost acknowledged entries.
+  // The leader never sends a commit index above this node's match index. If the log is shorter than that, it has lost
+  // acknowledged entries.
   state.log.commitTo(heartbeat.commitIndex);
   state.send({
     type: 'heartbeat-response',

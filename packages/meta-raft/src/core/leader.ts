@@ -40,8 +40,9 @@ export function becomeLeader(state: RaftState): void {
     peers: new Map(),
     reads: new ReadIndexQueue(state.config.readsMax),
     firstIndex,
-    // An earlier leader's membership change may still be unapplied. The empty entry follows all such entries. Applying
-    // it also proves a commit in this term, without which a single-voter change is unsafe.
+    // A membership change from an earlier leader may still be unapplied, so wait for the empty entry, which comes after
+    // it. Applying the empty entry also proves a commit in this term. Without such a commit, adding or removing a
+    // single voter is unsafe.
     pendingMembershipIndex: firstIndex,
     uncommittedBytes: 0,
     transfer: undefined,
@@ -129,7 +130,8 @@ export function handleAppendResponse(state: RaftState, leader: Leader, response:
     return;
   }
   const advanced = progress.accept(outcome.matchIndex);
-  // Replication can resume from any state at or after the start of our log, whichever snapshot provided it.
+  // The peer has reached the start of our log, so replication can resume. It does not matter which snapshot brought the
+  // peer there.
   if (progress.state.kind === 'snapshot' && progress.match >= state.log.base.index) progress.becomeReplicate();
   if (progress.state.kind === 'replicate' && progress.next > state.log.lastIndex) progress.caughtUp();
   if (advanced && advanceCommit(state, leader)) afterCommit(state, leader);
@@ -152,8 +154,8 @@ export function handleOwnWrite(state: RaftState, leader: Leader): void {
 }
 
 /**
- * Handles a read request from this node or a follower. With the pace `with heartbeats`, the next scheduled heartbeats
- * confirm it.
+ * Handles a read request from this node or a follower. If `pace` is `with heartbeats`, the read waits for the next
+ * scheduled heartbeats to confirm it.
  */
 export function handleRead(state: RaftState, leader: Leader, request: ReadRequest, pace: ReadPace): void {
   const { log } = state;

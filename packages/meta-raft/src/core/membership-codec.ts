@@ -19,8 +19,8 @@ import type { MemberIncarnation, MembershipChange, MembershipStep, NodeId } from
 const KINDS = ['initial', 'simple', 'joint-auto', 'joint-explicit', 'leave', 'forced'] as const;
 const CHANGES = ['add-voter', 'add-learner', 'remove', 'retire', 'address', 'incarnation'] as const;
 /**
- * The number of entries in the lists above that each version supports, starting at version 1. A new step or kind needs
- * a new version.
+ * For each version, starting at 1: how many entries of the lists above it supports. A new step or kind needs a new
+ * version.
  */
 const VERSIONS = [
   { changes: 3, kinds: 5 },

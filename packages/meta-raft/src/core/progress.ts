@@ -19,8 +19,8 @@ export type ReplicationState =
 export class Progress {
   readonly #limits: InflightLimits;
   /**
-   * The peer's log matches through this index. It never decreases within a term; a peer that reports less has lost
-   * acknowledged entries.
+   * The peer's log matches the leader's log through this index. The index never decreases within a term. A peer that
+   * reports a lower one has lost acknowledged entries.
    */
   #match: LogIndex = 0;
   #next: LogIndex;
@@ -56,8 +56,8 @@ export class Progress {
   }
 
   /**
-   * While the peer catches up from a snapshot, the index after which it needs log entries to avoid another snapshot.
-   * Otherwise Infinity.
+   * A peer that catches up from a snapshot needs the log entries after this index. Without them, it would need another
+   * snapshot. Infinity if the peer is not catching up.
    */
   get catchesUpFrom(): LogIndex {
     return Math.max(this.#snapshotIndex, this.#match);
@@ -124,7 +124,8 @@ export class Progress {
       this.#next += entries;
       this.#state.inflights.add(this.#next - 1, bytes);
     }
-    // An empty append to a full window also pauses the peer, because each pause allows only one probe.
+    // If the window is full, even an empty append pauses the peer again. Only one probe may be sent each time a pause
+    // ends.
     this.#state.paused = this.#state.inflights.isFull;
     this.#check();
   }
@@ -152,8 +153,8 @@ export class Progress {
   }
 
   /**
-   * Returns whether a snapshot may be sent. The first failure is retried immediately. Further failures (a full disk,
-   * for example) back off for 1, 2, 4, 8 and then 16 election timeouts.
+   * Returns whether a snapshot may be sent. After the first failure, the snapshot is retried immediately. After further
+   * failures (a full disk, for example), the delay is 1, 2, 4, 8 and then 16 election timeouts.
    */
   isSnapshotDue(tick: number, electionTicks: number): boolean {
     const { inARow: consecutive, atTick } = this.#failedSnapshots;

@@ -35,7 +35,7 @@ export interface Leader {
   /** The index of the empty entry that started this leader's term. */
   readonly firstIndex: LogIndex;
   /**
-   * A membership change at or below this index may be unapplied. No further change is accepted until this index is
+   * An unapplied membership change may exist at or below this index. No further change is accepted until this index is
    * applied.
    */
   pendingMembershipIndex: LogIndex;

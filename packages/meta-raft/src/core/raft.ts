@@ -142,10 +142,11 @@ export class Raft {
   }
 
   /**
-   * Suspends or resumes this node's part in elections. The driver suspends voting while a full disk prevents persisting
-   * votes: the local disk or, on a leader, the disks of a quorum. A suspended node neither sends nor handles vote
-   * requests, because its term would overtake that of a live leader. A suspended leader does not step down without a
-   * quorum, because no successor could be elected.
+   * Suspends or resumes this node's part in elections. The driver suspends voting while votes cannot be persisted. That
+   * happens if the local disk is full or, on a leader, if the disks of a quorum are full.
+   *
+   * A suspended node neither sends nor handles vote requests. Otherwise its term would overtake the term of a live
+   * leader. A suspended leader stays leader even without a quorum, because no successor could be elected.
    */
   setVoting(voting: Voting): void {
     this.#state.voting = voting;
@@ -199,8 +200,8 @@ export class Raft {
   }
 
   /**
-   * Forgets a leader that is known to be down (for example, it refused a connection), so that pre-votes are granted
-   * before the timeout.
+   * Forgets a leader that is known to be down, for example because it refused a connection. This node can then grant
+   * pre-votes without waiting for the election timeout.
    */
   forgetLeader(): void {
     const { role } = this.#state;
@@ -227,8 +228,8 @@ export class Raft {
   }
 
   /**
-   * The lowest Progress.catchesUpFrom among the peers for which the log is retained. Infinity if there is none, or on a
-   * non-leader.
+   * The lowest Progress.catchesUpFrom of all peers that can still catch up from the log. Infinity if there is no such
+   * peer, or if this node is not the leader.
    */
   get membersCatchUpFrom(): LogIndex {
     const { role } = this.#state;

@@ -13,7 +13,10 @@
 import type { Entry, HardState, LogIndex, LogPosition, Membership, Message, SnapshotMetadata, Term } from './types.js';
 
 export interface StorageWrite {
-  /** The term in which the write was issued. Once that term has ended, the write acknowledges nothing. */
+  /**
+   * The term in which the write was issued. If the write completes in a later term, it does not mark any entries as
+   * durable.
+   */
   readonly term: Term;
   /** The last log position, including this write. */
   readonly last: LogPosition;

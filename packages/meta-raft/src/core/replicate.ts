@@ -8,7 +8,7 @@ import type { Leader, RaftState } from './raft-state.js';
 import type { Entry, EntryKind, LogIndex, NodeId } from './types.js';
 
 /**
- * The number of election timeouts for which the log is retained for an unresponsive peer. A restart takes less time.
+ * The log is retained for an unresponsive peer for this many election timeouts, which is longer than a restart takes.
  */
 const DEAD_AFTER_ELECTIONS = 50;
 

@@ -40,7 +40,7 @@ export interface HardState {
   readonly term: Term;
   /** The candidate that this node voted for in `term`. */
   readonly votedFor: NodeId | undefined;
-  /** May lag, because it never needs its own fsync. */
+  /** The stored commit index may lag, because a change to it alone never triggers an fsync. */
   readonly commitIndex: LogIndex;
 }
 
@@ -142,8 +142,9 @@ export interface VoteResponse extends MessageHeader {
   readonly type: 'vote-response' | 'pre-vote-response';
   readonly verdict: 'granted' | 'rejected';
   /**
-   * The responder's commit position. It lets a candidate with an outdated configuration learn that the next one is
-   * committed. Without it, the only electable node could be a removed node, which withholds its vote.
+   * The responder's commit position. From it, a candidate with an outdated membership learns that a newer one is
+   * committed. Without this field, a removed node could be the only electable node, and it would refuse to vote for the
+   * others.
    */
   readonly committed: LogPosition;
 }
@@ -194,8 +195,8 @@ export interface HeartbeatResponse extends MessageHeader {
 
 /**
  * Instructs a follower to install a snapshot, because the entries that it needs are compacted. Only the metadata passes
- * through the core. The driver streams the state separately, and the receiving driver steps this message once the state
- * is complete and verified.
+ * through the core, and the driver streams the state separately. Once the state is complete and verified, the receiving
+ * driver passes this message to its core.
  */
 export interface InstallSnapshot extends MessageHeader {
   readonly type: 'install-snapshot';

@@ -1,15 +1,16 @@
 // Bootstraps a cluster from fresh nodes (founders) that have the same peer list.
 //
-// Each founder introduces itself to every other founder and persists the incarnation that it sees for each id. Once it
-// has seen all founders, it is *agreed* and accepts no other incarnation for any of them. A founder creates the cluster
-// when all founders are agreed on the same incarnations, or when it learns that another founder has done so.
-// Unreachable peers never cause a bootstrap.
+// Each founder introduces itself to every other founder, and persists the incarnation that it sees for each id. Once a
+// founder has seen all the others, it is *agreed*: it accepts no other incarnation for any of them.
+//
+// A founder creates the cluster when all founders are agreed on the same incarnations. It also does so when it learns
+// that another founder has created the cluster. Unreachable peers never cause a bootstrap.
 //
 // An introduction reports only durable state, so an agreed founder is still agreed after a crash. Because all founders
 // agree on the same incarnations, log entry 1 is identical on all of them.
 //
-// A founder that loses its directory before any agreement simply introduces itself again. After that point, a lost
-// directory blocks the bootstrap. No data exists yet, so all founders must restart with empty directories.
+// If a founder loses its directory before any founder is agreed, it simply introduces itself again. A later loss blocks
+// the bootstrap. All founders must then restart with empty directories, which is safe because no data exists yet.
 
 import type { Logger } from '@robustmq/stdx/logger';
 import type { NodeId } from '../core/types.js';
@@ -30,7 +31,7 @@ export class Bootstrap {
   readonly #logger: Logger;
   /** The founders known to be agreed on the same incarnations as this node. They are queried again after a crash. */
   readonly #agreeing = new Set<NodeId>();
-  /** The reason why each responding founder cannot be counted, by node id. */
+  /** The founders that responded but cannot be counted as agreed, each with the reason. */
   readonly #complaints = new Map<NodeId, string>();
   #refusal: MetaError | undefined;
 
@@ -122,8 +123,8 @@ export class Bootstrap {
   }
 
   /**
-   * Handles the introduction of an existing member. A node whose incarnation is not among the cluster's founders must
-   * neither bootstrap nor vote.
+   * Handles the introduction of an existing member. If this node's incarnation is not one of the cluster's founders,
+   * this node must neither bootstrap nor vote.
    */
   async #handleMember({ node: member, met: seenFounders, clusterId }: Introduction): Promise<void> {
     const { node, incarnation, agreed, founders } = this.#file.identity;

@@ -12,7 +12,10 @@ import type { ProposeOptions } from './raft-group-interface.js';
 export interface LogSpace {
   /** Returns whether writes are blocked until space is freed. */
   isFull(): boolean;
-  /** Returns false if so many bytes are waiting for disk space that a leader's entries should be dropped. */
+  /**
+   * Returns false if too many bytes are already waiting for disk space. Further entries from the leader should then be
+   * dropped.
+   */
   acceptsEntries(): boolean;
   readonly space: MemberSpace;
 }
@@ -25,8 +28,8 @@ export interface GroupSpaceOptions {
 }
 
 /**
- * The delay before a leader that is low on disk transfers leadership. It gives peers time to check and report their own
- * disks. If all disks filled up at once, no node could lead a new term.
+ * How long a leader that is low on disk waits before it transfers leadership. The peers need this time to check and
+ * report their own disks. They may all have filled up at once, and then no node could lead a new term.
  */
 const YIELD_AFTER_MS = 1_000;
 /** The delay between transfer attempts. A failed transfer blocks proposals for an election timeout. */

@@ -1,16 +1,17 @@
 // Keeps a cluster's Raft groups aligned, so that they have the same members and the same leader.
 //
 // The first group's membership is the cluster's membership. A node that leads both the first group and another group
-// updates the other group step by step, and a later leader resumes that work. Leadership is co-located for this
-// purpose, and so that the groups share heartbeats, forwarded writes and fsyncs.
+// updates the other group step by step. If the leader changes, the new leader resumes that work. This is one reason why
+// all groups have the same leader. The other is that they can then share heartbeats, forwarded writes and fsyncs.
 //
-// Every member of any group is a member of the first group: a node joins that group first and leaves it last. So the
-// leader of any group knows the first group's leader, and no group depends on a node that was removed from the cluster.
-// An interrupted removal is rolled back, because the first group still contains the node.
+// A node joins the first group before the other groups, and leaves it after them. Every member of any group is
+// therefore a member of the first group. So the leader of any group knows the first group's leader, and no group
+// depends on a node that was removed from the cluster. An interrupted removal is rolled back, because the first group
+// still contains the node.
 //
 // There is one race, because the logs of two groups have no common order. Another group can change leader just before
-// the first group removes a node, and that leader may add the node back. If the removed node then becomes leader of
-// that group, it sees no leader in the first group and transfers its leadership.
+// the first group removes a node. The new leader may then add the node back to its own group. If the removed node later
+// becomes leader of that group, it sees no leader in the first group and transfers its leadership.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -52,8 +53,8 @@ const CAUGHT_UP_ENTRIES = 1_000;
 const POLL_INTERVAL_MS = 20;
 
 /**
- * The number of election timeouts without a leader in the first group after which this node gives up leading another
- * group. An election takes less time.
+ * If the first group has no leader for this many election timeouts, this node stops leading the other groups. An
+ * election takes less time.
  */
 const LEADERLESS_TIMEOUTS = 6;
 
@@ -62,7 +63,7 @@ export class GroupMembershipSync {
   readonly #unsubscribe: (() => void)[];
   #pass: 'none' | 'running' | 'again' = 'none';
   #timer: Timer | undefined;
-  /** Nodes being removed. They leave the other groups before the first group. */
+  /** Nodes being removed. They leave the other groups before they leave the first group. */
   readonly #leaving = new Set<NodeId>();
   #leaderlessSinceMs: number | undefined;
   #phase: 'open' | 'closed' = 'open';
@@ -91,10 +92,14 @@ export class GroupMembershipSync {
   /**
    * Changes the cluster's membership, and resolves when the change is applied locally.
    *
-   * Rejects with UNAVAILABLE if this node does not become leader of all groups in time, another change is in progress,
-   * or a group still needs a departing node. Partial changes are rolled back, and the caller must re-read the
-   * membership before it retries. Rejects with UNHEALTHY if the change would leave no live quorum, because it could
-   * then not be rolled back.
+   * Rejects with UNAVAILABLE if:
+   *   - this node does not become leader of all groups in time,
+   *   - another change is in progress, or
+   *   - a group still needs a departing node.
+   *
+   * Partial changes are rolled back. The caller must read the membership again before it retries.
+   *
+   * Rejects with UNHEALTHY if the change would leave no live quorum. Such a change could not be rolled back.
    */
   async change(steps: readonly MembershipStep[], timeoutMs: number): Promise<Membership> {
     const { first, others, retryMs, clock } = this.#deps;
@@ -204,7 +209,7 @@ export class GroupMembershipSync {
       const steps: MembershipStep[] = [{ change: 'add-learner', node: leader }, ...attributesOf(wanted, leader)];
       await group.changeMembership({ kind: 'simple', steps });
     }
-    // The promotion or the subsequent transfer fails until the node has caught up. Both are retried.
+    // Until the node has caught up, its promotion or the leadership transfer to it fails. Both are retried.
     if (!hasCaughtUp(group, leader)) return;
     await group.changeMembership({ kind: 'simple', steps: [{ change: 'add-voter', node: leader }] });
   }
@@ -227,7 +232,7 @@ export class GroupMembershipSync {
   }
 }
 
-/** Returns whether the node has nearly all committed entries, according to this node as leader. */
+/** Returns whether the node has nearly all committed entries. Only the group's leader can tell. */
 export function hasCaughtUp(group: AlignedGroup, node: NodeId): boolean {
   const match = group.matchOf(node) ?? 0;
   return match > 0 && group.status().commitIndex - match <= CAUGHT_UP_ENTRIES;

@@ -10,8 +10,8 @@ const SINGLE_NODE_ENTRIES_MAX = 2000;
 const SINGLE_NODE_BYTES_MAX = 2 * MiB;
 
 /**
- * The multiple of `bytesMax` retained for a follower that is catching up from a snapshot. Sending 150 MB at 20 Mbit/s
- * takes a minute, during which a busy cluster writes 64 MiB.
+ * While a follower catches up from a snapshot, the log may grow to this many times `bytesMax`. For example, sending a
+ * 150 MB snapshot at 20 Mbit/s takes a minute. A busy cluster writes 64 MiB in that time.
  */
 const CATCH_UP_FACTOR = 4;
 

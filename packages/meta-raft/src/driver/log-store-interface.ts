@@ -1,9 +1,9 @@
 // The driver's interface to the durable log. One store serves all groups of a node, so that one fsync covers all their
 // writes in a turn.
 //
-// For each group, recovery returns a prefix of the writes that includes every durable write. Each write is atomic, and
-// a write that was not yet durable may be included. Any damage other than an incomplete last write makes open() fail;
-// it never yields a shorter log.
+// After a restart, each group gets back its writes in order and without gaps, at least up to the last durable one.
+// Later writes may be included too. Each write is atomic. An incomplete last write is dropped. Any other damage makes
+// open() fail, and never results in a shorter log.
 //
 // The store serves no reads while running, because the core caches all uncompacted entries in memory.
 

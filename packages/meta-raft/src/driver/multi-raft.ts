@@ -1,9 +1,12 @@
 // Drives all Raft groups of a node with one ticker, one log and one connection per peer.
 //
-// Inputs are only queued. They are processed in a *turn*, one pass over all groups. If the oldest write has been
-// pending for longer than an election timeout, ticks stop and no heartbeats or appends are sent. A leader with a
-// stalled disk therefore goes silent and is replaced. A full disk does not count as stalled: the leader transfers
-// leadership if peers have space. Otherwise no node could be elected, so it stays leader and keeps serving reads.
+// Inputs are queued, and then processed in a *turn*: one pass over all groups.
+//
+// The disk counts as stalled if a write has been pending for longer than an election timeout. Ticks then stop, and no
+// heartbeats or appends are sent. A leader with a stalled disk therefore goes silent and is replaced.
+//
+// A full disk does not count as stalled. If peers have space, the leader transfers leadership. If they have none, no
+// other node could be elected, so the leader stays and keeps serving reads.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -24,8 +27,8 @@ import type { StateSnapshot } from './state-machine-interface.js';
 import { Ticker } from './ticker.js';
 
 /**
- * The maximum number of bytes that wait for space in a full log. It exceeds a follower's in-flight window (4 MiB).
- * Further entries are dropped like lost messages, and the leader resends them.
+ * The maximum number of bytes that may wait for space while the log's disk is full. This is more than a follower's
+ * in-flight window (4 MiB). Further entries are dropped like lost messages, and the leader resends them.
  */
 const FULL_LOG_BYTES_MAX = 8 * MiB;
 
@@ -221,7 +224,10 @@ export class MultiRaft implements GroupHost {
     for (const group of this.#groups.values()) group.fail(error);
   }
 
-  /** Logs a group that only a peer runs. Logs it only once, because its messages arrive with every heartbeat. */
+  /**
+   * Logs a group that a peer runs but this node does not. Each group is logged once, because its messages arrive with
+   * every heartbeat.
+   */
   #unknownGroup(group: GroupId, from: NodeId): void {
     if (this.#unknownGroups.has(group)) return;
     this.#unknownGroups.add(group);

@@ -1,9 +1,9 @@
 // Pins each peer id to one incarnation.
 //
 // A node that lost its directory has forgotten its votes and acknowledgements. Under its old id, it could vote twice in
-// a term, or complete a majority that lacks a committed entry. An id is therefore permanently bound to one directory. A
-// peer's incarnation is persisted before the first Raft message is exchanged, and every stream rejects a different
-// incarnation.
+// a term. It could also help elect a leader that lacks a committed entry. An id is therefore permanently bound to one
+// directory. A peer's incarnation is persisted before the first Raft message is exchanged, and every stream rejects a
+// different incarnation.
 
 import { incarnationOf } from '../core/membership.js';
 import type { Incarnation, Membership, NodeId } from '../core/types.js';

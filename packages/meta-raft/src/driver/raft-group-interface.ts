@@ -18,15 +18,16 @@ export interface ReplicationCallOptions {
 
 export interface ReadOptions extends ReplicationCallOptions {
   /**
-   * On the leader, a deferred read needs no extra message but takes up to one heartbeat interval longer. Default `at
-   * once`.
+   * With `with heartbeats`, a read on the leader needs no extra message, but takes up to one heartbeat interval longer.
+   * Default `at once`.
    */
   readonly pace?: ReadPace;
 }
 
 export interface ProposeOptions extends ReplicationCallOptions {
   /**
-   * Fences a leader's own work: the proposal fails with NOT_LEADER unless this node is the leader in exactly this term.
+   * The proposal fails with NOT_LEADER unless this node is the leader in exactly this term. A leader uses it to fence
+   * its own work.
    */
   readonly onlyInTerm?: Term;
   /** A command that `frees` space may use the disk reserve. Default `grows`. */
@@ -67,7 +68,8 @@ export interface Replication<Result> {
   readonly group: GroupId;
   status(): GroupStatus;
   /**
-   * `short` if no quorum is known to have space beyond its reserve. Only commands that free space are then accepted.
+   * `short` unless a quorum is known to have disk space beyond the reserve. While it is `short`, only commands that
+   * free space are accepted.
    */
   readonly space: Space;
   /** True while the log's disk is full. This node cannot apply new commits until space is freed. */

@@ -1,7 +1,7 @@
 // One Raft group on one node. It executes the core's output (core/ready.ts) and serves proposals and reads.
 //
-// Calls are only queued. The core is entered from turns and completions, never from within a call, and each turn
-// submits everything queued. Proposals, ReadBarriers and LeadershipTransfer settle the calls.
+// A call never enters the core directly. It is queued, and the next turn submits everything in the queue. Apart from
+// turns, only completed work enters the core. Proposals, ReadBarriers and LeadershipTransfer settle the calls.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -265,7 +265,10 @@ export class RaftGroup<Result> implements Replication<Result> {
     return isDone && role.kind === 'leader' && this.#isOnlyVoter && membership.learners.length === 0;
   }
 
-  /** Whether no turn is needed after a tick: the leader is unchanged, and no calls or messages are pending. */
+  /**
+   * Whether the turn after a tick can be skipped. That is the case if the leader is unchanged, and no calls or messages
+   * are pending.
+   */
   get isQuiet(): boolean {
     const { leader, hasMessages } = this.#raft;
     return leader !== undefined && leader === this.#knownLeader && !hasMessages && this.#isIdle;
@@ -290,9 +293,9 @@ export class RaftGroup<Result> implements Replication<Result> {
   }
 
   /**
-   * Passes the queued input to the core and executes its output. Voting is suspended before the messages are stepped,
-   * because they may include a vote request. Received snapshots are discarded after execute(), which determines whether
-   * the core accepted them.
+   * Passes the queued input to the core and executes its output. The order matters:
+   *   - If voting must be suspended, that happens first, because the queued messages may include a vote request.
+   *   - Received snapshots are discarded last, because execute() determines whether the core accepted them.
    */
   turn(output: TurnOutput): void {
     this.#guarded(() => {
@@ -381,8 +384,9 @@ export class RaftGroup<Result> implements Replication<Result> {
   }
 
   /**
-   * Detects lost entries. A heartbeat's commit index never exceeds what this node acknowledged, so a shorter log has
-   * lost data. This node must then stop voting, and the leader would otherwise wait for it forever.
+   * Detects lost entries. A heartbeat's commit index never exceeds what this node acknowledged. If the log is shorter
+   * than that index, it has lost data. This node must then stop: it must not vote, and the leader would wait forever
+   * for it to catch up.
    */
   #checkComplete(message: Message): void {
     if (message.type !== 'heartbeat' || message.term < this.#raft.term) return;

@@ -41,7 +41,10 @@ export class ReadBarriers {
   readonly #firstId: number;
   #requestId: number;
   #timeoutTicks = FIRST_TIMEOUT_TICKS;
-  /** Ticks until the next request. One tick after a rejection, because a leader is unlikely to be known immediately. */
+  /**
+   * Ticks until the next request. After a rejection the pause is one tick, because a leader is unlikely to be known
+   * immediately.
+   */
   #pause = 0;
 
   /** `startedMs` is the current wall-clock time. */
@@ -90,8 +93,8 @@ export class ReadBarriers {
       return;
     }
     this.#timeoutTicks = FIRST_TIMEOUT_TICKS;
-    // A response confirms exactly the reads that arrived before its request was sent. It counts even after a retry.
-    // Otherwise reads would never complete when the round trip exceeds the timeout.
+    // A response confirms exactly the reads that arrived before its request was sent. A late response counts too, even
+    // if the request has been resent. Otherwise reads would never complete when the round trip exceeds the timeout.
     const counts = ({ since }: WaitingRead) => since !== undefined && since <= requestId;
     const calls = [...this.#waiting, ...this.#deferred].filter(counts).map(({ call }) => call);
     if (calls.length === 0) return;

@@ -75,12 +75,15 @@ export class ReadyExecutor<Result> {
     if (ready.committed) this.#applySlice(ready.committed);
   }
 
-  /** Receives a snapshot. Resolves when it is complete; the caller then steps the message. */
+  /** Receives a snapshot. Resolves when it is complete. The caller then passes the message to the core. */
   receiveSnapshot(message: InstallSnapshot, chunks: AsyncIterable<Buffer>): Promise<void> {
     return this.#snapshots.receive(message, chunks);
   }
 
-  /** Discards a snapshot that the core did not accept. Call it after stepping the message and executing the result. */
+  /**
+   * Discards a snapshot that the core did not accept. Call it after the core has handled the message and the core's
+   * output has been executed.
+   */
   snapshotStepped(message: InstallSnapshot): void {
     // The snapshot is queued after another one that is being installed.
     if (this.#blocked?.some(({ snapshot }) => snapshot === message.snapshot)) return;

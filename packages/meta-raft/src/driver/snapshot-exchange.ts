@@ -81,7 +81,10 @@ export class SnapshotExchange {
     }
   }
 
-  /** Spools the snapshot that belongs to a message. Resolves when it is complete; the caller then steps the message. */
+  /**
+   * Writes the snapshot that belongs to a message to a spool file. Resolves when it is complete. The caller then passes
+   * the message to the core.
+   */
   async receive(message: InstallSnapshot, chunks: AsyncIterable<Buffer>): Promise<void> {
     const measured = this.#measure(chunks);
     const arriving = { phase: 'arrives', measured } as const;
@@ -101,7 +104,7 @@ export class SnapshotExchange {
     this.#arrived.set(message.snapshot, spooled);
   }
 
-  /** Returns the spooled snapshot to install. It is reported as being installed until it is discarded. */
+  /** Returns the spooled snapshot to install. The statistics show it as being installed until it is discarded. */
   take(metadata: SnapshotMetadata): SpooledSnapshot | undefined {
     const spooled = this.#removeArrived(metadata);
     if (spooled === undefined) return undefined;

@@ -1,11 +1,11 @@
 // The driver's interface to the replicated state machine.
 //
-// An entry's effects and the applied position become visible and durable atomically. After a crash, the state is at an
-// applied position no earlier than the last flush() result. The driver never overlaps apply(), restore() and flush(),
-// but snapshot() and reads may overlap them.
+// An entry's effects and the applied position become visible and durable atomically. After a crash, the state includes
+// at least the position that the last flush() returned. The driver runs only one of apply(), restore() and flush() at a
+// time. Reads and snapshot() may run at any time.
 //
-// A full disk is not a failure. apply() continues in memory up to a limit and then waits, while flush() and snapshot()
-// reject immediately with NO_SPACE. After stopWaitingForSpace(), all methods reject with NO_SPACE; the log still has
+// A full disk is not a failure. apply() continues in memory up to a limit, and then waits. flush() and snapshot()
+// reject immediately with NO_SPACE. After stopWaitingForSpace(), all methods reject with NO_SPACE. The log still has
 // the unapplied entries.
 
 import type { Entry, LogPosition, Membership, SnapshotMetadata } from '../core/types.js';

@@ -1,5 +1,5 @@
-// Copies a node's metadata for a dry run. The node may be running, because it writes almost nothing without a quorum. A
-// torn copy fails validation when it is opened, and the caller copies again.
+// Copies a node's metadata for a dry run. The node may still be running, because a node without a quorum writes almost
+// nothing. If a write does make the copy inconsistent, opening the copy fails, and the caller copies again.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { copyFiles, type Disk } from '@robustmq/wal';

@@ -14,7 +14,7 @@ export interface RepairPlan {
   readonly clusterId: string;
   readonly nextClusterId: string;
   readonly role: 'voter' | 'learner';
-  /** The last log entry. Anything that only the lost nodes committed after it is lost. */
+  /** The last entry in this node's log. Any later entries that the lost nodes committed are lost. */
   readonly last: LogPosition;
   /** The known commit index. Later entries may or may not have been committed, and are preserved. */
   readonly commitIndex: number;

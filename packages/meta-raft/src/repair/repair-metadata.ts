@@ -51,7 +51,10 @@ export interface RepairedMetadata {
   readonly lostKeys: readonly string[];
   /** The number of lost changes. */
   readonly lostChanges: number;
-  /** Whether an unknown number of changes from the last second before the node stopped may also be lost. */
+  /**
+   * Whether further changes may be lost. They would be from the last second before the node stopped, and their number
+   * is unknown.
+   */
   readonly mayLackChanges: boolean;
   /** The reason why the metadata was not repaired; undefined if the node can start. */
   readonly refusal: string | undefined;
@@ -103,7 +106,7 @@ class MetadataRepair {
     const states = await this.#readStates();
     const logs = await this.#readLog();
     const salvaged = logs ? undefined : await this.#salvageLog();
-    // The new log is built from the states. Without a group's state, its entries would be dropped silently.
+    // The new log is built from the states. If a group had no state, its log entries would be dropped silently.
     const hasState = (group: GroupId) => states.some(({ name }) => GROUP_IDS[name] === group);
     const lacksState = salvaged && ![GROUP_IDS.metadata, ...salvaged.groups].every(hasState);
     if (lacksState || (!logs && states.some(({ applied }) => !applied)))
@@ -242,7 +245,10 @@ class MetadataRepair {
     return salvaged;
   }
 
-  /** Starts each group's log at its applied position, followed by the contiguous salvaged entries. */
+  /**
+   * Rebuilds each group's log. It starts at the group's applied position, and continues with the salvaged entries up to
+   * the first gap.
+   */
   async #rebuildLog(states: readonly FoundState[], salvaged: SalvagedRaftLog): Promise<void> {
     const { disk } = this.#deps;
     const directory = logDirectoryIn(this.#options.dataDirectory);

@@ -186,8 +186,9 @@ function entryAfter({ base, entries, hardState }: RecoveredLog): LogPosition {
 }
 
 /**
- * Changes the cluster id after the forced entry is durable. A crash in between leaves a single-node cluster that
- * rejects the old nodes by its membership. Nodes that present the former id are told that they were removed.
+ * Changes the cluster id once the forced entry is durable. A crash between the two steps is safe: the node is already a
+ * single-node cluster, and rejects the old nodes as non-members. After the change, a node that presents the former id
+ * is told that it was removed.
  */
 async function rename(options: RepairOptions, { disk, prng }: RepairDeps, clusterId: string): Promise<void> {
   const { dataDirectory: directory, clusterName: cluster, nodeId: node } = options;

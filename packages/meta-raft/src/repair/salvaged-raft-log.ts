@@ -20,7 +20,7 @@ interface SalvagedGroup {
 
 export class SalvagedRaftLog {
   readonly damaged: DamagedFile[] = [];
-  /** True if the log's tail is lost, to an unknown extent. */
+  /** True if the end of the log is lost. The number of lost entries is unknown. */
   isTruncated = false;
   readonly #groups = new Map<GroupId, SalvagedGroup>();
 

@@ -1,6 +1,6 @@
-// Implements Maintenance.Alarm. The only alarm is NOSPACE, raised by a member that is low on disk space. It is not
-// replicated, because a full disk may not accept the write. Instead it is reported in every heartbeat response, and
-// clears automatically once space is freed.
+// Implements Maintenance.Alarm. The only alarm is NOSPACE, raised by a member that is low on disk space. The alarm is
+// not replicated, because a full disk may not accept the write. Instead, the member reports it in every heartbeat
+// response. The alarm clears automatically once space is freed.
 
 import type { Metadata } from '@grpc/grpc-js';
 import { fromRpcFailure } from '../client/rpc-status.js';

@@ -1,9 +1,9 @@
 import type { Clock } from '@robustmq/stdx/clock';
 
 /**
- * The timestamps that a leader puts on commands. They continue from the state's time at this machine's monotonic rate.
- * Otherwise a leader whose wall clock is ahead would make all clients look idle, and their deduplication records would
- * be discarded.
+ * The timestamps that a leader puts on commands. They start at the state's last timestamp and advance with this
+ * machine's monotonic clock. The wall clock is not used for this, because it may be ahead on a new leader. All clients
+ * would then look idle, and their deduplication records would be discarded.
  */
 export class LogTime {
   readonly #clock: Clock;

@@ -1,7 +1,7 @@
 // Implements etcdserverpb.Cluster, which lists and changes the members.
 //
-// A new member is always added as a learner, even if a voter was requested, and is promoted only once it has caught up.
-// A voter without the log would raise the quorum without helping to reach it, which would block a single-node cluster
+// A new member is always added as a learner, even if a voter was requested. It is promoted only once it has caught up.
+// A voter without the log would raise the quorum without helping to reach it. That would block a single-node cluster
 // permanently. RobustMQ nodes request their own promotion.
 
 import { allMembers, incarnationOf, isMember, isVoter, NO_MEMBERSHIP } from '../core/membership.js';
@@ -133,8 +133,8 @@ function checkSameCluster({ clusterName, secret }: ServiceContext, { metadata }:
 }
 
 /**
- * Returns the id for a new member. Ids are never reused: the node either supplies an unused id or gets one above all
- * past ids. A learner that repeats the request from the same address is resuming its join.
+ * Returns the id for a new member. Ids are never reused: the node either supplies an unused id, or gets one above all
+ * past ids. If a learner repeats the request from the same address, it is resuming its join and keeps its id.
  */
 function idToAdd(context: ServiceContext, { call, isRepeated }: Served, address: string): NodeId {
   const membership = context.cluster?.membership() ?? NO_MEMBERSHIP;
@@ -174,8 +174,8 @@ function incarnationIn(call: ClusterCall<unknown, unknown>, node: NodeId): Membe
 }
 
 /**
- * Records the incarnation of a learner that a stock client added, when the learner first connects. Throws for a
- * different incarnation.
+ * Records a learner's incarnation when the learner first connects. This is needed if a stock client added the learner.
+ * Throws if a different incarnation is already recorded.
  */
 async function recordIncarnation({ cluster, call, remainingMs }: Served, node: NodeId): Promise<void> {
   const [step] = incarnationIn(call, node);

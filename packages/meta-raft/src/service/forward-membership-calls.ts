@@ -1,9 +1,11 @@
 // Runs Cluster service calls on the leader. Other members forward a call, at most one hop.
 //
-// A membership change can fail transiently, because another change or a leadership transfer is in progress, or there is
-// no leader. The call is then retried from the start, because it depends on the current membership. The caller sees the
-// error only after the timeout. If a leader fails before it responds, the retry is marked as repeated, so that the next
-// leader treats completed work as success.
+// A membership change can fail transiently: there may be no leader, or another change or a leadership transfer may be
+// in progress. The call is then retried from the start, because it depends on the current membership. The caller sees
+// the error only after the timeout.
+//
+// If a leader fails before it responds, the retry is marked as repeated. The next leader then reports success if the
+// work is already done.
 
 import type { handleUnaryCall, ServerUnaryCall, ServiceError, UntypedHandleCall } from '@grpc/grpc-js';
 import { type Attempt, retrying } from '../client/retry.js';
@@ -69,7 +71,7 @@ export function onLeader<Request, Response>(
       const once = { ambiguous: 0, remainingMs: CHANGE_MS };
       return isLinearizable ? serve(once) : here({ cluster, call, isRepeated: false, remainingMs: CHANGE_MS });
     }
-    // For a forwarded call, the forwarding node finds the next leader.
+    // If the call was forwarded here, it is up to the forwarding node to find the next leader.
     const isRetryable = (error: MetaError) => isTransient(error) && (!isForwarded || cluster.leader() === 'here');
     const given = Number(call.getDeadline()) - clock.wallTime() - RESPONSE_MARGIN_MS;
     const cancelled = new AbortController();

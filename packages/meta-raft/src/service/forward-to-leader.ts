@@ -80,7 +80,8 @@ export interface GrpcLeaderCallsDeps {
 }
 
 /**
- * The maximum number of writes that wait for the window of the leader's stream. It equals the leader's own queue limit.
+ * The maximum number of writes that wait for room in the window of the stream to the leader. It equals the leader's own
+ * queue limit.
  */
 const QUEUED_MAX = 16_384;
 const NO_COMMAND = Buffer.alloc(0);

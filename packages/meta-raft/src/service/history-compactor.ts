@@ -29,9 +29,12 @@ export interface HistoryCompactorDeps {
 
 /** The number of revision samples per keepMs, which determines the precision of age-based compaction. */
 const SAMPLES = 10;
-/** The size that one command compacts: about 2,500 small versions, which take 8 ms to apply. */
+/** The amount of history that one command compacts. This is about 2,500 small versions, and takes 8 ms to apply. */
 const BYTES_PER_COMMAND = 0.75 * MiB;
-/** The fraction of bytesMax retained after it is exceeded, so that later writes do not each trigger a compaction. */
+/**
+ * When the history exceeds bytesMax, it is compacted to this fraction of bytesMax. The margin keeps the next writes
+ * from each triggering a compaction.
+ */
 const RETAINED_FRACTION = 0.9;
 
 interface Sample {

@@ -110,8 +110,7 @@ async function requestAnyMember<Answer>(
   const untilMs = clock.now() + timeoutMs;
   let last: unknown;
   do {
-    // A node that is stopping, or is not yet a metadata node, does not represent the cluster, so try the other members
-    // too.
+    // A node that is stopping, or is not yet a metadata node, cannot answer for the cluster. Try the other members too.
     let unsupported = 0;
     for (const address of members) {
       signal?.throwIfAborted();

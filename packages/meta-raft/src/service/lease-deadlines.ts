@@ -11,8 +11,8 @@ export interface LeaseDeadlinesDeps {
    */
   readonly expire: (lease: LeaseRecord, term: number) => Promise<void>;
   /**
-   * Resolves once leadership is confirmed after the call, and earlier keep-alives have been processed. Absent if no
-   * other node could be leader.
+   * Resolves once this node's leadership has been confirmed anew, and earlier keep-alives have been processed. Absent
+   * if no other node could be leader.
    */
   readonly confirm?: () => Promise<void>;
   /** Called when leases were reset to their full TTL after a stall. */
@@ -48,14 +48,14 @@ const EXPIRE_RETRY_MS = 500;
 /** The interval between leadership checks. A stall is underestimated by at most this much. */
 const CHECK_INTERVAL_MS = 500;
 /**
- * A stall of a third of the TTL resets a lease to its full TTL, because a holder that renews three times per TTL may
- * have missed all but one renewal. Shorter stalls, as in a busy process, do not delay the expiry of a dead holder's
- * lease.
+ * A stall that lasts a third of a lease's TTL resets the lease to its full TTL. A holder renews three times per TTL, so
+ * after such a stall it may have only one attempt left. Shorter stalls, as in a busy process, do not delay the expiry
+ * of a dead holder's lease.
  */
 const STALLS_PER_TTL = 3;
 /**
- * The maximum number of consecutive extensions for an unrenewed lease. Checks can be permanently late, for example with
- * a slow disk under steady writes, even though live holders can renew.
+ * The maximum number of times in a row that stalls can extend a lease that is not renewed. The limit is needed because
+ * every check may be late even though live holders can renew. A slow disk under steady writes has this effect.
  */
 const EXTENSIONS_MAX = 2;
 
@@ -63,17 +63,26 @@ const EXTENSIONS_MAX = 2;
  * Tracks lease deadlines on the leader. Keep-alives are not replicated: they only move a local deadline, and a new
  * leader resets every lease to its full TTL. Time is monotonic (Clock.now), so a wall-clock jump expires nothing.
  *
- * A lease expires only after a check that started after its deadline has confirmed the leadership. No holder can renew
- * while the process is paused or the quorum is unreachable. The delay of a check measures the length of such a stall.
+ * The leader regularly checks that it is still the leader. A lease expires only after a successful check that started
+ * after the lease's deadline.
+ *
+ * While the process is paused or the quorum is unreachable, no holder can renew. Such a stall also delays the check, so
+ * the delay shows how long the stall lasted.
  */
 export class LeaseDeadlines {
   readonly #deps: LeaseDeadlinesDeps;
   readonly #countdowns = new Map<LeaseId, Countdown>();
-  /** Has at least one entry per running countdown, at or before its deadline. Other entries are stale. */
+  /**
+   * Every running countdown has at least one entry here that is due at or before the countdown's deadline. Other
+   * entries are stale.
+   */
   readonly #due = new BinaryHeap<Due>((a, b) => a.deadlineMs < b.deadlineMs);
   #term: number | undefined;
   #timer: { readonly dueMs: number; readonly timer: Timer } | undefined;
-  /** The unconfirmed check: when its first attempt was due, and whether an attempt is in flight. */
+  /**
+   * The leadership check that has not succeeded yet. Holds the time at which its first attempt was due, and whether an
+   * attempt is in flight.
+   */
   #check: { readonly dueMs: number; state: 'asking' | 'refused' } | undefined;
   /** The start time of the last confirmed check. Leases that were due by then may expire. */
   #checkedMs = Number.NEGATIVE_INFINITY;

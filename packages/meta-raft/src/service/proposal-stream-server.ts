@@ -95,9 +95,9 @@ export class ProposalStreamServer {
   }
 
   /**
-   * Validates a proposal. Rejects commands that are forbidden to clients, too large, or beyond the window, so that a
-   * sender that ignores the window uses no memory. Returns undefined for a lease keep-alive, which is bounded as a read
-   * elsewhere.
+   * Validates a proposal. Rejects a command that is forbidden to clients, too large, or beyond the window. A sender
+   * that ignores the window therefore uses no memory here. Returns undefined for a lease keep-alive, because the limit
+   * on reads already covers keep-alives.
    */
   #validate({ command, read, keepAlive }: Proposal): Command | MetaError | undefined {
     if (keepAlive !== '') return undefined;

@@ -85,7 +85,7 @@ export class ReplicatedStateAccess implements StateAccess {
       expire: (lease, term) => this.#expire(lease, term),
       confirm: async () => {
         await replication.readBarrier();
-        // The confirming response may also have confirmed keep-alives. Let them run first.
+        // The response that confirmed the leadership may also have confirmed keep-alives. Let those run first.
         await new Promise<void>((resolve) => clock.setImmediate(resolve));
       },
       onStall: (standstillMs, leases) =>
@@ -165,8 +165,9 @@ export class ReplicatedStateAccess implements StateAccess {
   }
 
   async keepLeaseAliveHere(id: LeaseId, timeoutMs?: number): Promise<{ readonly ttlMs: number }> {
-    // The renewal is valid only if leadership is confirmed after the request. It uses scheduled heartbeats, because
-    // nodes renew several leases constantly, and extra heartbeats would outnumber Raft's own.
+    // The renewal is valid only if leadership is confirmed after the request. Wait for the scheduled heartbeats to
+    // confirm it. Nodes renew several leases constantly, so extra heartbeats for renewals would outnumber the regular
+    // ones.
     await this.#deps.replication.readBarrier({
       pace: 'with heartbeats',
       ...(timeoutMs === undefined ? {} : { timeoutMs }),
@@ -276,7 +277,7 @@ export class ReplicatedStateAccess implements StateAccess {
     return leader === node ? undefined : leader;
   }
 
-  /** Waits until the acknowledged revision is applied locally. On timeout, the write has still been committed. */
+  /** Waits until the acknowledged revision is applied locally. The write is committed even if this wait times out. */
   async #caughtUp(revision: number, timeoutMs: number): Promise<void> {
     const { clock, replication } = this.#deps;
     const untilMs = clock.now() + timeoutMs;

@@ -9,7 +9,8 @@ import { MetaError } from '../errors.js';
 import type { ServiceContext } from './service-context.js';
 
 /**
- * The check interval for streams. A stream ends after two consecutive failures, which is longer than an election takes.
+ * The check interval for streams. A stream ends after two failed checks in a row. An election takes less time than
+ * that.
  */
 const CHECK_INTERVAL_MS = 2_000;
 

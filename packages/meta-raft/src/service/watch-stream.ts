@@ -16,7 +16,7 @@ import type { Version } from '../state/record-codec.js';
 import type { TakeLimits, Watcher } from '../state/watch-hub.js';
 import { responseHeader, type ServiceContext } from './service-context.js';
 
-/** A response ends with the revision that reaches one of these limits. */
+/** Once a response reaches one of these limits, it ends after the current revision. */
 const RESPONSE_LIMITS: TakeLimits = { versions: 1000, bytes: MiB };
 /** With `fragment`, a response is split at this many events. */
 const FRAGMENT_EVENTS = 1000;

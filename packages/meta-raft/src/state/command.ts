@@ -82,8 +82,8 @@ export interface RequestIdentity {
   /** All requests below this sequence are settled, so their results can be discarded. At most `sequence`. */
   readonly settledBelow: number;
   /**
-   * The attempt number, starting at 1. Only the difference between a first attempt and a retry matters. 0 marks a
-   * client registration, an empty transaction that is always safe to repeat.
+   * The attempt number, starting at 1. The state machine only distinguishes a first attempt from a retry. Attempt 0
+   * marks a client registration: an empty transaction that is always safe to repeat.
    */
   readonly attempt: number;
 }

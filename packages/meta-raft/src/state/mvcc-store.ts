@@ -30,10 +30,11 @@ function heapBytesOf(version: MemoryVersion): number {
  * for watches.
  *
  * Control-plane state is small and read-mostly, and startup reads all of it for validation anyway. In memory, a read
- * needs no round trip to another thread. The heap is the limit, and service/history-compactor.ts bounds the history's
- * share of it.
+ * needs no round trip to another thread. The state must fit in the heap, so service/history-compactor.ts limits the
+ * size of the history.
  *
- * Each change that writes increments the revision. Its versions share that revision and are numbered from sub 0.
+ * Each change that writes increments the revision. The versions of one change share that revision, and the field `sub`
+ * numbers them from 0.
  */
 export class MvccStore {
   readonly #recordWriter: RecordWriter;
@@ -75,8 +76,8 @@ export class MvccStore {
   }
 
   /**
-   * Returns the revision to compact to so that at most `bytes` of history remain. The latest revision is always
-   * retained, even if it is larger.
+   * Returns the compaction revision that leaves at most `bytes` of history. The latest revision is always retained,
+   * even if it alone exceeds `bytes`.
    */
   revisionLeaving(bytes: number): number {
     let revision = this.#compactedRevision;
@@ -226,8 +227,9 @@ export class MvccStore {
   }
 
   /**
-   * Prunes a key's versions at or below the compacted revision, except for the latest of them. That version is pruned
-   * too if it is a deletion from an earlier revision. Reads and watches at the compacted revision thus stay complete.
+   * Prunes a key's versions at or below the compacted revision. The latest of them is kept, so that reads and watches
+   * at the compacted revision stay complete. As an exception, a deletion from before the compacted revision is pruned
+   * too.
    */
   #prune(key: KeyBytes, revision: number): void {
     let above: MemoryVersion | undefined;

@@ -16,9 +16,9 @@ interface Block<Value> {
 /**
  * An ordered map, implemented as a list of sorted blocks.
  *
- * It measured better than one sorted array (an insert shifts the whole tail) and a node-based tree (a pointer chase per
- * key). An additional hash map would make lookups slightly faster, but inserts and scans much slower, and would double
- * the memory.
+ * In measurements, this beat two alternatives. With one sorted array, an insert shifts the whole tail. With a
+ * node-based tree, each key costs a pointer chase. An additional hash map would make lookups slightly faster. But it
+ * would make inserts and scans much slower, and double the memory.
  *
  * Keys strictly increase within and across blocks. Only an empty index has an empty block.
  */

@@ -16,7 +16,7 @@ export interface Digest {
 /** The no-op sink for an in-memory state. */
 export const noSink: RecordSink = { put: () => {}, delete: () => {} };
 
-/** 2^48: sums stay exact in a double, and 2^16 records of the largest checksum fit before it wraps. */
+/** 2^48 keeps the sums exact in a double. The sum wraps only after at least 2^16 records. */
 const SUM_MODULUS = 2 ** 48;
 
 /**

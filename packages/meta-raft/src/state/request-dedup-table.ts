@@ -31,8 +31,8 @@ interface ClientEntry {
 
 /**
  * Deduplicates requests by storing each client's recent results. A request is applied at most once: if its record was
- * evicted, the retry is rejected. For that reason `settledBelow` is stored in the client's latest record, which is
- * always retained and survives a restart.
+ * evicted, the retry is rejected. This check needs `settledBelow`. The value is stored in the client's latest record,
+ * which is always retained and survives a restart.
  */
 export class RequestTable {
   readonly #recordWriter: RecordWriter;
@@ -62,7 +62,8 @@ export class RequestTable {
 
   /** Stores the result of a request that was applied at `index`. */
   remember(identity: RequestIdentity, result: Buffer, at: { readonly index: number; readonly timeMs: number }): void {
-    // An unknown client that is not registering was evicted, so any of its earlier requests may have been applied.
+    // If an unknown client sends anything but a registration, it must have been evicted. Any of its earlier requests
+    // may then have been applied.
     const settledBelow = identity.attempt === 0 ? 0 : identity.sequence;
     const entry = this.#clients.get(identity.client) ?? { requests: new Map(), settledBelow, lastTimeMs: 0 };
     this.#evictIdle(at.timeMs, identity.client);
@@ -110,9 +111,9 @@ export class RequestTable {
   }
 
   /**
-   * Frees a slot by dropping settled requests, and the oldest request beyond the limit, which then counts as settled.
-   * It stops at the first unsettled request, because a full scan would cost time proportional to the client's requests
-   * in flight.
+   * Frees a slot by dropping settled requests. If the client is at its limit, the oldest request is dropped too, and
+   * counts as settled from then on. The scan stops at the first request that must stay, because a full scan would visit
+   * all of the client's requests in flight.
    */
   #trim(entry: ClientEntry): void {
     for (const [sequence, request] of entry.requests) {

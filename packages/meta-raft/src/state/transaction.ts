@@ -168,8 +168,8 @@ function checkKey(key: string): Rejection | undefined {
 }
 
 /**
- * Returns a rejection if an operation is impossible in the current state. The transaction's own writes cannot affect
- * that, because each key is written once.
+ * Returns a rejection if an operation is impossible in the current state. The transaction's own writes cannot change
+ * the answer, because each key is written only once.
  */
 function findImpossible(context: TransactionContext, steps: readonly PlannedStep[]): Rejection | undefined {
   for (const step of steps) {

@@ -97,7 +97,10 @@ export class Watcher {
     return 'nothing';
   }
 
-  /** Consumes the next changes, up to the revision that reaches a limit. A revision is never split. */
+  /**
+   * Consumes the next changes. Once a limit is reached, it stops after the current revision, so a revision is never
+   * split.
+   */
   take(limits: TakeLimits): WatchTake {
     const store = this.#init.store();
     if (this.#nextRevision < store.compactedRevision) {

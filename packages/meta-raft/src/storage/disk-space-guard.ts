@@ -12,7 +12,9 @@ import { Ballast, type Disk, nextSpaceLookMs } from '@robustmq/wal';
 
 export interface SpaceGuardOptions {
   readonly directory: string;
-  /** The node is low on disk at or below this many free bytes. At least 1 MiB is used. */
+  /**
+   * The node counts as low on disk if it has this many free bytes or fewer. Values below 1 MiB are treated as 1 MiB.
+   */
   readonly reserveBytes: number;
   /** The size of the ballast file. */
   readonly ballastBytes: number;
@@ -22,7 +24,7 @@ export interface SpaceGuardOptions {
 
 /** The minimum free space with which the log can append and the state database can reopen. */
 const NEEDED_BYTES = MiB;
-/** Hysteresis: the disk counts as recovered only with this multiple of the reserve free. */
+/** Hysteresis: the disk counts as recovered only when the free space reaches this multiple of the reserve. */
 const RESUME_FACTOR = 1.25;
 
 export class SpaceGuard {

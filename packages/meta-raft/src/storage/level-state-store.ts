@@ -1,8 +1,8 @@
-// Persists the state in a Level database, as one header and the records of record.ts.
+// Persists the state in a Level database, as one header and the records of record-codec.ts.
 //
 //   current              8 hex digits: the current generation
 //   <generation>/h       the header (state-header.ts)
-//   <generation>/<key>   a record (record.ts); keys start with l/, s/ or v/
+//   <generation>/<key>   a record (record-codec.ts); keys start with l/, s/ or v/
 //
 // No acknowledgement depends on this database, because LevelDB does not report lost batches. The Raft log is the
 // durable copy. After a crash, the database has lost at most its last batch, and the rest is replayed from the log.
@@ -48,9 +48,9 @@ const SYNCED: { readonly sync: true } = Object.defineProperty({ sync: true }, 's
 /** Above this many pending bytes, commit() applies backpressure. */
 const PENDING_BYTES_MAX = 16 * MiB;
 /**
- * A batch is written at this size, or this long after its first change. The log has all changes, so the delay costs
- * only a second of replay at startup. It saves fsyncs that would compete with the log's, and skips short-lived records
- * such as settled requests.
+ * A batch is written when it reaches this size, or when the delay below has passed since its first change. The log has
+ * all changes, so the delay costs only a second of replay at startup. The delay saves fsyncs that would compete with
+ * those of the log. It also keeps short-lived records, such as settled requests, from being written at all.
  */
 const BATCH_BYTES = MiB;
 const BATCH_DELAY_MS = 1000;
@@ -76,7 +76,7 @@ export class LevelStateStore implements RecordSink {
   /** The header of the last commit; undefined once it is written. */
   #pendingHeader: StoredHeader | undefined;
   #written: StoredHeader | undefined;
-  /** The header of the batch in flight, which may have been written even if the disk was reported full. */
+  /** The header of the batch in flight. That batch may have been written even if the disk was reported full. */
   #inFlight: StoredHeader | undefined;
   #writing: Promise<void> | undefined;
   /** Runs while committed changes wait for the next batch. */
@@ -211,8 +211,8 @@ export class LevelStateStore implements RecordSink {
       { type: 'put' as const, key: CURRENT, value: Buffer.from(hex(next)) },
     ];
     await this.#batch(async (db) => {
-      // Make the earlier batches durable. compactRange() first flushes LevelDB's log to a table, and this range has
-      // nothing else to compact. If the flush fails, the next batch reports the error.
+      // Make the earlier batches durable. compactRange() starts by flushing LevelDB's log to a table. The range is
+      // empty, so that is all it does. If the flush fails, the next batch reports the error.
       await db.compactRange?.(AFTER_ALL_KEYS, AFTER_ALL_KEYS);
       await db.batch(flip, SYNCED);
     });
@@ -258,7 +258,8 @@ export class LevelStateStore implements RecordSink {
   }
 
   /**
-   * Resolves when the batch in flight, or else a new batch with all commits, is written or has failed. Never rejects.
+   * Waits for the batch in flight. If there is none, writes a new batch with all commits. Resolves when the batch is
+   * written or has failed. Never rejects.
    */
   #write(): Promise<void> {
     this.#delay?.cancel();

@@ -9,9 +9,10 @@ const FRESH: HardState = { term: 0, votedFor: undefined, commitIndex: 0 };
  * Mirrors one group's on-disk log, and tracks the WAL frame of each entry. The entry objects are shared with the core,
  * so the mirror costs two array slots per entry.
  *
- * Entries are consecutive, and start right after the base if it is known. During replay, entries from reclaimed frames
- * may be missing. The base is then unknown until a later reset or base record makes those entries obsolete, which must
- * happen before the replay ends.
+ * Entries are consecutive. If the base is known, they start right after it.
+ *
+ * During replay, the entries of reclaimed frames may be missing, and the base is then unknown. A later reset or base
+ * record makes the missing entries obsolete and provides the base. Such a record must appear before the replay ends.
  */
 export class LogEntryWalIndex {
   readonly group: GroupId;
@@ -96,7 +97,8 @@ export class LogEntryWalIndex {
   #forget(through: LogPosition): void {
     const first = this.#entries[0]?.index ?? through.index + 1;
     if (first > through.index + 1) {
-      // This base is from an earlier compaction, and precedes a gap. The later compaction's base follows.
+      // This base is from an earlier compaction, and entries after it are missing. The base of a later compaction will
+      // follow.
       if (!this.#base) return;
       throw new RangeError(`the log begins at ${first}, its base is ${through.index}`);
     }

@@ -30,11 +30,14 @@ export interface RaftLogStoreDeps {
 }
 
 /**
- * The group-commit size. After a full disk, the WAL resumes only when two groups fit, which at its default size would
- * exceed the ballast. A turn is far smaller.
+ * The group-commit size of the WAL. After a full disk, the WAL resumes only when there is space for twice this size.
+ * With the WAL's default size, that would be more than the ballast file frees. One turn writes far less than this.
  */
 const LOG_GROUP_BYTES = MiB;
-/** A larger log is not rewritten when another group compacts, because it will soon be compacted itself. */
+/**
+ * When one group compacts, the logs of the other groups are rewritten if they are at most this large. A larger log will
+ * soon be compacted itself.
+ */
 const REWRITTEN_BYTES_MAX = 16 * MiB;
 /** The interval for checking whether a full disk has space again. */
 const SPACE_CHECK_MS = 250;
@@ -70,7 +73,7 @@ export class RaftLogStore implements LogStore {
   readonly #clock: Clock;
   readonly #waiting: WaitingFrame[] = [];
   #waitingBytes = 0;
-  /** `full` from the first frame that fails for lack of space until a frame succeeds. */
+  /** Becomes `full` when a frame fails for lack of space, and `enough` again when a frame succeeds. */
   #space: 'enough' | 'full' = 'enough';
   /** The retry timer while the disk is full. */
   #spaceCheck: Timer | undefined;
@@ -183,12 +186,12 @@ export class RaftLogStore implements LogStore {
   #append(kind: number, parts: readonly LogPart[], onDurable: (error?: Error) => void): number {
     if (this.#failure) throw this.#failure; // the mirrors may be ahead of the disk
     const payload = encodeLogParts(parts);
+    // `next` is used only while the disk is full. There is always a queued frame then.
     const next = (this.#waiting.at(-1)?.sequence ?? -1) + 1;
     let sequence = next;
     try {
       if (!this.#spaceCheck) sequence = this.#wal.append(kind, payload, (error) => this.#written(error));
     } catch (error) {
-      // `next` is used only while the disk is full, in which case a queued frame determines it.
       if (error instanceof WalError && error.code === 'OVERLOADED') {
         throw new MetaError('OVERLOADED', `The raft log is overloaded: ${error.message}`, { cause: error });
       }
@@ -250,8 +253,8 @@ export class RaftLogStore implements LogStore {
 }
 
 /**
- * Returns a group's part of a base frame: its base and hard state, plus its entries if they would pin reclaimable
- * files.
+ * Returns a group's part of a base frame: its base and hard state. The group's entries are included too if they would
+ * otherwise keep old files from being reused.
  */
 function basePart(
   mirror: LogEntryWalIndex,
@@ -261,8 +264,8 @@ function basePart(
   assert(mirror.base !== undefined, 'an open log has a base');
   if (mirror === compacted) return { group, reset: undefined, base: through, entries: [], hardState };
   if (mirror.bytes > REWRITTEN_BYTES_MAX) return { group, reset: undefined, base: mirror.base, entries: [], hardState };
-  // Use a reset instead of a base, because a replay that starts after this group's first entries has seen only later
-  // ones.
+  // Use a reset instead of a base. A replay may start in the middle of this group's entries, and a reset replaces that
+  // incomplete log.
   return { group, reset: mirror.base, base: undefined, entries: [...mirror.entries], hardState };
 }
 

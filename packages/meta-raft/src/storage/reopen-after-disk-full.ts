@@ -2,8 +2,8 @@
 //
 // After a write fails for lack of space, LevelDB either rejects all writes permanently, or appends after a torn log
 // record. In the second case, acknowledged writes are lost at the next open. So this wrapper closes the database after
-// the first such error. Once there is space, it reopens the database, which truncates the torn record. The owner then
-// verifies that all acknowledged writes are present, and the failed write is retried.
+// the first such error. Once there is space, it reopens the database, which truncates the torn record. The state store
+// then verifies that all acknowledged writes are present, and the failed write is retried.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -28,8 +28,8 @@ export type Verification = (db: LevelDatabase) => Promise<void>;
 /** The interval for checking whether a full disk has space again. */
 const SPACE_CHECK_MS = 250;
 /**
- * The minimum free space for a reopen attempt. Opening flushes up to 4 MiB and creates a new log. A failed attempt is
- * harmless and is retried, so this only skips hopeless ones.
+ * The minimum free space for a reopen attempt. Opening flushes up to 4 MiB and creates a new log, so it may still fail.
+ * That is harmless, because it is retried. This minimum only skips hopeless attempts.
  */
 const REOPEN_BYTES = 1024 * 1024;
 

@@ -1,7 +1,7 @@
 // The sequential model of one key, for the linearizability checker.
 //
-// Revisions are global, so the model cannot predict them, but it can bound them: a change has a higher revision than
-// any seen before, and a read has no lower one.
+// Revisions are global, so the model cannot predict them. It only checks a lower bound. A change must have a higher
+// revision than any seen before. A read must have at least the highest revision seen before.
 
 import type { SequentialModel } from './linearizability.js';
 
@@ -31,7 +31,7 @@ export interface RegisterState {
   /** 0 while the key is absent. */
   readonly version: number;
   readonly modRevision: number;
-  /** `least` after a write with an unknown outcome, whose revision is only bounded below. */
+  /** `least` after a write with an unknown outcome. Only a lower bound is then known for the revision. */
   readonly modRevisionIs: 'exact' | 'least';
   /** A lower bound for the store's revision. */
   readonly floor: number;
@@ -94,7 +94,7 @@ function afterDelete(
   return { ...ABSENT, floor: output?.revision ?? state.floor + 1 };
 }
 
-/** Returns the state after an operation that changed nothing, but whose revision raises the lower bound. */
+/** Returns the state after an operation that changed nothing. The operation's revision still raises the lower bound. */
 function afterNothing(state: RegisterState, revision: number | undefined): RegisterState | undefined {
   if (revision === undefined || revision === state.floor) return state;
   return revision < state.floor ? undefined : { ...state, floor: revision };

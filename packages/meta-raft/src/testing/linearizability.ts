@@ -169,8 +169,9 @@ class Search<State, Input, Output> {
   }
 
   /**
-   * Returns whether this pair of applied operations and state is new to the search, and if so marks the operation as
-   * applied. The rest of the search depends on nothing else.
+   * Returns whether the search reaches this state with this set of applied operations for the first time. If so, marks
+   * the operation as applied. A repeat can be skipped, because the rest of the search depends only on the state and the
+   * set.
    */
   #isNew(id: number, state: State): boolean {
     this.#bits.flip(id);

@@ -1,5 +1,5 @@
-// One simulated node: the real Raft core, with a disk and state that lose the same data in a crash as real ones. Every
-// step is a separate call, so that a test or seed controls the order.
+// One simulated node: the real Raft core, with a simulated disk and state. A crash loses the same data as on a real
+// node. Every step is a separate call, so that a test or seed controls the order.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -159,8 +159,8 @@ export class RaftPeer {
   }
 
   /**
-   * Simulates a power loss and restart. A prefix of the pending writes survives, and either all or none of the
-   * unflushed state.
+   * Simulates a power loss and restart. The first `keptWrites` pending writes survive. The unflushed state survives
+   * either completely or not at all.
    */
   crash(keptWrites: number, keptState: 'flushed' | 'applied'): void {
     for (const write of this.#writes.splice(0).slice(0, keptWrites)) {

@@ -32,7 +32,7 @@ export interface GrpcPeerTransportOptions extends PeerIdentity {
   /** Default: plaintext. */
   readonly credentials?: ChannelCredentials | undefined;
   /**
-   * Fallback addresses, for peers that are unreachable at their setPeers() address or that do not send their own
+   * Fallback addresses. One is used if a peer is unreachable at its setPeers() address, or does not send its own
    * address.
    */
   readonly configured?: ReadonlyMap<NodeId, string>;
@@ -110,14 +110,15 @@ export class GrpcPeerTransport implements PeerTransport {
   setPeers(peers: ReadonlyMap<NodeId, string>, retired: readonly NodeId[] = []): void {
     this.#members = peers;
     this.#retired = retired;
-    // Notify removed nodes immediately, because a learner sends no request that could be rejected.
+    // Notify removed nodes immediately. A learner sends no requests, so it would never find out from a rejection.
     for (const [call, { from }] of this.#incoming) this.#rejectIfRemoved(call, from);
     this.#openStreams();
   }
 
   /**
-   * Maintains a stream to each member and to each connected node. A node whose log ends before the leader joined does
-   * not know the leader, but must respond to it to receive the rest of the log.
+   * Maintains a stream to each member, and to each node that has connected to this one. The second kind is needed if
+   * this node's log ends before the leader joined. This node then does not know the leader as a member, but must
+   * respond to it to receive the rest of the log.
    */
   #openStreams(): void {
     if (this.#isClosed) return;

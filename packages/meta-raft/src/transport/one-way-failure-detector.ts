@@ -1,8 +1,8 @@
-// Detects a one-way network failure: a peer does not acknowledge our messages, although its own messages arrive on its
-// connection. Such a peer would look alive forever, but never respond to calls.
+// Detects a one-way network failure: a peer's messages arrive, but the peer does not acknowledge ours. Such a peer
+// would look alive forever, but never respond to calls.
 //
-// It counts checks instead of time, so that a stall in either process, during which nothing arrives, does not trigger
-// it.
+// The detector counts checks instead of measuring time. A check runs only when messages arrive, so a stall in either
+// process does not trigger the detector.
 
 import { assert } from '@robustmq/stdx/assert';
 
@@ -12,8 +12,8 @@ const CHECK_INTERVAL_MS = 250;
 /** The number of consecutive checks without an acknowledgement after which the connection is dropped. */
 const MISSED_ACKS_MAX = 6;
 /**
- * The upper bound for that limit, which doubles if reconnecting succeeds immediately, because the network is then
- * merely slow.
+ * If reconnecting succeeds immediately, the network is merely slow, and the allowed number of missed acknowledgements
+ * doubles. This is its upper bound.
  */
 const MISSED_ACKS_MAX_SLOW = 4 * MISSED_ACKS_MAX;
 /** Versions without this feature acknowledge only once, on connecting. */

@@ -107,8 +107,9 @@ export class PeerStream {
   /** Sends messages. Drops and reports them if the queue is full or there is no stream. */
   send(messages: readonly GroupMessage[]): void {
     const phase = this.#phase;
-    // Send nothing until the peer's incarnation is pinned. For a known peer, the handshake names the incarnation and
-    // the wrong node would reject the stream, so messages can be sent before the response.
+    // Send nothing until the peer's incarnation is pinned. If it is already pinned, messages can be sent before the
+    // peer responds. That is safe because the handshake names the incarnation, so any other node would reject the
+    // stream.
     const isOpen = phase.phase === 'connected' || (phase.phase === 'connecting' && phase.peer === 'known');
     if (!isOpen) {
       this.#drop(messages.length);
@@ -131,7 +132,7 @@ export class PeerStream {
 
   /**
    * Returns whether to accept the messages that just arrived from this peer. A peer that does not acknowledge this
-   * stream is treated as down. Otherwise it could remain the leader of nodes that it never responds to.
+   * stream is treated as down. Otherwise it could remain our leader without ever responding to our calls.
    */
   acceptsMessages(): boolean {
     if (this.#phase.phase === 'connected' && this.#oneWay.isOneWay(this.#init.clock.now()))

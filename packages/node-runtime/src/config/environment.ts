@@ -4,7 +4,10 @@
 export interface Environment {
   /** The ROBUSTMQ_ variables, except those in NOT_SETTINGS. */
   readonly settings: Readonly<Record<string, string>>;
-  /** Ignored variables that are named like Kubernetes service variables (`…_PORT`) but appear to be set by hand. */
+  /**
+   * Variables that are ignored because their names look like Kubernetes service variables (`…_PORT`), although they
+   * appear to be set by hand.
+   */
   readonly ignored?: readonly string[];
   /** NO_COLOR is set and not empty (https://no-color.org), or TERM is dumb. */
   readonly noColor: boolean;

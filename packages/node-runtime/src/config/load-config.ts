@@ -54,7 +54,10 @@ export interface LoadedConfig {
   readonly file?: string | undefined;
   /** The reason why mqtt.cluster.brokers defaults to a single active broker; undefined if it defaults to several. */
   readonly oneBrokerBecause?: string | undefined;
-  /** The host name of this machine, if it is advertised to other machines because no setting provides an address. */
+  /**
+   * The host name of this machine. Set only if no setting provides an address, so that the host name is advertised to
+   * other machines instead.
+   */
   readonly assumedHost?: string | undefined;
   /** Warnings about values that are probably mistakes but do not prevent startup. */
   readonly warnings?: readonly string[];
@@ -129,8 +132,8 @@ const SUGGESTIONS_MAX = 3;
 const BIND_SYNONYMS = new Set(['port', 'host', 'address', 'listen', 'listener']);
 
 /**
- * Suggests settings for an unknown key. Prefers settings that contain all its segments in order, so `tcp.bind` suggests
- * only `mqtt.listeners.tcp.bind`. Falls back to the closest spelling.
+ * Suggests settings for an unknown key. Prefers settings that contain all segments of the key in order. For example,
+ * `tcp.bind` suggests only `mqtt.listeners.tcp.bind`. If there is no such setting, suggests the closest spelling.
  */
 function suggestKeys(path: readonly string[], keys: readonly string[]): readonly string[] {
   const last = path.at(-1) ?? '';

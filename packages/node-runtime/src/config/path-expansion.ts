@@ -1,5 +1,5 @@
-// Normalizes path settings. The shell does not expand `~` in a file or after `--set key=`, and a variable from an env
-// file with CRLF line endings ends with a carriage return.
+// Normalizes path settings, which can have two problems. The shell does not expand `~` in a file or after `--set key=`.
+// And if an env file has CRLF line endings, its variables end with a carriage return.
 
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';

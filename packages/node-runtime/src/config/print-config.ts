@@ -15,8 +15,9 @@ const COMPUTED_DEFAULTS = new Set([
 ]);
 
 /**
- * Returns the effective settings as loadable TOML, each with its origin. Secrets are masked and commented out. Use
- * `defaults: 'comments'` for a configuration file, so that it does not pin defaults that a later version improves.
+ * Returns the effective settings as loadable TOML, each with its origin. Secrets are masked and commented out. To
+ * generate a configuration file, pass `defaults: 'comments'`. The file then does not pin defaults that a later version
+ * may improve.
  */
 export function printConfig(loaded: LoadedConfig, defaults: 'settings' | 'comments' = 'settings'): string {
   const lines = (loaded.warnings ?? []).map((warning) => `# warning: ${warning.replace(/\p{Cc}/gu, ' ')}`);

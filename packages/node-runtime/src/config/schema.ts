@@ -1,8 +1,8 @@
-// The configuration schema: the type, default, valid range and description of every setting. The TypeScript types, the
-// reference (docs/reference/configuration.md), the parsing of environment variables and flags, and `config print` are
-// all derived from it.
+// The configuration schema: the type, default, valid range and description of every setting. Everything else is derived
+// from it: the TypeScript types, the reference (docs/reference/configuration.md), `config print`, and the parsing of
+// environment variables and flags.
 //
-// To add a setting, add it here or to the broker's option tables (see broker-options.ts), then run `node
+// To add a setting, add it here or to the broker's option tables (see broker-options.ts). Then run `node
 // scripts/reference.mjs` in the repository root.
 
 import { GiB, MiB } from '@robustmq/stdx/byte-size';

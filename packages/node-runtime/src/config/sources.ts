@@ -33,7 +33,7 @@ export function fileAssignments(file: string, warn: Warn): readonly Assignment[]
   return [...leaves(tables, [])].map(({ path, value }) => {
     const line = lineOf(lines, path);
     const origin = line === undefined ? file : `${file}:${line}`;
-    // TOML parses 10.000 as a float, which validates as the integer 10.
+    // A user may mean ten thousand by 10.000, but TOML parses it as a float, which validates as the integer 10.
     if (Number.isInteger(value) && value !== 0 && hasThousandsSeparator(written[(line ?? 0) - 1], path, value))
       warn(
         `${origin}: ${path.join('.')} = ${value}.000 means ${value}. Write ${value}000 or ${value}_000 for thousands`,
@@ -73,7 +73,10 @@ function* leaves(table: Record<string, unknown>, above: readonly string[]): Iter
   }
 }
 
-/** Strips the trailing newline that a variable gets from an env file with CRLF, or from a secret written by `echo`. */
+/**
+ * Strips a trailing newline from each variable. It can come from an env file with CRLF line endings, or from a secret
+ * written by `echo`.
+ */
 export function environmentAssignments(variables: Readonly<Record<string, string>>, warn: Warn): readonly Assignment[] {
   return Object.entries(variables).map(([name, text]) => {
     const [path, origin] = [settingOfVariable(name), `environment ${name}`];

@@ -114,8 +114,9 @@ export function singleWriterReason(settings: StoragePlaces): string | undefined 
 }
 
 /**
- * Returns the reason why these settings default to a single active broker. If a backend failover loses messages,
- * several brokers restart one after another, and sessions may miss messages published in the meantime.
+ * Returns the reason why these settings default to a single active broker. One reason is a backend that can lose
+ * messages in a failover. Several brokers would then restart one after another, and sessions could miss the messages
+ * published in the meantime.
  */
 export function oneBrokerBecause(settings: StoragePlaces): string | undefined {
   const external = [settings.storage.type, ...otherStorages(settings)].filter((one) => one !== 'journal');

@@ -1,4 +1,4 @@
-// Finds the line number of each key in a TOML file, for error messages, because the parser does not record positions.
+// Finds the line number of each key in a TOML file. Error messages need it, and the parser does not record positions.
 // This is a minimal line scanner for text that the parser has already accepted. A key in an inline table is attributed
 // to the line on which that table starts.
 

@@ -1,5 +1,5 @@
-// Converts values with a unit (`5m`, `10MB`) to plain numbers for error messages. Settings accept only plain numbers,
-// in the unit that their name ends with.
+// Converts a value with a unit (`5m`, `10MB`) to a plain number, which an error message can suggest. Settings accept
+// only plain numbers. The end of a setting's name gives the unit.
 
 import { parseByteSize } from '@robustmq/stdx/byte-size';
 import { parseDuration } from '@robustmq/stdx/duration';

@@ -1,7 +1,7 @@
 // Majority calculations for one set of voters.
 //
-// An empty set is the neutral half of a joint configuration. It commits everything and wins every vote, so that
-// joint.ts needs no special case.
+// An empty set commits everything and wins every vote. It therefore has no effect as one half of a joint configuration,
+// and joint.ts needs no special case.
 
 import type { LogIndex, NodeId } from '../types.js';
 

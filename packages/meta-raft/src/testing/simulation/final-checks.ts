@@ -14,7 +14,7 @@ export interface Evidence {
   readonly machine: MetaStateMachine;
   /** All client keys, read at that point. */
   readonly atTheEnd: readonly KeyValue[];
-  /** Leases guaranteed only until before this simulated time must have expired. */
+  /** A lease must have expired if its guaranteed lifetime ended before this simulated time. */
   readonly leasesEndByMs: number;
 }
 

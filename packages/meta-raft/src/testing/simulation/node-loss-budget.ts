@@ -1,5 +1,5 @@
-// Limits permanent node losses to one per run, and only if the other nodes are certain to keep a quorum. No unapplied
-// log entry may make the lost node necessary for a quorum.
+// Limits permanent node losses to one per run. A loss is allowed only if the other nodes are certain to keep a quorum.
+// That must remain true after all pending log entries are applied.
 
 import { allMembers } from '../../core/membership.js';
 import type { Raft } from '../../core/raft.js';

@@ -1,8 +1,8 @@
 // The event loop and clocks of a simulated cluster.
 //
-// Timers, turns, disk and database completions, and message arrivals are all events in one queue, and all promises
-// settle between two events. The order of events is therefore a function of the seed. An event scheduled by a process
-// instance fires in that instance or never.
+// Timers, turns, disk and database completions, and message arrivals are all events in one queue. All promises settle
+// between two events. The seed therefore determines the order of events. An event that a process instance scheduled
+// never fires after that instance has ended.
 
 import { BinaryHeap } from '@robustmq/stdx/binary-heap';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
