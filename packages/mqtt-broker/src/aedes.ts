@@ -34,7 +34,10 @@ export type { AedesCluster } from './aedes/cluster-option.js';
 export { type AedesEvents, AuthErrorCode } from './aedes/events.js';
 export type { PublishInput } from './aedes/packet-conversion.js';
 
-/** The options of aedes 1.x and of createBroker(), which take precedence. `directory` stores messages on disk. */
+/**
+ * The options of aedes 1.x and those of createBroker(). If both apply, those of createBroker() take precedence. Set
+ * `directory` to store messages on disk.
+ */
 export interface AedesOptions extends LibraryOptions, Omit<CreateBrokerOptions, 'hooks' | 'aedesInstance' | 'cluster'> {
   /** Makes several processes with the same `storage` and `meta` act as one broker. */
   readonly cluster?: AedesCluster | undefined;

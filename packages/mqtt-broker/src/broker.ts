@@ -77,7 +77,7 @@ export class Broker implements AsyncDisposable {
   readonly #attached = new Set<() => void>();
   readonly #sockets: OpenSocketLimiter;
   readonly #openListener: OpenListener;
-  /** `drained`: the broker accepts no clients until serve() is called. */
+  /** `drained` means that the broker accepts no clients until serve() is called. */
   #state: 'open' | 'drained' | 'closing' | 'closed' = 'open';
   /** Aborted to cancel the drain in progress. */
   #drainAbort: AbortController | undefined;
@@ -197,8 +197,8 @@ export class Broker implements AsyncDisposable {
   }
 
   /**
-   * Reports which clients would gain or lose a permission if `rules` replaced the rules stored under `name` in the
-   * metadata. An empty list stands for deleting the stored rules. Errors: INVALID_OPTION.
+   * Previews a rule change: reports which clients would gain or lose a permission. `rules` stands in for the rule set
+   * that is stored under `name` in the metadata. An empty list previews deleting that set. Errors: INVALID_OPTION.
    */
   async compareRules(
     { name, rules }: { readonly name: string; readonly rules: readonly string[] },
@@ -449,10 +449,10 @@ export class Broker implements AsyncDisposable {
   }
 
   /**
-   * Publishes a message. Resolves immediately at QoS 0, otherwise when the message is stored for its persistent
-   * subscribers. After close(), no client receives it, but it is still stored if needed while storage is open. Errors:
-   * TOPIC_NAME_INVALID, INVALID_OPTION, PACKET_TOO_LARGE, ENGINE_CLOSED (not stored after close()), StorageError. Only
-   * StorageError can cause an unhandled rejection.
+   * Publishes a message. At QoS 0, resolves immediately. At QoS 1 and 2, resolves when the message is stored for its
+   * persistent subscribers. After close(), no client receives the message. As long as storage is open, it is still
+   * stored if needed. Errors: TOPIC_NAME_INVALID, INVALID_OPTION, PACKET_TOO_LARGE, ENGINE_CLOSED (not stored after
+   * close()), StorageError. Only StorageError can cause an unhandled rejection.
    */
   publish(message: ProgramMessage): Promise<void> {
     return this.#messages.publish(message);

@@ -38,8 +38,8 @@ interface DrainedBroker {
 const PER_SECOND_MIN = 100;
 const STEP_MS = 50;
 /**
- * How many consecutive steps (2.5 seconds) to wait for unreachable peers. The limit counts steps rather than time,
- * because peers briefly appear unreachable after this process stalls, however long the stall was.
+ * How many consecutive steps (2.5 seconds) to wait for unreachable peers. The limit counts steps, not time. After this
+ * process stalls, peers appear unreachable for a moment, and a time limit could already have run out during the stall.
  */
 const UNREACHABLE_STEPS_MAX = 50;
 assert(PER_SECOND_MIN * STEP_MS >= 1000, 'each step must disconnect at least one client');

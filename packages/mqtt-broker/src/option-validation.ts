@@ -17,8 +17,8 @@ interface Kind {
   /** The expected type for error messages, such as `a function`. */
   readonly legal: string;
   /**
-   * Marks an option that only the server passes. A value of another type is treated as the application's own setting
-   * with the same name.
+   * Marks an option that only the server passes. If an application passes a value of another type, that value is taken
+   * to be an unrelated setting that happens to have the same name.
    */
   readonly isInternal?: true;
 }

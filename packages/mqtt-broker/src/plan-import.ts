@@ -6,14 +6,17 @@ import { type ImportStores, writeImport } from './import/write-import.js';
 import { type BrokerOptions, resolveBrokerOptions } from './options.js';
 
 export interface ImportOptions extends Pick<BrokerOptions, 'engine' | 'limits'> {
-  /** By client id of a source bridge, the bridge that takes over its queue. */
+  /** Maps the client id of a bridge on the source broker to the bridge that takes over its queue. */
   readonly bridges?: ReadonlyMap<string, string>;
   readonly nowMs: number;
 }
 
 export interface PlannedImport {
   readonly report: ImportReport;
-  /** Reads the source again. No broker may run on the stores. Errors: INVALID_OPTION, StorageError, MetaError. */
+  /**
+   * Reads the source again and writes its data to the stores. No broker may be running on the stores. Errors:
+   * INVALID_OPTION, StorageError, MetaError.
+   */
   write(stores: ImportStores): Promise<void>;
 }
 

@@ -34,13 +34,13 @@ export interface StartBrokerDeps extends BrokerDeps<Broker> {
   readonly sessions?: MetaClient;
   /**
    * For failover between brokers that each claim() the same storage. Returns the `clock.now()` time until which no
-   * other broker can have taken over. After that time, the broker also stores messages that it otherwise would not,
-   * because only storage can detect a takeover. Default: there is no other broker.
+   * other broker can have taken over. After that time, the broker also stores messages that need no storage, because
+   * only an append can detect a takeover. Default: there is no other broker.
    */
   readonly soleUntilMs?: () => number;
   /**
-   * Like `soleUntilMs`, but in `clock.wallTime()`, which unlike `clock.now()` advances while the machine is suspended.
-   * Default: a suspend is not detected.
+   * Like `soleUntilMs`, but measured by `clock.wallTime()`. Unlike `clock.now()`, that clock advances while the machine
+   * is suspended. Default: a suspend is not detected.
    */
   readonly soleUntilWallMs?: () => number;
   /**
@@ -65,8 +65,8 @@ export interface StartBrokerDeps extends BrokerDeps<Broker> {
 }
 
 /**
- * The minimum budget for the unsent bytes of all clients, used if the queue budget is smaller. Writes to many clients
- * are in flight at any time.
+ * The minimum budget for the unsent bytes of all clients. It applies if the queue budget is smaller, because writes to
+ * many clients are always in flight.
  */
 const SOCKETS_BYTES_MIN = 16 * MiB;
 

@@ -12,8 +12,8 @@ const ANY_LEVEL = '\0';
 const ANY_NAMES = { clientid: '\0client', username: '\0user' } as const;
 
 /**
- * Returns up to 100 warnings about rules that are ambiguous or never apply. `rules` must be in evaluation order. With
- * `only`, returns just the warnings that involve one of those rules.
+ * Returns up to 100 warnings about rules that are ambiguous or never apply. `rules` must be in evaluation order. If
+ * `only` is given, returns just the warnings that involve a rule in `only`.
  */
 export function ruleWarnings(rules: readonly AclRule[], only: readonly AclRule[] = rules): readonly string[] {
   const ordered = new RuleIndex(rules);
@@ -40,7 +40,7 @@ export function withoutShadowed(rules: readonly AclRule[]): readonly AclRule[] {
   return [...applicable];
 }
 
-/** Returns the earlier rules that completely shadow `rule`, one per action, or an empty list if `rule` can apply. */
+/** Returns the earlier rules that completely shadow `rule`, one per action. The list is empty if `rule` can apply. */
 function shadowsOf(rule: AclRule, ordered: RuleIndex, earlier: ReadonlySet<AclRule>): readonly AclRule[] {
   const names = { clientid: nameOf(rule.clientId, 'clientid'), username: nameOf(rule.username, 'username') };
   const own = filterFor(rule, names);

@@ -8,8 +8,8 @@
 //   deny  all user="living room" secret/#
 //
 // A name or filter that contains a space must be in double or single quotes. ${clientid} and ${username} are replaced
-// with the client's id and user name. user="" selects anonymous clients. It is valid only in the configuration, because
-// earlier versions would read it from the metadata as `deny all #`.
+// with the client's id and user name. user="" selects anonymous clients. user="" is valid only in the configuration. If
+// it were stored in the metadata, earlier versions would read the rule as `deny all #`.
 //
 // A mistyped rule would allow or deny the wrong topics, so a new rule that looks like a mistake is rejected. If such a
 // rule is already configured or stored, it stays in effect with a warning. Every rule accepted here has the same
@@ -59,7 +59,10 @@ export function parseAclRule(line: string): AclRule {
   return rule;
 }
 
-/** Parses a configured rule. Rejects only rules that every release has rejected at startup. Errors: INVALID_OPTION. */
+/**
+ * Parses a rule from the configuration. Rejects the rule only if all earlier releases rejected it too. Errors:
+ * INVALID_OPTION.
+ */
 export function parseConfiguredRule(line: string): AclRule {
   const { rule, ambiguity, slip } = parse(line);
   if (slip !== undefined) throw wrong(line, ambiguity ?? slip);
@@ -132,7 +135,7 @@ function unquoted(text: string): string {
   return double ?? single ?? text;
 }
 
-/** Patterns that are mistakenly used instead of a single name, each with advice. */
+/** Patterns that authors mistakenly write where a single name belongs. Each comes with advice. */
 const NOT_A_PLAIN_NAME: readonly (readonly [RegExp, string])[] = [
   [/[*?]/, 'names cannot contain wildcards: write a rule for each name'],
   [/,/, 'a rule applies to one name: write a rule for each name'],

@@ -2,10 +2,12 @@
 //
 //   - The first matching rule decides. If no rule matches, the default applies.
 //   - An allow rule that covers a subscription allows all of it, unless an earlier deny rule overlaps it. If only a
-//     part is allowed, the subscription is granted and each message is checked by topic: a client that may read
-//     `plant/#` and subscribes to `#` receives `plant/#`. A shared subscription must be allowed in full, because a
-//     message that one member may not read would have to wait for another member.
-//   - If there are share rules, they must also allow a shared subscription, as `<group>/<filter>`.
+//     part is allowed, the subscription is granted and each message is checked by topic. For example, a client that may
+//     read `plant/#` and subscribes to `#` receives `plant/#`.
+//   - A shared subscription must be allowed in full. Otherwise a message that one member may not read would have to
+//     wait for another member.
+//   - If there are share rules, they must also allow a shared subscription. They are matched against
+//     `<group>/<filter>`.
 //   - First-level wildcards do not match topics that start with `$` [MQTT-4.7.2-1], so `allow all #` does not allow
 //     them. However, `deny all #` denies them, except for `$SYS`.
 //   - An unparsable rule acts as `deny all #` at its position, so that a typo never grants access.
@@ -176,7 +178,7 @@ export class Acl implements Authorizer {
     for (const placeholder of ['username', 'clientid'] as const) {
       const name = literal[placeholder];
       if (name === undefined || names[placeholder] !== undefined) continue;
-      // The rules are indexed by levels, and a name with a slash spans several.
+      // The index works by topic level, but a name that contains a slash spans several levels.
       const indexed = decided === undefined ? topic.replace(name, 'x') : topic;
       const why = this.#rules[action].firstOf(indexed, client, ({ permission, username, topicFilter, filter }) => {
         if (typeof filter === 'string' || !topicFilter.includes(`\${${placeholder}}`)) return undefined;

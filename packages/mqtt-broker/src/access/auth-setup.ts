@@ -52,8 +52,8 @@ export interface Access {
    */
   reload(rules: readonly string[]): Promise<void>;
   /**
-   * Returns the ACL that would result from replacing the named rule set with `rules`, which may be empty. `changed`
-   * lists the added and removed rules. Errors: INVALID_OPTION.
+   * Previews the ACL with the named rule set replaced by `rules`, which may be empty. `changed` lists the added and
+   * removed rules. Errors: INVALID_OPTION.
    */
   rulesWith(name: string, rules: readonly string[]): { readonly acl: Acl; readonly changed: readonly AclRule[] };
   /** Returns a warning for each active rule that is ambiguous or never applies. */
@@ -66,7 +66,10 @@ export interface Access {
 /** Allows time for the scan of all connections that follows a user's removal. */
 const REMOVAL_MARGIN_MS = 60_000;
 
-/** Caps `timeoutMs` at `timeoutMsMax`. A larger value is only a warning, because earlier versions accepted it. */
+/**
+ * Caps `timeoutMs` at `timeoutMsMax`. A larger value causes a warning, not an error, because earlier versions accepted
+ * it.
+ */
 function withTimeout<Http extends Pick<HttpAuthOptions, 'timeoutMs'>>(
   http: Http,
   {
@@ -164,8 +167,8 @@ export function warnOfUncheckedUsers({ order, users = {}, passwordFile }: AuthOp
 }
 
 /**
- * Returns the configured methods in the given order. Throws if `order` omits a configured method other than `password`,
- * because that method would never be used.
+ * Returns the configured methods in the given order. Throws if `order` omits a configured method, because that method
+ * would never be used. Only `password` may be omitted.
  */
 export function orderOf(order: readonly AuthMethod[] = AUTH_METHODS, options: AuthOptions = {}): readonly AuthMethod[] {
   const configured: Readonly<Record<AuthMethod, boolean>> = {

@@ -46,7 +46,10 @@ export interface Authenticator {
   authenticate(credentials: Credentials): Authentication | Promise<Authentication>;
   /** True while the authenticator has no users, so that it can neither accept a client nor check a user name. */
   readonly knowsNobody?: boolean;
-  /** True once it has had a user. Prevents the last removed user from connecting as an anonymous client. */
+  /**
+   * True once the authenticator has had a user. Without this flag, the last user could connect as an anonymous client
+   * after being removed.
+   */
   readonly hasHadUsers?: boolean;
 }
 
@@ -65,9 +68,9 @@ export interface AnonymousRule {
 }
 
 /**
- * Tries the authenticators in order. The first one that recognizes the client decides, and an unrecognized client is
- * anonymous or refused. If an authenticator is unavailable, a later one may accept the client, but any refusal is
- * reported as temporary.
+ * Tries the authenticators in order. The first one that recognizes the client decides. A client that none recognizes is
+ * anonymous or refused. If an authenticator is unavailable, a later one may still accept the client. If none does, the
+ * refusal is reported as temporary.
  */
 export function authenticateInOrder(
   authenticators: readonly Authenticator[],

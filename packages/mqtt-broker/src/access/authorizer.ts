@@ -31,8 +31,8 @@ export type Decision = Verdict | 'undecided';
  */
 export interface Authorizer {
   /**
-   * `topicName` has aliases and rewrites resolved. For wills and delayed messages this is called on acceptance and
-   * again when they are due. If the second call returns a promise, the first verdict applies.
+   * `topicName` is the topic after aliases and rewrite rules are applied. A will or delayed message is checked twice:
+   * when it is accepted and when it is due. If the second call returns a promise, the first verdict applies.
    */
   mayPublish(client: ClientIdentity, topicName: string, packet: PublishPacket): Verdict | Promise<Verdict>;
   /**

@@ -61,8 +61,8 @@ export class BanList {
   }
 
   /**
-   * Returns a ban's expiry time on this node's clock. A ban from a watch event was just written, so its full duration
-   * starts now. A ban from a read may be old, so only its stored expiry time shows how much time remains.
+   * Returns a ban's expiry time on this node's clock. If the ban comes from a watch event, it was just written, so its
+   * full duration starts now. If it comes from a read, it may be old, so its stored expiry time is used.
    */
   #endOf({ untilMs, forMs }: BanRecord, from: ChangesFrom): number | undefined {
     if (untilMs === undefined || forMs === undefined) return untilMs;

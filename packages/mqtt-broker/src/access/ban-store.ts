@@ -48,8 +48,8 @@ export class BanStore {
   }
 
   /**
-   * Like `list()`, but includes bans that have expired by this process's clock. If that clock is ahead, other nodes
-   * still enforce them.
+   * Like `list()`, but includes bans that have expired by this process's clock. Other nodes may still enforce such
+   * bans, because this clock may be ahead.
    */
   async listKept(): Promise<readonly Ban[]> {
     const { entries } = await readPrefix(this.#meta, this.#prefix);

@@ -1,5 +1,5 @@
-// Determines the reason for a denial, for the log. Authorizers return no reason, so the rules are evaluated again, but
-// only for log lines that are actually written.
+// Determines the reason for a denial, for the log. Authorizers return no reason, so the rules are evaluated again. This
+// happens only when a log line is actually written.
 
 import type { Acl } from './acl.js';
 import { type ClientIdentity, reservedTopicsAuthorizer } from './authorizer.js';

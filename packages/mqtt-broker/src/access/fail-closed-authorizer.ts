@@ -23,8 +23,8 @@ const TIMED_OUT =
 /**
  * Calls the authorizer and fails closed:
  *   - An invalid verdict is 'deny'.
- *   - An exception, a rejection or a timeout is 'undecided', because a bug or an outage must not cause a message to be
- *     acknowledged and dropped.
+ *   - An exception, a rejection or a timeout is 'undecided', so that a bug or an outage never makes the broker
+ *     acknowledge a message and then drop it.
  *   - These failures are logged, with rate limiting.
  *   - A synchronous verdict is returned synchronously, so the fast path creates no promise.
  */

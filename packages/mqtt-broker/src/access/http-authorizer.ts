@@ -8,8 +8,8 @@
 //
 //   - A malformed response or an unexpected status is a denial, and is not cached.
 //   - If the service is unavailable or the queue is full, the promise rejects and the request is undecided, so the
-//     client must resend its message (fail-closed-authorizer.ts). An unavailable service is first retried after
-//     RETRY_PAUSES_MS.
+//     client must resend its message (fail-closed-authorizer.ts). Before that, a request to an unavailable service is
+//     retried with the delays in RETRY_PAUSES_MS.
 //   - Verdicts are cached per connection for `cacheMs`, so that a publisher stays on the fast path.
 //   - At most `atOnceMax` requests are in flight and WAITING_MAX are queued. Identical requests of a client are merged.
 
@@ -58,7 +58,7 @@ interface CachedVerdict {
 }
 
 const TIMEOUT_MS = 2000;
-/** Retry delays that cover a brief restart of the service. Retries start only within `timeoutMs`. */
+/** Retry delays that cover a brief restart of the service. No retry starts after `timeoutMs` has passed. */
 const RETRY_PAUSES_MS = [100, 400];
 assert(2 * TIMEOUT_MS < CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'a retry must fit in the permission timeout');
 /** Maximum queued requests. Further requests are undecided. */

@@ -3,8 +3,8 @@
 //   - Only the configured algorithms are accepted, regardless of the token's header. A public key is never used as a
 //     shared secret, or vice versa.
 //   - A token must have an expiry time. When it expires, the client is disconnected with 0xA0.
-//   - A token that fails verification is refused. Only a value that is not a token is passed to the next authenticator,
-//     such as a password that has two dots but no JWT header.
+//   - A token that fails verification is refused. A value that is not a token is passed to the next authenticator. An
+//     example is a password that has two dots but no JWT header.
 //   - If the keys are unreachable or the cached keys may be stale, the client is refused with "server unavailable" so
 //     that it retries. Clients treat "not authorized" as permanent.
 

@@ -36,17 +36,20 @@ export interface UserSource {
  *
  *   - Refusing an unknown user takes as long as refusing a wrong password, so that timing does not reveal user names.
  *   - Checks run in the hash queue. If WAITING_MAX checks are queued, the client is refused with "server busy".
- *   - A previously verified password (password-cache.ts) or one that matches a cheap Mosquitto hash bypasses the
- *     queue, so that a fleet connects quickly. A wrong password always costs a full hash. If the queue is full, these
- *     fast paths are disabled for that user, so that an attacker cannot guess faster than the queue allows.
- *   - A stored SCRAM verifier is tried first, which admits a fleet ten times faster after a restart. This is no weaker,
- *     because an attacker who has both would attack the cheaper one anyway. A wrong password costs both checks.
+ *   - Two fast paths bypass the queue, so that a fleet connects quickly: a previously verified password
+ *     (password-cache.ts), and a password that matches a cheap Mosquitto hash. A wrong password always costs a full
+ *     hash. If a user is refused because the queue is full, the fast paths are disabled for that user. Otherwise an
+ *     attacker could guess faster than the queue allows.
+ *   - A stored SCRAM verifier is tried first, which admits a fleet ten times faster after a restart. This does not
+ *     weaken security: an attacker who has both the verifier and the hash would attack the cheaper one anyway. A wrong
+ *     password costs both checks.
  */
 export class PasswordAuthenticator implements Authenticator {
   readonly #sources: readonly UserSource[];
   readonly #passwordCache = new PasswordCache();
   /**
-   * Users whose cheap hash is no longer checked synchronously, because a wrong guess avoided the cost of a full hash.
+   * Users for whom the fast check of a cheap hash is disabled. A guess at their password was refused while the queue
+   * was full, so it did not cost a full hash.
    */
   readonly #guessed = new Set<string>();
   readonly #queue = new PasswordHashQueue(WAITING_MAX);

@@ -1,10 +1,10 @@
 // Rechecks permissions that were granted earlier and may since have been revoked. All rechecks are synchronous.
 //
-//   - The access rules apply, and so does the application's authorizer if it returns synchronously. If it returns a
-//     promise, the original verdict applies, because a will must be published on time and in order. The HTTP authorizer
-//     is not called again.
-//   - An invalid verdict is 'deny'. After an exception, a due message is published, because it was allowed when it was
-//     accepted, and a subscription is 'undecided'.
+//   - The access rules always apply. The application's authorizer applies only if it returns synchronously, because a
+//     will must be published on time and in order. If it returns a promise, the original verdict applies. The HTTP
+//     authorizer is not called again.
+//   - An invalid verdict is 'deny'. If the authorizer throws, a subscription is 'undecided'. A due message is still
+//     published, because it was allowed when it was accepted.
 //   - Queued and redelivered messages are checked against the access rules only. An authorizer approves filters and may
 //     compare them literally, so it could wrongly deny a topic that matches an approved filter.
 

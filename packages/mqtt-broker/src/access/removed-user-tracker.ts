@@ -1,7 +1,7 @@
 // Tracks recently removed users, so that their connections can be closed.
 //
-// A client whose authentication was in progress during the removal must not be admitted afterwards. A removal is
-// therefore retained for as long as authentication can take, and applies to connections that were opened before it.
+// A client whose authentication was in progress during the removal must not be admitted afterwards. So each removal is
+// remembered for as long as authentication can take. It applies to all connections that were opened before the removal.
 
 import type { Clock } from '@robustmq/stdx/clock';
 

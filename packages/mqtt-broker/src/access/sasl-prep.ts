@@ -12,8 +12,8 @@ const NOTHING = /\u00AD|\u034F|\u1806|[\u180B-\u180D]|\u200C|\u200D|\u2060|[\uFE
 const PROHIBITED =
   /[\p{Cc}\p{Co}\p{Cs}\p{Noncharacter_Code_Point}\u200E\u200F\u2028-\u202E\u206A-\u206F\uFFF9-\uFFFD]|\u0340|\u0341|[\u{E0001}\u{E0020}-\u{E007F}]/u;
 /**
- * More combining marks on one character than any language needs (UAX #15, Stream-Safe Text Format). normalize() takes
- * quadratic time to sort them. The two halfwidth characters normalize to marks.
+ * Matches more combining marks on one character than any language needs (UAX #15, Stream-Safe Text Format). normalize()
+ * takes quadratic time to sort such marks. The two halfwidth characters are included because they normalize to marks.
  */
 const TOO_MANY_MARKS = /[\p{M}\uFF9E\uFF9F]{31}/u;
 

@@ -29,8 +29,8 @@ assert(
 );
 const KEY_BYTES = 32;
 /**
- * Unauthenticated clients supply the password and SASLprep is costly, so a longer password is checked only against the
- * slower hash.
+ * A longer password is checked only against the slower hash. SASLprep is costly, and the password comes from an
+ * unauthenticated client.
  */
 const PASSWORD_BYTES_MAX = 1024;
 

@@ -64,8 +64,8 @@ export class StoredUserAuthenticator implements UserSource, ScramSource {
   }
 
   /**
-   * Upgrades a user's record after a successful password check, because the SCRAM verifier and a stronger hash both
-   * require the plaintext. Authentication does not wait for the write, and a concurrent update is not overwritten.
+   * Upgrades a user's record with a SCRAM verifier or a stronger hash. Both require the plaintext, so this runs after a
+   * successful password check. Authentication does not wait for the write, and a concurrent update is not overwritten.
    */
   async onVerified(username: string, password: Buffer): Promise<void> {
     const record = this.#records.get(username);

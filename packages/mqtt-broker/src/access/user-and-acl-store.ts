@@ -26,7 +26,10 @@ const aclPrefix = (tenant: string): string => `mqtt/${tenant}/acl/`;
 const NAME_BYTES_MAX = 1024;
 /** Cache size for the verified passwords of dashboard and HTTP API users. */
 const CACHED_PASSWORDS_MAX = 1000;
-/** Queue for HTTP logins. Each login occupies one of the 64 connections, and health probes need some of them. */
+/**
+ * The queue for HTTP logins. It is short because each login occupies one of the 64 HTTP connections, and health probes
+ * need some of those.
+ */
 const httpLogins = new PasswordHashQueue(32);
 assert(2 * NAME_BYTES_MAX < DEFAULT_REQUEST_LIMITS.keyBytesMax, 'a key must fit a name and its prefix');
 
@@ -125,8 +128,8 @@ export class AccessStore {
   }
 
   /**
-   * Validates a rule set. An ambiguous rule is rejected unless it is already stored, so that it does not block changes
-   * to the rest of its set. Errors: INVALID_OPTION, for an invalid name or rule; MetaError.
+   * Validates a rule set. A new ambiguous rule is rejected. An ambiguous rule that is already stored is accepted, so
+   * that the rest of its set can still be changed. Errors: INVALID_OPTION, for an invalid name or rule; MetaError.
    */
   async checkRules(name: string, rules: readonly string[]): Promise<void> {
     checkName(name);
@@ -138,8 +141,8 @@ export class AccessStore {
 
   /**
    * Returns a warning for each stored rule that is ambiguous or never applies. The `configured` rules are evaluated
-   * first. With `change`, assumes that it replaces the set of that name and returns only the warnings that involve its
-   * rules.
+   * first. If `change` is given, it stands in for the stored set of the same name, and only warnings that involve its
+   * rules are returned.
    */
   async ruleWarnings(
     configured: readonly string[],

@@ -65,7 +65,8 @@ export function decodeUser(record: Buffer): UserRecord {
 }
 
 /**
- * Returns the formatted verifier, or `none` if SASLprep prohibits the password, because no SCRAM client could use it.
+ * Returns the formatted verifier. Returns `none` if SASLprep prohibits the password, because no SCRAM client could then
+ * log in with it.
  */
 async function verifierFor(password: string): Promise<string> {
   if (saslPrep(password) === undefined) return 'none';

@@ -2,8 +2,8 @@
 //
 //   - Each client is checked against its subscriptions, the topics it has published to since the last rule change, and
 //     its requests that were denied in the last hour.
-//   - A wildcard subscription may stay partly readable. So the filters of the changed rules are also checked if the
-//     subscription covers them.
+//   - A wildcard subscription may stay partly readable. To detect this, the filter of each changed rule is also checked
+//     if the subscription covers that filter.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { inPortions } from '@robustmq/stdx/time-sliced-loop';
@@ -43,7 +43,7 @@ export interface PermissionComparison {
   readonly after: PolicyPermissions;
   /** Rules that are added or removed. */
   readonly changed: readonly AclRule[];
-  /** The maximum number of listed changes, applied separately to losses and gains. */
+  /** The maximum number of changes to list. Lost and gained permissions are counted separately. */
   readonly limit: number;
 }
 

@@ -141,7 +141,10 @@ const RATE_MS = 1_500;
 /** An older sample is too stale to compute the current rate from. */
 const READING_MS_MAX = 60_000;
 
-/** A connection counter and its last change: `count` messages in `gapMs`, observed at `changedMs`. */
+/**
+ * A connection's message counter and its last change. The change was `count` messages within `gapMs`, and was observed
+ * at `changedMs`.
+ */
 interface Counter {
   readonly total: number;
   readonly changedMs: number;

@@ -15,7 +15,7 @@ export async function endClient(
   const { link } = session;
   if (link !== undefined) {
     const ends = { kind: 'disconnect', keepsWill: 'yes', sessionExpirySeconds: 0 } as const;
-    const ended = what === 'session' ? registry.detach(link, ends) : undefined; // before the disconnect does
+    const ended = what === 'session' ? registry.detach(link, ends) : undefined; // before disconnect() detaches it
     link.port.disconnect(ReasonCode.administrativeAction, 'an operator ended the connection');
     await ended;
     return 'connected';

@@ -212,7 +212,7 @@ export class EngineQueries {
     }
     return {
       ...{ round, more, oneOf: counting.sampleRatio },
-      // The tree contains only the first RETAINED_MAX retained messages.
+      // Only the first RETAINED_MAX retained messages are in the tree.
       uncounted: Math.max(counting.uncounted.value, retained.size - RETAINED_MAX),
       uncountedSample: counting.uncounted.sample.hashes,
       rows,

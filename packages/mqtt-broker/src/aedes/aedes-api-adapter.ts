@@ -1,4 +1,5 @@
-// The aedes API on this broker. `broker.aedes`, `hooks.aedes`, server plug-ins and `robustmq/aedes` all use this class.
+// Implements the aedes API on top of this broker. `broker.aedes`, `hooks.aedes`, server plug-ins and `robustmq/aedes`
+// all use this class.
 //
 // It extends the library's class and replaces everything that reads sockets, stores or routes.
 
@@ -47,13 +48,17 @@ export interface BrokerAedesDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   /**
-   * `standalone`: the instance has started the broker, and behaves as aedes wherever it can. The others follow the
-   * rules of their host broker; only `hooks` may admit a client that has no user name.
+   * `standalone`: the instance has started the broker, and behaves like aedes wherever it can. `hooks` and `plug-in`:
+   * the instance follows the rules of its host broker. Of these two, only `hooks` may admit a client that has no user
+   * name.
    */
   readonly role: 'standalone' | 'hooks' | 'plug-in';
 }
 
-/** What the library's constructor sets up. Its own types name fewer members, and only its own Client. */
+/**
+ * The members that the library's constructor sets up. The library's type declarations omit some of them, and accept
+ * only the library's own Client class.
+ */
 interface LibraryMembers extends EventEmitter<AedesEvents>, Handlers {
   readonly id: string;
   /** The version of the aedes library. */
@@ -64,7 +69,7 @@ interface LibraryMembers extends EventEmitter<AedesEvents>, Handlers {
   readonly clients: Record<string, Client>;
   /** The time of the last heartbeat in milliseconds since 1970, by broker id. `broker.cluster` lists other nodes. */
   readonly brokers: Record<string, number>;
-  /** True before the broker has started, and from close() on. */
+  /** True before the broker has started, and after close() is called. */
   closed: boolean;
   /** The last `brokerCounter`. */
   counter: number;
@@ -108,7 +113,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     this.#heartbeatMs = options.heartbeatInterval ?? HEARTBEAT_MS;
     this.isStandalone = deps.role === 'standalone';
     this.admitsAnonymous = deps.role === 'hooks';
-    // Messages and deliveries stay on the fast path until something looks at them.
+    // Messages and deliveries stay on the fast path until a handler or listener needs to see them.
     this.#onAssignment('published', () => this.#observeMessages());
     this.#onAssignment('authorizeForward', () => {
       if (this.hasHandler('authorizeForward'))
@@ -148,7 +153,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     });
   }
 
-  /** The underlying broker, with what aedes has no API for: streams, statistics, addresses. */
+  /** The underlying broker. Use it for features that the aedes API lacks: streams, statistics and addresses. */
   get broker(): Host {
     if (this.#broker === undefined)
       throw new MqttError('ENGINE_CLOSED', 'listen() has not resolved: there is no broker yet');
@@ -223,7 +228,9 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     if (wasOpen && !this.isStandalone) this.tell('closed');
   }
 
-  /** Observes the messages of this broker's clients. publish() reports its own. */
+  /**
+   * Observes the messages that this broker's clients publish. Messages passed to publish() are reported by that method.
+   */
   #observeMessages(): void {
     if (this.#broker === undefined || this.#observesMessages) return;
     this.#observesMessages = true;
@@ -257,14 +264,17 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     }
   }
 
-  /** The message is accepted, so a failure is only logged. The next one keeps half its timeout for authorizePublish. */
+  /**
+   * Waits for the published handler for at most half the timeout. The client's next message then has the other half for
+   * authorizePublish. A failure is only logged, because the message is already accepted.
+   */
   #bounded(published: Promise<void>): Promise<void> {
     const failed = (error: unknown) =>
       this.#failures.say({ error: errorMessage(error) }, 'the published handler failed');
     return settleWithTimeout(published, { ...this.#deps, timeoutMs: this.#timeoutMs / 2 }, { read: () => {}, failed });
   }
 
-  // ClientOwner
+  // Implementation of ClientOwner.
 
   hasHandler(name: keyof Handlers): boolean {
     return this[name] !== DEFAULT_HANDLERS[name];
@@ -310,7 +320,10 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     return (...error) => notify(() => callback?.(...error), failed);
   }
 
-  /** A host broker has its own `$SYS` topics. Never rejects: the id or a limit may make the topic invalid. */
+  /**
+   * Does nothing on a host broker, which has its own `$SYS` topics. Never rejects, even if the instance id or a limit
+   * makes the topic invalid.
+   */
   async announce(name: string, payload: string): Promise<void> {
     if (this.closed || !this.isStandalone) return;
     await this.#publish({ topic: `$SYS/${this.id}/${name}`, payload }, null).catch((error: unknown) =>

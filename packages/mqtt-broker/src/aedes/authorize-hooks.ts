@@ -1,5 +1,5 @@
-// Calls authorizePublish, authorizeSubscribe and authorizeForward. They run as hooks (connection/hook-runner.ts),
-// which gives them a timeout and keeps a failure from losing an acknowledged message.
+// Calls authorizePublish, authorizeSubscribe and authorizeForward. They run as hooks (connection/hook-runner.ts), so
+// they have a timeout, and a failing handler cannot cause the loss of an acknowledged message.
 
 import type { Subscription } from 'aedes';
 import type { Authorizer, ClientIdentity, Verdict } from '../access/authorizer.js';
@@ -27,7 +27,7 @@ export function andThen<Request extends object>(checked: Checked<Request>, next:
   return typeof checked === 'string' ? checked : next(checked);
 }
 
-/** Authorizes, calls the handler, and authorizes again if it has modified the request. */
+/** Authorizes the request and then calls the handler. If the handler modifies the request, authorizes it again. */
 export function betweenRules<Request extends object>(
   request: Request,
   authorize: Authorize<Request>,
@@ -54,7 +54,10 @@ export function hooksFor(owner: ClientOwner, find: FindClient): BrokerHooks {
   };
 }
 
-/** aedes closes the connection. A host broker refuses the one request, as it does for its access rules. */
+/**
+ * A standalone instance closes the connection, as aedes does. A host broker refuses only this request, as it does when
+ * an access rule denies it.
+ */
 function refuse(client: Client, error: unknown): 'deny' {
   if (client.broker.isStandalone) client.fail(asError(error));
   return 'deny';
@@ -68,7 +71,7 @@ function checkPublish(client: Client, packet: PublishPacket): PublishAnswer | Pr
       if (error) return refuse(client, error);
       if (given.qos !== 0 && given.qos !== 1 && given.qos !== 2) return 'deny';
       const change = changeOf(packet, given);
-      // A refusal would acknowledge the message and drop it.
+      // Throw instead of refusing, because a refused message is acknowledged and dropped.
       if (change && !changedPacket(packet, change)) throw new TypeError(`authorizePublish ${INVALID_CHANGE}`);
       return change ?? 'allow';
     },
@@ -77,7 +80,7 @@ function checkPublish(client: Client, packet: PublishPacket): PublishAnswer | Pr
 
 const INVALID_CHANGE = 'must leave a valid topic name, a string or Buffer as payload, and a boolean as retain';
 
-/** Like access rules, the handler of a host broker sees the filter without a prefix such as `$share/NAME/`. */
+/** On a host broker, the handler sees the filter without a prefix such as `$share/NAME/`, as access rules do. */
 function checkSubscribe(client: Client, request: SubscriptionRequest): SubscribeAnswer | Promise<SubscribeAnswer> {
   const filter = client.broker.isStandalone ? request.topicFilter : withoutPrefix(request.topicFilter);
   const prefix = request.topicFilter.slice(0, request.topicFilter.length - filter.length);
@@ -114,7 +117,7 @@ function checkForward(
   if (owner.authorizeForward === DEFAULT_HANDLERS.authorizeForward || isExempt(owner, client.id)) return 'send';
   const result = owner.authorizeForward(client, { ...owner.numbered(message), retain });
   if (!result) return 'drop';
-  // These throw, so that a persistent session keeps the message.
+  // An invalid result throws, so that a persistent session keeps the message.
   if (typeof result !== 'object' || isThenable(result)) {
     notify(() => result, Boolean); // ignores a rejection
     throw new TypeError('authorizeForward must return a packet or null, and cannot be async');
@@ -124,7 +127,10 @@ function checkForward(
   return change ?? 'send';
 }
 
-/** Calls the handlers where no packet arrives: for resumed subscriptions, and for wills of a standalone instance. */
+/**
+ * Calls the handlers for requests that do not arrive in a packet: resumed subscriptions, and the wills of a standalone
+ * instance.
+ */
 export function authorizerFor(owner: ClientOwner, find: FindClient, wills: WillClientTracker): Authorizer {
   return {
     mayPublish: (identity, topicName, packet) => {
@@ -133,7 +139,8 @@ export function authorizerFor(owner: ClientOwner, find: FindClient, wills: WillC
       if (!owner.isStandalone || (due !== 'will' && connecting?.connecting !== true)) return 'allow';
       const client = connecting ?? wills.clientOf(clientId) ?? owner.clients[clientId] ?? null;
       const verdict = checkWill(owner, client, { ...packet, topicName });
-      // aedes checks a will when it is due. An asynchronous answer would be too late then, so it counts at CONNECT.
+      // aedes checks a will when it is due, but an asynchronous answer would then come too late. So an asynchronous
+      // answer is applied at CONNECT, and a synchronous one when the will is due.
       return connecting === undefined || isThenable(verdict) ? verdict : 'allow';
     },
     maySubscribe: (identity, topicFilter, request) => {
@@ -146,7 +153,7 @@ export function authorizerFor(owner: ClientOwner, find: FindClient, wills: WillC
   };
 }
 
-/** A throw refuses: unlike other due messages, this will has not been allowed before. */
+/** If the handler throws, the will is refused. Unlike other due messages, it has not been allowed before. */
 function checkWill(owner: ClientOwner, client: Client | null, will: PublishPacket): Verdict | Promise<Verdict> {
   try {
     return callHandler<[(Error | null)?], Verdict>(

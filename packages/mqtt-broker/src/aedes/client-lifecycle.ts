@@ -1,4 +1,5 @@
-// One client from CONNECT to its end: calls preConnect and authenticate, and emits the events of its connection.
+// Follows one client from CONNECT until it disconnects. Calls preConnect and authenticate, and emits the connection's
+// events.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Authentication, type Authenticator, credentialsOf } from '../access/authenticator.js';
@@ -48,7 +49,8 @@ export class ClientLifecycle implements TrackedClient {
     const result = await (owner.isStandalone
       ? this.#handlerFirst(connect, proved)
       : this.#handlerLast(connect, proved));
-    // The handlers need the name before the client has joined: for its will and its resumed subscriptions.
+    // Set the user name before the client joins, because the handlers need it to check the will and resumed
+    // subscriptions.
     if (result.kind === 'accepted' && result.username !== undefined) client.username ??= result.username;
     return { result, modified };
   }
@@ -69,7 +71,7 @@ export class ClientLifecycle implements TrackedClient {
     if (proved !== undefined) return { kind: 'accepted', ...proved };
     const client = this.#client;
     const handler: Authenticator = {
-      knowsNobody: true, // so that a client which the handler has not verified is treated as without a handler
+      knowsNobody: true, // an unverified client is treated as if there were no handler
       authenticate: async ({ username }) => {
         const answer = await this.#callAuthenticate(connect);
         if (answer !== true) return this.#refuse(answer, 'refused by the authenticate handler');
@@ -130,7 +132,7 @@ export class ClientLifecycle implements TrackedClient {
   }
 }
 
-/** Messages for errors that have none, by MQTT 3 return code. */
+/** Default messages for errors that have no message, by MQTT 3 return code. */
 const DEFAULT_MESSAGES: Partial<Record<number, string>> = {
   2: 'identifier rejected',
   3: 'server unavailable',
@@ -143,7 +145,10 @@ const refusal = (why: string, reasonCode: ReasonCode = ReasonCode.notAuthorized)
   why,
 });
 
-/** Resolves with true, with the error that the handler has passed, or with undefined for a plain refusal. */
+/**
+ * Resolves with true if the handler accepts. If it refuses, resolves with its error, or with undefined if it passed
+ * none.
+ */
 async function resultOf(
   call: (done: (error?: Error | null, success?: boolean | null) => void) => unknown,
 ): Promise<true | Error | undefined> {

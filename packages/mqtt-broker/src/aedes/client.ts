@@ -1,4 +1,5 @@
-// The Client of aedes. The library's own class parses its socket itself, so it cannot represent our connections.
+// Our replacement for the aedes Client class. The library's class parses the socket itself, so it cannot represent our
+// connections.
 
 import { EventEmitter } from 'node:events';
 import type { IncomingMessage } from 'node:http';
@@ -19,7 +20,7 @@ import { asSubscription, fromAedesPublish, fromAedesSubscription, type PublishIn
 
 export type Done = (error?: Error) => void;
 
-/** The aedes instance, as its clients use it. */
+/** The members of the aedes instance that its clients use. */
 export interface ClientOwner extends Handlers {
   readonly id: string;
   readonly clients: Readonly<Record<string, Client>>;
@@ -47,7 +48,7 @@ export interface ClientOwner extends Handlers {
   numbered(message: DeliveredMessage): AedesPublishPacket;
 }
 
-/** Calls that may be queued until the client is connected. */
+/** The maximum number of calls that are queued until the client is connected. */
 const WAITING_MAX = 1000;
 /** The MQTT 3 return code of a refused subscription. */
 const REFUSED = 128;
@@ -94,13 +95,13 @@ export class Client extends EventEmitter implements ClientObserver {
   closed = false;
   /** Subscriptions by topic filter. */
   readonly subscriptions: Record<string, Subscription> = Object.create(null);
-  /** Set while the published handler has not called back: the client's next message waits. */
+  /** Set until the published handler calls back. The client's next message waits for this promise. */
   publishing: Promise<void> | undefined;
   /** When emptyOutgoingQueue() was called, in milliseconds since 1970. Older messages are not sent. */
   emptiedAtMs = 0;
   /** Why the connection ends, if the socket has failed or a handler has passed an error. */
   failure: Error | undefined;
-  /** Topic and delay of its will; not its payload, which is a view of the socket's buffer. */
+  /** The topic and delay of the client's will. The payload is not kept, because it is a view of the socket's buffer. */
   willSettings: WillSettings | undefined;
   /** Ends the connection. */
   onClosing: () => void;
@@ -232,7 +233,7 @@ export class Client extends EventEmitter implements ClientObserver {
 
   join(link: LinkToSession, connection: ExtendedConnection): void {
     const { clientId: id, cleanStart: clean, version, username } = connection;
-    if (this.id === null) Object.assign(this, { id, clean, version }); // the instance is newer than the connection
+    if (this.id === null) Object.assign(this, { id, clean, version }); // it connected before the instance existed
     if (username !== undefined) this.username ??= username;
     this.#link = link;
     connection.observer = this;
@@ -248,7 +249,7 @@ export class Client extends EventEmitter implements ClientObserver {
 
   /** CONNACK was written. */
   ready(): void {
-    this.#restoreSubscriptions(); // authorizeSubscribe may have ended some
+    this.#restoreSubscriptions(); // authorizeSubscribe may have removed some subscriptions
     this.connecting = false;
     this.connected = true;
     const waiting = this.#waiting;

@@ -10,7 +10,7 @@ export interface AedesCluster {
   readonly node: number;
   /** The address at which the other programs reach this one: `10.0.0.1:7000`. It listens on that port. */
   readonly address: string;
-  /** The address to listen on. Default: that of `address`. */
+  /** The address to listen on. Default: the same as `address`. */
   readonly bind?: string | undefined;
   /** The shared secret of the cluster. Without one, any program that reaches the port can join. */
   readonly secret?: string | undefined;

@@ -13,7 +13,7 @@ import { placeholderSocket } from './placeholder-socket.js';
 export interface ExtensionDeps
   extends Omit<HookRunnerDeps, 'hooks'>,
     Pick<ConnectionDeps, 'authenticate' | 'permission'> {
-  /** The clients that handle() has created, by the address object of their transport. */
+  /** The clients that handle() has created. The key is the address object of the client's transport. */
   readonly handled: WeakMap<PeerAddress, Client>;
   readonly clients: WeakMap<ClientIdentity, Client>;
 }

@@ -1,4 +1,4 @@
-// The handlers of aedes 1.x: their defaults, and how their callbacks are read.
+// Default implementations of the aedes 1.x handlers, and helpers that call a handler and read its callback.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { AedesOptions } from 'aedes';
@@ -10,7 +10,10 @@ export type Handlers = {
   [Name in keyof AedesHooks | 'authorizeForward' | 'published']-?: NonNullable<AedesOptions[Name]>;
 };
 
-/** Clients that the default authenticate handler has accepted. It checks nothing, also when a wrapper calls it. */
+/**
+ * Clients that the default authenticate handler has accepted. They are unverified because that handler checks nothing,
+ * even when a custom handler calls it.
+ */
 export const unverified = new WeakSet<object>();
 
 /** Subscriptions that are passed to authorizeSubscribe because their session resumes. */
@@ -31,7 +34,10 @@ export const DEFAULT_HANDLERS: Handlers = {
   published: (_packet, _client, done) => done(null),
 };
 
-/** `hooks.aedes` can allow or deny, but not modify. It sees no client for a will, and no resumed subscriptions. */
+/**
+ * Adapts `hooks.aedes`, whose handlers can allow or deny a request but not modify it. For a will, they get null as the
+ * client. They are not called for resumed subscriptions.
+ */
 export function handlersOfHooks({ preConnect, authenticate, authorizePublish, authorizeSubscribe }: AedesHooks) {
   const handlers: Partial<Handlers> = { ...(authenticate && { authenticate }) };
   if (preConnect) handlers.preConnect = (client, packet, done) => preConnect(client, { ...packet }, done);
@@ -49,8 +55,9 @@ export function handlersOfHooks({ preConnect, authenticate, authorizePublish, au
 }
 
 /**
- * Calls a handler and reads its first callback: synchronously if it calls back synchronously, otherwise as a promise.
- * `call` returns what the handler returns, so that an async handler that rejects before it calls back fails the call.
+ * Calls a handler and reads the arguments of its first callback. The result is synchronous if the handler calls back
+ * synchronously, and a promise otherwise. `call` must return the handler's return value. The call then fails if an
+ * async handler rejects before it calls back.
  */
 export function callHandler<Answer extends readonly unknown[], Outcome>(
   call: (callback: (...answer: Answer) => void) => unknown,

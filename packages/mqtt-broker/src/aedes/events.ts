@@ -25,7 +25,7 @@ export interface AedesEvents {
   closed: [];
 }
 
-/** Values for `returnCode` of an error of an authenticate handler. */
+/** The `returnCode` values that an authenticate handler can set on its error. */
 export const AuthErrorCode = {
   UNNACCEPTABLE_PROTOCOL: 1,
   IDENTIFIER_REJECTED: 2,

@@ -34,7 +34,7 @@ export function splitOptions(given: object): { readonly library: AedesOptions; r
   };
 }
 
-/** A warning; undefined if every option has an effect. */
+/** Returns a warning about the ignored options, or undefined if there are none. */
 export function ignoredOptions(given: AedesOptions): string | undefined {
   const ignored = Object.entries(IGNORED).filter(([name]) => Reflect.get(given, name) !== undefined);
   if (ignored.length === 0) return undefined;

@@ -40,7 +40,7 @@ export function asConnect(connect: ConnectPacket): GivenConnect {
   };
 }
 
-/** The packet as a handler has changed it; undefined where it changed nothing. */
+/** Returns the CONNECT packet with a handler's changes applied, or undefined if the handler changed nothing. */
 export function changedConnect(connect: ConnectPacket, given: GivenConnect): ConnectPacket | undefined {
   if (isDeepStrictEqual(given, asConnect(connect))) return undefined;
   const { clientId, username, password, will: written } = given;
@@ -56,7 +56,7 @@ export function changedConnect(connect: ConnectPacket, given: GivenConnect): Con
   return { ...connect, ...names, cleanStart, keepAlive, will };
 }
 
-/** A PUBLISH of a client. */
+/** Converts a client's PUBLISH to the aedes format. */
 export function asPublish(packet: PublishPacket): GivenPublish {
   const { topicName: topic, payload, qos, retain, dup, packetId, properties } = packet;
   const given: GivenPublish = { cmd: 'publish', topic, payload, qos, retain, dup };
@@ -66,7 +66,7 @@ export function asPublish(packet: PublishPacket): GivenPublish {
   return given;
 }
 
-/** A message for handlers, events and subscribers. */
+/** Converts a message to the aedes format, for handlers, events and subscribers. */
 export function asMessage(message: DeliveredMessage, number: MessageNumber): AedesPublishPacket {
   const { topicName: topic, payload, qos, retain, properties, publisherId } = message;
   const given: AedesPublishPacket = { cmd: 'publish', ...number, topic, payload, qos, retain, dup: false };
@@ -84,7 +84,9 @@ export function fromAedesPublish({ topic, payload, qos = 0, retain = false, prop
   return { ...message, properties: fromAedesProperties(properties), messageExpiryInterval };
 }
 
-/** The changes of a handler to the topic, payload and retain of a packet. */
+/**
+ * Returns a packet's topic, payload and retain flag if a handler has changed any of them. Otherwise returns undefined.
+ */
 export function changeOf(
   before: Pick<DeliveredMessage, 'topicName' | 'payload' | 'retain'>,
   { topic, payload, retain }: Pick<GivenPublish, 'topic' | 'payload' | 'retain'>,

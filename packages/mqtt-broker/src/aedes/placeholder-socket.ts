@@ -18,8 +18,8 @@ export function placeholderSocket({ address, port }: PeerAddress, onDestroyed: (
 }
 
 /**
- * The address of a client that is passed with a request: from `connDetails` of a server factory, or from the socket of
- * a WebSocket. Undefined if only the client's stream has it.
+ * Returns the address of a client that was passed with an HTTP request. The address comes from a server factory's
+ * `connDetails`, or from the WebSocket's socket. Returns undefined if neither has it.
  */
 export function peerOfRequest(request: Partial<IncomingMessage> | undefined): PeerAddress | undefined {
   if (request === undefined) return undefined;

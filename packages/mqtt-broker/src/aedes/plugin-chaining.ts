@@ -25,8 +25,8 @@ export async function installPlugins(aedes: Handlers, installers: readonly (() =
 }
 
 /**
- * Calls the handlers in order, until one passes an error or a result that `proceeds` rejects. Returns a promise that
- * rejects if one of them throws or rejects, as an async handler would.
+ * Calls the handlers in order. Stops when one passes an error, or a result for which `proceeds` returns false. The
+ * returned promise rejects if a handler throws or rejects, so the chain behaves like one async handler.
  */
 function inSeries<Handler, Result>(
   handlers: readonly Handler[],
@@ -85,7 +85,7 @@ const CHAINS: Chains = {
     return inSeries(handlers, (one, next) => one(client, current, next), { proceeds, done });
   },
   authorizeForward: (handlers) => (client, packet) =>
-    // The caller reports a result that is no packet, such as a promise.
+    // A result that is not a packet, such as a promise, is passed on for the caller to report.
     handlers.reduce<AedesPublishPacket | null>(
       (current, one) => (current?.topic === undefined ? current : (one(client, current) ?? null)),
       packet,

@@ -5,7 +5,7 @@ import type { MessageProperties, Properties, UserProperties } from '../protocol/
 
 type AedesProperties = NonNullable<AedesPublishPacket['properties']>;
 
-/** The properties as aedes has them; undefined where there are none. */
+/** Converts properties to the aedes format. Returns undefined if there are none. */
 export function toAedesProperties(properties: Properties | undefined): AedesProperties | undefined {
   if (properties === undefined) return undefined;
   const { payloadFormatIndicator, messageExpiryInterval, contentType, responseTopic } = properties;
@@ -21,7 +21,7 @@ export function toAedesProperties(properties: Properties | undefined): AedesProp
   return Object.keys(given).length === 0 ? undefined : given;
 }
 
-/** The properties that travel with a message; its expiry is passed separately. */
+/** Converts the properties that are forwarded with a message. The message expiry is passed separately. */
 export function fromAedesProperties(given: AedesProperties | undefined): MessageProperties | undefined {
   if (given === undefined) return undefined;
   const { payloadFormatIndicator, contentType, responseTopic, correlationData, userProperties } = given;
@@ -36,7 +36,7 @@ export function fromAedesProperties(given: AedesProperties | undefined): Message
 
 type AedesPropertyNames = NonNullable<AedesProperties['userProperties']>;
 
-/** A repeated name gets an array. */
+/** Groups user properties by name. If a name repeats, its values form an array. */
 export function byName(properties: UserProperties): AedesPropertyNames {
   const names: Record<string, string | string[]> = Object.create(null);
   for (const [name, value] of properties) {

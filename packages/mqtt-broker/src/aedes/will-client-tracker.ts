@@ -1,8 +1,12 @@
-// Remembers clients that have disconnected until their will is published: handlers and events name its client.
+// Remembers each disconnected client until its will is published, because handlers and events receive the client along
+// with the will.
 
 import type { Client } from './client.js';
 
-/** Beyond this many the oldest are forgotten, and their wills have the client null, as after a restart. */
+/**
+ * Above this limit, the oldest clients are forgotten. Handlers then get null as the client of those wills, as they do
+ * after a restart.
+ */
 const CLIENTS_MAX = 100_000;
 /** Covers the retries of a will that storage does not accept. */
 const GRACE_MS = 90_000;
@@ -31,7 +35,7 @@ export class WillClientTracker {
     return this.#byClientId.get(clientId)?.client;
   }
 
-  /** Returns the client, and forgets it, if a message to this topic is its will. */
+  /** If a message to this topic is the client's will, returns the client and forgets it. */
   take(clientId: string, topicName: string): Client | undefined {
     const pending = this.#byClientId.get(clientId);
     if (pending?.topicName !== topicName) return undefined;

@@ -63,7 +63,10 @@ export interface ExtensionSlot {
   current: Extension | undefined;
 }
 
-/** Registers a client that connected before the extension was added. The replayed events have no listeners yet. */
+/**
+ * Registers a client that connected before the extension was added. The client's connect events are replayed, but no
+ * listener receives them yet.
+ */
 export function trackConnected({ current }: ExtensionSlot, connection: ExtendedConnection, link: LinkToSession) {
   const tracked = current?.track(connection);
   tracked?.onSession(link);

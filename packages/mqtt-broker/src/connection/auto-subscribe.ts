@@ -7,8 +7,8 @@
 //   - They are processed like a SUBSCRIBE sent right after CONNECT: rewrites, authorization and limits apply, and
 //     retained messages are delivered. No SUBACK is sent.
 //   - They apply to new and resumed sessions. A client may unsubscribe, but is subscribed again when it reconnects.
-//   - ${clientid} and ${username} each fill a whole level. If a client cannot fill a placeholder (no user name, or a
-//     client id with `/`, `+` or `#`), the entry is skipped for that client and this is logged.
+//   - ${clientid} and ${username} each fill a whole level. A client cannot fill a placeholder if it has no user name,
+//     or if its id contains `/`, `+` or `#`. The entry is then skipped for that client, and this is logged.
 
 import { type ClientNames, levelOf } from '../access/topic-placeholders.js';
 import { type EntrySyntax, readEntry, type Warn } from '../protocol/config-entry-parser.js';

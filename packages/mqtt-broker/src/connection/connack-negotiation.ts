@@ -5,7 +5,10 @@ import type { ConnectPacket, Properties } from '../protocol/packets.js';
 export interface ConnackLimits {
   /** The maximum time that a session may outlive its connection, in seconds. */
   readonly sessionExpirySecondsMax: number;
-  /** Replaces a longer or disabled keep-alive of an MQTT 5 client, in seconds. Undefined means no limit. */
+  /**
+   * The maximum keep-alive of an MQTT 5 client, in seconds. It also applies to clients that disable the keep-alive.
+   * Undefined means no limit.
+   */
   readonly keepAliveSecondsMax: number | undefined;
   readonly receiveMaximum: number;
   readonly packetBytesMax: number;

@@ -11,7 +11,8 @@ import { addressOf } from '../transport/transport.js';
 import type { End } from './close-cause.js';
 
 /**
- * Lines per kind in ten seconds: enough for a building that reconnects at once, but only a sample of a larger storm.
+ * Maximum lines of each kind per ten seconds. This is enough when all devices of a building reconnect at once. A larger
+ * storm is only sampled.
  */
 const LINES_MAX = 100;
 

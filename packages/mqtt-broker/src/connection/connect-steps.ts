@@ -254,8 +254,8 @@ export class ConnectSteps {
   }
 
   /**
-   * Resolves once any older connection with this client id is closed and the session is stored as this client's. See
-   * session-registry.ts.
+   * Resolves once any older connection with this client id is closed, and the stored session belongs to this client.
+   * See session-registry.ts.
    */
   async #claimSession(will: Will | undefined) {
     this.#checkStillConnected();

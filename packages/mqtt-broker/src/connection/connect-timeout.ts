@@ -19,7 +19,7 @@ export function reportConnectTimeout(
   { refusals, limits }: Pick<ConnectionDeps, 'refusals' | 'limits'>,
 ): { readonly reason: ReasonCode; readonly cause: string } {
   const timeout = TIMEOUTS[phase];
-  if (isOverLimit) return timeout; // already logged as a connection limit, with a shorter timeout
+  if (isOverLimit) return timeout; // the connection limit was already logged
   if (phase === 'awaiting-connect') refusals.say({ address }, connectTimedOut('its CONNECT'));
   else refusals.say({ clientId, address, limitMs: limits.admissionTimeoutMs }, `a client was closed: ${timeout.cause}`);
   return timeout;

@@ -40,10 +40,10 @@ import { lastPacket } from './encode-disconnect-reason.js';
 import { Hold, PacketHandler, type PacketHandlerOwner } from './packet-handler.js';
 import { type Redirect, reasonOfRedirect } from './server-redirect.js';
 
-/** The CONNECT timeout for a client that will be refused because of a connection limit. */
+/** The CONNECT timeout for a client that arrives over a connection limit, and so will be refused. */
 const OVER_LIMIT_MS = 2_000;
 assert(OVER_LIMIT_MS < CONNECTION_OPTIONS.connectTimeoutMs.standard, 'over-limit clients time out sooner');
-/** Timeout for processing the packets of a client that has closed. Rate limits or slow storage can delay them. */
+/** How long packets are still processed after their client has closed. Rate limits or slow storage can delay them. */
 const LAST_PACKETS_MS = 60_000;
 assert(LAST_PACKETS_MS > CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'this must outlast a slow authorizer');
 

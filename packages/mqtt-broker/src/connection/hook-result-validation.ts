@@ -1,7 +1,7 @@
 // Validates a hook's result and applies it to a packet. These functions return undefined for an invalid result.
 //
 //   - A change must be a plain object that contains only packet fields and modifies only the changeable ones. For
-//     example, `{ allow: false }` is invalid rather than an empty change, because its author meant to deny.
+//     example, `{ allow: false }` is invalid and is not treated as an empty change, because its author meant to deny.
 //   - Every value must be one that a client could have sent. Otherwise storage or delivery would fail later.
 
 import { isDeepStrictEqual } from 'node:util';

@@ -1,8 +1,9 @@
 // Invokes the embedding application's hooks so that a faulty hook never grants access.
 //
 //   - An invalid result (hook-result-validation.ts) is a denial.
-//   - An exception, a rejection or a timeout refuses a CONNECT. It leaves a message or subscription undecided, as for
-//     an authorizer (fail-closed-authorizer.ts), because a bug must not cause a message to be acknowledged and dropped.
+//   - An exception, a rejection or a timeout refuses a CONNECT. For a message or subscription, such a failure leaves
+//     the request undecided, as it does for an authorizer (fail-closed-authorizer.ts). A bug must never make the broker
+//     acknowledge a message and then drop it.
 //   - These failures are logged, with rate limiting.
 //   - A synchronous result is returned synchronously, so the fast path creates no promise.
 
@@ -155,7 +156,10 @@ export class HookRunner {
     };
   }
 
-  /** Closes the outbox before the delivery completes, so that the message stays in flight unsent and is redelivered. */
+  /**
+   * Closes the outbox before the delivery completes. The message is then not sent, stays in flight, and is redelivered
+   * later.
+   */
   #leaveInFlight(client: Recipient): true {
     client.outbox.flush();
     client.outbox.close();

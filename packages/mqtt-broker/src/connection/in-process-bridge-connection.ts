@@ -19,15 +19,16 @@ const STORED_AT = 'stored-at';
 const RECEIVE_MAXIMUM = 65_535;
 
 /**
- * Headroom for the data that a bridge adds to a maximum-size message: its path, or a dead letter's topic and reason.
+ * Headroom for the data that a bridge adds to a maximum-size message. That data is the bridge path or, for a dead
+ * letter, the topic and the reason.
  */
 const ADDED = { bytes: 128 * 1024, properties: 16 } as const;
 
 export interface LinkOptions {
   /**
-   * Whether to append the user properties `stored-at` and `published-at` to each message. The first distinguishes
-   * identical messages, and the second gives the publish time, because a backlog can arrive hours late. Default: true.
-   * Turning this off reduces the cost per message.
+   * Whether to append the user properties `stored-at` and `published-at` to each message. `stored-at` distinguishes
+   * identical messages. `published-at` gives the publish time, which matters because a backlog can arrive hours late.
+   * Default: true. Turning this off reduces the cost per message.
    */
   readonly publishedAt?: boolean;
 }

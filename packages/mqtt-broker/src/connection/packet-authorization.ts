@@ -93,8 +93,8 @@ function maySubscribe(
 }
 
 /**
- * Rechecks an allowed subscription after permissions changed during its authorization. A denial is not rechecked, so
- * the client must subscribe again.
+ * Rechecks an allowed subscription if permissions changed while it was being authorized. A denied subscription is not
+ * rechecked, so the client must subscribe again.
  */
 export function reauthorized(
   rights: PolicyPermissions,
@@ -118,8 +118,8 @@ const REFUSALS = {
 } as const;
 
 /**
- * Logs a rejected request. The log is the only source of details, because the client gets at most a reason code, and
- * nothing for an MQTT 3 PUBLISH.
+ * Logs a rejected request. Only the log has the details: the client gets at most a reason code, and an MQTT 3 publisher
+ * gets nothing.
  */
 export function reportRefused(
   { denials, reached }: Pick<ConnectionDeps, 'denials' | 'reached'>,

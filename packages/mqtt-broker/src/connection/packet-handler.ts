@@ -221,7 +221,10 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     return this.#onServed !== undefined;
   }
 
-  /** Whether the client may have unprocessed packets, buffered or in its socket, for a reason other than congestion. */
+  /**
+   * Whether the client may have unprocessed packets, either buffered or still in its socket. Packets that wait only
+   * because of congestion do not count.
+   */
   get isBehind(): boolean {
     const { permission, engine, rate, turn, memory } = Hold;
     return this.#decoder.hasWaiting || this.isHeldBy(permission | engine | rate | turn | memory);

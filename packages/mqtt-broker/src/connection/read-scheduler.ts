@@ -4,17 +4,18 @@
 // continuously could delay all others by seconds. A connection with more than a few packets must therefore request a
 // budget here, and is queued if it gets none.
 //
-//   - Every connection may read a few packets per iteration, so a light sender never waits for a heavy one. The number
-//     depends on the cost of its packets, not on the iteration's elapsed time, which other processes can inflate.
-//   - A connection continues while the queue is empty and the iteration has time left. Queued connections get SLICE_MS
-//     each, round-robin.
+//   - Every connection may read a few packets per iteration, so a light sender never waits for a heavy one. How many
+//     depends on the cost of its packets. It does not depend on how long the iteration has run, because other processes
+//     can inflate that time.
+//   - A connection may keep reading while the queue is empty and the iteration has time left. Queued connections get
+//     SLICE_MS each, round-robin.
 //   - An iteration has a budget of ITERATION_MS. Queued connections get a minimum share even if that budget is used up.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock } from '@robustmq/stdx/clock';
 
-/** The packets that a connection may read per iteration without requesting a budget, and the overall maximum. */
+/** A connection may read FREE_PACKETS packets per iteration without requesting a budget, and PACKETS_MAX with one. */
 export const FREE_PACKETS = 16;
 export const PACKETS_MAX = 8192;
 /** A connection that stays below both limits in an iteration is never queued. */
@@ -52,7 +53,9 @@ export class ReadScheduler {
   readonly #queue = new BoundedQueue<ScheduledReader>(Number.MAX_SAFE_INTEGER);
   #phase: 'quiet' | 'reading' | 'serving' = 'quiet';
   #endsAtMs = 0;
-  /** The connection being read, when it started, and how many packets it has been granted since. */
+  /**
+   * The connection being read, the time at which its read started, and the number of packets granted to it since then.
+   */
   #reader: ScheduledReader | undefined;
   #sinceMs = 0;
   #packets = 0;
@@ -99,7 +102,10 @@ export class ReadScheduler {
     return this.#phase === 'serving' && tookMs < SLICE_MS;
   }
 
-  /** Returns the number of packets that take CHECK_MS at the observed rate, capped at four times the number so far. */
+  /**
+   * Returns how many packets take CHECK_MS at the observed rate. The result is at most four times the number of packets
+   * so far.
+   */
   #stride(tookMs: number): number {
     if (this.#packets === 0) return FIRST_STRIDE;
     const atPace = tookMs === 0 ? STRIDE_MAX : Math.ceil((this.#packets * CHECK_MS) / tookMs);

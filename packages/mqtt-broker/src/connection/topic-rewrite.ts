@@ -13,8 +13,8 @@
 //   - Authorization applies to the result, so that a rewrite cannot bypass the access rules. (EMQX authorizes first.)
 //   - Each rule takes time linear in the topic length. There are no regular expressions that could run for long.
 //   - A placeholder fills a whole level. A `+` or `#` captured from a subscription stays a wildcard, and nothing else
-//     can become one. If a value cannot fill a level (a client id with `/`, `+` or `#`, or no user name), the request
-//     is rejected. Otherwise a client could evade a rule through its choice of name.
+//     can become one. The request is rejected if a value cannot fill a level, that is, if the client id contains `/`,
+//     `+` or `#` or the user name is missing. Otherwise a client could evade a rule through its choice of name.
 
 import { type ClientNames, levelOf } from '../access/topic-placeholders.js';
 import { type EntrySyntax, readEntry, type Warn, warnOfShadowed } from '../protocol/config-entry-parser.js';

@@ -4,12 +4,13 @@
 // Invariants:
 //   - A QoS 1 or 2 message is acknowledged once it is stored (delayed-store.ts), and is published even if the broker
 //     restarts. A message that became due while the broker was down is published at startup.
-//   - Publishing is crash-safe. A QoS 1 or 2 message is published with its own producer id and deleted afterwards. The
-//     message shard deduplicates it, so each persistent session receives it once; clean sessions do not survive the
-//     crash. A QoS 0 message is deleted first, so it is delivered at most once.
+//   - Publishing is crash-safe. A QoS 1 or 2 message is published with its own producer id and deleted afterwards. If a
+//     crash makes the broker publish it again, the message shard discards the duplicate, so each persistent session
+//     receives it once. Clean sessions do not survive the crash. A QoS 0 message is deleted first, so it is delivered
+//     at most once.
 //   - A due message is treated as if it were published at that moment: its Message Expiry Interval starts then, and
-//     clients that subscribed during the delay receive it. RETAIN is ignored if a newer message was retained on the
-//     topic after the due time, so that a retry or a late startup cannot overwrite newer state.
+//     clients that subscribed during the delay receive it. If a newer message was retained on the topic after the due
+//     time, RETAIN is ignored. A retry or a late startup therefore cannot overwrite newer state.
 //   - The messages of a topic are published in order. A failed message is retried together with the later messages of
 //     its topic. Other topics are not blocked.
 //   - Permission for the target topic is checked on acceptance and again at the due time, because it may have been
@@ -18,10 +19,11 @@
 //     This also holds after the message was published, because its packet id is written to the session log before the
 //     message is deleted.
 //   - In a cluster, every broker accepts delayed messages and one broker publishes them (DelayedDuty). Its successor
-//     may publish a message again, but no client receives it twice (PublishPath.publishOnce). The publishing broker
-//     cannot query the owner of the publisher's session, so the owner records the packet id immediately. The owner may
-//     crash first, so publishing leaves a mark (delayed-publish-marker.ts) until the packet id is recorded or the
-//     owner's sessions are adopted.
+//     may publish a message again, but no client receives it twice (PublishPath.publishOnce).
+//   - The publisher's session may be on another broker, its owner, which the publishing broker cannot query. So the
+//     owner records the packet id as soon as it accepts the message. In case the owner crashes before that, publishing
+//     leaves a mark (delayed-publish-marker.ts). The mark stays until the packet id is recorded or the owner's sessions
+//     are adopted.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -103,7 +105,10 @@ export class DelayedPublisher {
   #timer: Timer | undefined;
   /** The due time for which the timer is set. */
   #armedForMs = Number.POSITIVE_INFINITY;
-  /** By topic, the last late message that was retained, and the last one whose write is in flight. */
+  /**
+   * For each topic, two messages that were published after their due time: the last one that was retained, and the last
+   * one whose retained write is still in flight.
+   */
   readonly #lateRetained = new Map<string, LateRetained>();
   readonly #lateInTransit = new Map<string, LateRetained>();
   #firing: Promise<void> | undefined;
@@ -192,8 +197,8 @@ export class DelayedPublisher {
         this.#logStoreFailure(message, error);
         if (qos === 2 && session.incoming.isStoring(ack)) session.incoming.take(packetId);
         if (origin !== undefined && mayBeApplied(error)) {
-          // Keep the key: if the message was stored after all, publishing it leaves a mark that identifies its packet.
-          // Disconnect, because a PUBREC would free the packet id.
+          // Keep the key, because the message may have been stored after all. Publishing it then leaves a mark that
+          // identifies its packet. Disconnect instead of sending PUBREC, which would free the packet id.
           ack.acks?.disconnect(reasonOfFailure(error));
           return;
         }
@@ -204,8 +209,8 @@ export class DelayedPublisher {
   }
 
   /**
-   * Tracks a message until its packet id is recorded. Entries can leak if the append gets no response or the recording
-   * fails, so the oldest entry is evicted at the limit.
+   * Tracks a message until its packet id is recorded. An entry can leak if the append gets no response or the recording
+   * fails. So the oldest entry is evicted when the set is full.
    */
   #awaitRecorded(key: string): void {
     const { messagesMax } = this.#deps.store;
@@ -361,9 +366,9 @@ export class DelayedPublisher {
   }
 
   /**
-   * Publishes the messages of one topic in order. The first is awaited, so that a storage outage blocks the rest. The
-   * others run concurrently, with one exception: a QoS 0 message is deleted before it is published, so it is awaited to
-   * keep later messages from overtaking it.
+   * Publishes the messages of one topic in order. The first message is awaited, so that a storage outage blocks the
+   * rest. Later QoS 1 and 2 messages run concurrently. A QoS 0 message is always awaited: it is deleted before it is
+   * published, so later messages could otherwise overtake it.
    */
   async #fireInOrder(ofTopic: readonly Due[]): Promise<void> {
     const inFlight: Promise<void>[] = [];
@@ -427,8 +432,8 @@ export class DelayedPublisher {
   }
 
   /**
-   * Returns whether the message is the newest on its topic. A retained change after the due time counts as newer,
-   * unless it came from a late message with an earlier due time.
+   * Returns whether the message is the newest on its topic. It is not if the topic's retained message changed after the
+   * due time. The exception is a change made by another late message that was due earlier.
    */
   #isNewest({ topicName, publishedAtMs: dueAtMs }: StoredMessage): boolean {
     const changedAtMs = this.#deps.retained.lastChangeMs(topicName);
@@ -501,8 +506,8 @@ export class DelayedPublisher {
   }
 
   /**
-   * Returns whether the accepting broker may not have recorded the packet id yet, and is still running or has sessions
-   * awaiting adoption.
+   * Returns whether a published message needs a mark. Two conditions must hold. The broker that accepted the message
+   * may not have recorded the packet id yet. And that broker is still running, or its sessions await adoption.
    */
   #needsMark({ key }: Pick<PublishedMark, 'key'>): boolean {
     const acceptedBy = acceptorOf(key);

@@ -48,7 +48,10 @@ export interface PublishedMark {
 type Waiting = Pick<DelayedEntry, 'dueAtMs' | 'topicHash'>;
 
 interface Change {
-  /** The size of a new message, which counts against the limits from store(); 0 for a deletion or a mark. */
+  /**
+   * The size of a new message, or 0 for a deletion or a mark. It counts against the limits as soon as store() is
+   * called.
+   */
   readonly bytes: number;
   readonly resolve: (at: StoredAt) => void;
   readonly reject: (error: unknown) => void;
@@ -76,7 +79,10 @@ export class DelayedStore {
     // Ties are broken by acceptance order.
     (a, b) => a.dueAtMs < b.dueAtMs || (a.dueAtMs === b.dueAtMs && a.offset < b.offset),
   );
-  /** Makes keys unique across restarts (the shard end has grown by then) and across brokers. */
+  /**
+   * Makes keys unique across restarts and brokers. A standalone broker uses the shard's end offset at startup, which
+   * grows with every append. A broker in a cluster uses its epoch.
+   */
   #keyPrefix: string;
   #keys = 0;
   #onAdded = () => {};
@@ -318,8 +324,8 @@ export class DelayedStore {
 }
 
 /**
- * Returns the epoch of the broker that accepted the message. The keys of a standalone broker start with a lower number
- * that is not an epoch.
+ * Returns the epoch of the broker that accepted the message. For the key of a standalone broker, the result is a lower
+ * number that is not an epoch.
  */
 export function acceptorOf(key: string): number {
   return Number.parseInt(key, 10);
@@ -344,9 +350,9 @@ function waitingOf({ publishedAtMs, topicName }: Pick<Message, 'publishedAtMs' |
 }
 
 /**
- * Checks whether the record found under a key supersedes this broker's earlier append. Returns the offset from which
- * the message was published, or `gone`. Either result proves that the append was stored, because a broker publishes or
- * deletes only messages that it has read.
+ * Checks whether the record found under a key has replaced this broker's earlier append. If so, returns the offset from
+ * which the message was published, or `gone`. Either result proves that the append was stored, because a broker
+ * publishes or deletes only messages that it has read.
  */
 function successorOf(found: Buffer, appended: Buffer): number | 'gone' | undefined {
   const [now, before] = [stageOf(found), stageOf(appended)];

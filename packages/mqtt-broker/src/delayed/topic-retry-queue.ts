@@ -2,8 +2,8 @@ import { assert } from '@robustmq/stdx/assert';
 import type { DelayedEntry } from './delayed-store.js';
 
 /**
- * Holds delayed messages that failed to publish, and the later due messages of their topics, which must not overtake
- * them [MQTT-4.6.0-5]. Other topics are not blocked. Bounded by the store's limits.
+ * Holds delayed messages that failed to publish. Also holds later due messages on the same topics, so that they do not
+ * overtake the failed ones [MQTT-4.6.0-5]. Other topics are not blocked. Bounded by the store's limits.
  */
 export class TopicRetryQueue {
   /** Keyed by topic hash, so topics with the same hash block each other. */

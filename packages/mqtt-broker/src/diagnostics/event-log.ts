@@ -48,7 +48,10 @@ export interface BrokerEvent extends EventFields {
   readonly count: number;
 }
 
-/** An event with times relative to the start of the log, because V8 stores small integers without a heap allocation. */
+/**
+ * An event whose times are relative to the start of the log. This keeps them small, and V8 stores small integers
+ * without a heap allocation.
+ */
 type MutableEvent = { -readonly [Field in keyof BrokerEvent]: BrokerEvent[Field] };
 
 interface Ring {
@@ -59,8 +62,8 @@ interface Ring {
   /** The latest `lastMs` of any evicted event. */
   discardedMs: number;
   /**
-   * The latest event of each client. This avoids building a key during floods (the event repeats) and reconnect storms
-   * (one event per client).
+   * The latest event of each client. It saves building a merge key in two busy cases: a flood, which repeats the same
+   * event, and a reconnect storm, which has one event per client.
    */
   readonly latest: Map<string | undefined, MutableEvent>;
   /** Events that were followed by a different event of the same client, indexed by `keyOf()`. */
@@ -130,8 +133,8 @@ export class EventLog {
   }
 
   /**
-   * Returns the time since which the log is complete for this kind, or for all kinds: the start time, or the time of
-   * the last evicted event.
+   * Returns the time since which the log is complete, for this kind or for all kinds. That is the time of the last
+   * evicted event, or the start time if none was evicted.
    */
   completeSinceMs(kind?: EventKind): number {
     const discarded = Array.from(this.#rings, ([one, ring]) => ((kind ?? one) === one ? ring.discardedMs : 0));
@@ -228,8 +231,8 @@ function isAlike(one: EventFields, other: EventFields): boolean {
 }
 
 /**
- * Returns the merge key. The action replaces the reason if present, because the reason then follows from the other
- * fields.
+ * Returns the merge key. If the event has an action, the key uses it instead of the reason, because the other fields
+ * then determine the reason.
  */
 function keyOf({ client, address = '', topic = '', action = '', reason }: EventFields): string {
   return `${truncate(client) ?? address}\0${truncate(topic)}\0${action || truncate(textOf(reason))}`;

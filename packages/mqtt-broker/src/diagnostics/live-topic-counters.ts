@@ -32,8 +32,8 @@ const MESSAGES_MAX = 20_000;
 const VALUE_BYTES_MAX = 1024;
 const OPEN_VALUE_BYTES_MAX = MiB;
 /**
- * While the tree is smaller than this, larger values are also stored in full, so that they are available when a viewer
- * opens the topic.
+ * While the tree is smaller than `bytes`, values up to `valueBytesMax` are stored in full. They are then complete when
+ * a viewer opens the topic.
  */
 const SMALL_TREE = { bytes: BYTES_MAX / 4, valueBytesMax: 64 * 1024 } as const;
 /** Maximum number of open topics. The values of further topics are truncated. */

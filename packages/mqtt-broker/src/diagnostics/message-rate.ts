@@ -6,12 +6,14 @@ const PERIOD_MS = 10_000;
 const NEVER = -1;
 /** Messages this far apart are too few to count per period, so the rate is derived from their interval. */
 const SPARSE = { gapMs: 2_500, timesInPeriod: 4 } as const;
-/** A publisher is considered idle after this many of its intervals without a message, or after five minutes at most. */
+/**
+ * A publisher is idle once it has been silent for `gaps` times its usual interval, or for `ms`, whichever comes first.
+ */
 const IDLE_INTERVALS = { gaps: 3, ms: 300_000 } as const;
 
 /**
- * Returns the rate of `count` messages every `gapMs`, the last of them `idleMs` ago. Returns 0 if the publisher is
- * idle.
+ * Returns the rate of a publisher that sends `count` messages every `gapMs`. `idleMs` is the time since its last
+ * message. Returns 0 if the publisher is idle.
  */
 export function intervalRate(count: number, gapMs: number, idleMs: number): number {
   return idleMs > Math.min(IDLE_INTERVALS.gaps * gapMs, IDLE_INTERVALS.ms)

@@ -183,7 +183,10 @@ export class Publishers {
     };
   }
 
-  /** Merges publishers below `rateMax` that share an id prefix into fleets. Returns the size of each fleet by name. */
+  /**
+   * Merges slow publishers into fleets. A fleet consists of publishers whose rate is below `rateMax` and whose ids
+   * share a prefix. Returns the size of each fleet by name.
+   */
   #mergeFleets(rateMax: number): ReadonlyMap<string, number> {
     const members = new Map<string, string[]>();
     for (const [publisher, rate] of this.#rates) {

@@ -38,8 +38,8 @@ export interface AttachRequest {
   /** Orders this CONNECT among others with the same client id. */
   readonly ticket: ConnectTicket;
   /**
-   * Whether the connection still needs a result. Also true after the client has closed, if packets sent after its
-   * CONNECT remain to be processed.
+   * Whether the connection still needs a result. If the client has closed, this stays true while packets that followed
+   * its CONNECT remain unprocessed.
    */
   readonly isWaiting: () => boolean;
 }
@@ -105,8 +105,8 @@ export interface LinkToSession {
   /** Whether a large message is being transferred to peers before it is published. */
   readonly isPublishing: boolean;
   /**
-   * Called before the connection closes. Immediately publishes a large message that is being transferred to peers, and
-   * reads the packets after it. Later messages do not wait for a transfer.
+   * Called before the connection closes. If a large message is being transferred to peers, publishes it without waiting
+   * for the transfer, and reads the packets after it. Later messages do not wait for a transfer either.
    */
   publishNow(): void;
   /**

@@ -162,8 +162,8 @@ export class EngineSessions {
   }
 
   /**
-   * Reassigns the sessions of a former multi-broker cluster to this broker's log, because this broker now owns all
-   * sessions.
+   * Moves the sessions of a former multi-broker cluster to this broker's log. This broker is now the only one, so it
+   * owns them all.
    */
   async #takeFromMany(): Promise<void> {
     const taken: Session[] = [];

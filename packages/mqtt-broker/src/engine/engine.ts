@@ -100,7 +100,7 @@ export async function createEngine(
   const join = () => openShardsAndJoin(options, { ...deps, others, logger, storages: Object.keys(storages) });
   const mirrors = openMirrors();
   const [{ shards, cluster }, [losses, retained, delayed]] = await Promise.all([
-    // Once this broker has joined, peers wait for it on every new filter, so the slow loads run first.
+    // Load the slow data before joining. Once this broker has joined, peers wait for it on every new filter.
     others.admitsPeers ? mirrors.then(join) : join(),
     mirrors,
   ]);

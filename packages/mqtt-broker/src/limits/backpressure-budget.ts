@@ -14,8 +14,8 @@ interface Allowance {
 /**
  * Limits how long individual slow subscribers can pause a publisher.
  *
- * A publisher has a wait budget of one second, which refills at a tenth of the elapsed time. This absorbs bursts, while
- * any number of slow subscribers can pause a publisher for only a tenth of the time in the long run.
+ * A publisher has a wait budget of one second, which absorbs bursts. The budget refills by 100 ms per second. So in the
+ * long run a publisher is paused for at most a tenth of the time, however many subscribers are slow.
  */
 export class WaitAllowances {
   readonly #clock: Clock;

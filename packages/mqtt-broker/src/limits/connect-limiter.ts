@@ -29,8 +29,9 @@ export interface ListenerLoad {
 }
 
 /**
- * Maximum number of tracked addresses. At the limit, addresses that have been idle for a second are evicted, or else
- * the oldest. An evicted address may exceed its rate, but the node-wide rate limit still applies.
+ * Maximum number of tracked addresses. At the limit, addresses that have been idle for a second are evicted. If there
+ * are none, the oldest address is evicted. An evicted address may exceed its rate, but the node-wide rate limit still
+ * applies.
  */
 const ADDRESSES_MAX = 16_384;
 
@@ -48,7 +49,7 @@ export class ConnectLimiter {
 
   /**
    * Returns the reason to refuse a client, or undefined to accept it. The narrowest limit is checked first, so that a
-   * client it refuses does not consume the shared budget.
+   * client refused by that limit does not use up the shared budget.
    */
   judge(client: {
     readonly address: string;

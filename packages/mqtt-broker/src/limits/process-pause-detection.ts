@@ -9,8 +9,8 @@ import type { Clock } from '@robustmq/stdx/clock';
 const LATE_MS = 500;
 
 /**
- * The grace period after a stall. It is enough to read all pending packets and to process most of them, although a
- * CONNECT may still be waiting for authentication.
+ * The grace period after a stall. It is long enough to read all pending packets and to process most of them. A CONNECT
+ * may still be waiting for authentication afterwards.
  */
 export const READING_MS = 2_000;
 

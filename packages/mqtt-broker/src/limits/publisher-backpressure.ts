@@ -1,13 +1,13 @@
 // Applies backpressure to publishers that send faster than storage, a subscriber or a peer can consume.
 //
 // Invariants:
-//   - Once a backlog is full, reading from publishers that add to it is paused until it is half empty. Messages then
-//     accumulate in the publishers' sockets instead of the broker's memory.
+//   - When a backlog is full, the broker stops reading from the publishers that add to it. Reading resumes when the
+//     backlog is half empty. Messages then accumulate in the publishers' sockets instead of the broker's memory.
 //   - A consumer that does not drain to half within `waitMsMax` is considered stuck. It causes no further backpressure
 //     until the backlog is half empty.
 //   - Publishers resume in a later event-loop iteration, so that their messages cannot overtake those being dequeued.
 //     The longest-waiting publisher resumes first and processes its buffered input immediately. If the backlog fills up
-//     again, the others keep waiting, but for less than twice `waitMsMax` in total.
+//     again, the other publishers keep waiting. Their total wait stays below twice `waitMsMax`.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -143,7 +143,8 @@ export class Backlog {
       publisher.sendsOn?.();
       return;
     }
-    // Do not pause a publisher with pending acknowledgements, because other clients may be waiting for them.
+    // Do not pause a publisher that still has to acknowledge deliveries, because other clients may be waiting for those
+    // acknowledgements.
     if (allowances !== undefined && (publisher.owesAcks || allowances.begin(publisher) === 'spent')) return;
     this.#waiting ??= new Map();
     this.#waiting.set(publisher, clock.now());

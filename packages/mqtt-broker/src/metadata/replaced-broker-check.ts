@@ -2,8 +2,8 @@
 //
 // Storage rejects the appends of a replaced broker, however long it was stalled. But a message without persistent
 // subscribers is not appended, so it would be acknowledged even though the new broker never sees it. Therefore, while
-// ownership is uncertain, such messages are also stored, and the append acts as a fencing check. The same applies when
-// a client resumes a session that needs no write, because the session may have continued or ended on the new broker.
+// ownership is uncertain, such messages are also stored, and the append acts as a fencing check. The same check is made
+// when a client resumes a session that needs no write. That session may have continued or ended on the new broker.
 //
 // The monotonic clock stops while the machine is suspended, so the deadline is also checked against the wall clock. A
 // forward jump of the wall clock also makes ownership uncertain, until the next response from the metadata service.
@@ -23,9 +23,9 @@ export class ReplacedBrokerCheck {
   isCertain = true;
 
   /**
-   * The callbacks return the time until which ownership is certain, in `clock.now()` and `clock.wallTime()`
-   * respectively. Without `certainUntilMs`, ownership is always certain. Without `certainUntilWallMs`, a suspend is not
-   * detected.
+   * Both callbacks return the time until which ownership is certain. `certainUntilMs` uses `clock.now()`, and
+   * `certainUntilWallMs` uses `clock.wallTime()`. Without `certainUntilMs`, ownership is always certain. Without
+   * `certainUntilWallMs`, a suspend is not detected.
    */
   constructor(clock: Clock, certainUntilMs?: () => number, certainUntilWallMs = () => Number.POSITIVE_INFINITY) {
     this.#clock = clock;

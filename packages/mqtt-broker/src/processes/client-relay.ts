@@ -120,7 +120,8 @@ export class ClientRelay implements TransportReceiver {
   }
 
   #readOrPause(): void {
-    // Resume at half the limit. That is not less than the server's reporting step, so a report always arrives.
+    // Resume at half the limit. The server reports consumed bytes in steps no larger than that, so the report that
+    // resumes reading always arrives.
     const isPaused = this.#isAllPaused || this.#unread > (this.#isPaused ? UNREAD_BYTES_MAX / 2 : UNREAD_BYTES_MAX);
     if (isPaused === this.#isPaused) return;
     this.#isPaused = isPaused;

@@ -46,8 +46,8 @@ export interface Opened extends Pick<ClientTransport, 'kind' | 'peer'> {
 }
 
 /**
- * Increment on every change of the frame format. A running server that was upgraded on disk would start newer listener
- * processes.
+ * Increment this on every change of the frame format. After an upgrade on disk, a server that is still running would
+ * start listener processes of the newer version.
  */
 export const FRAMES_VERSION = 2;
 

@@ -7,7 +7,7 @@ import { KiB, MiB } from '@robustmq/stdx/byte-size';
 export const SENT_STEP_BYTES = 16 * KiB;
 /** A client with more bytes in flight is under backpressure and receives nothing more until they are sent. */
 export const CLIENT_BYTES_MAX = 256 * KiB;
-/** Above this total for all clients of a process, backpressure starts at SENT_STEP_BYTES per client. */
+/** If all clients of a process together have more bytes in flight, the limit per client drops to SENT_STEP_BYTES. */
 export const ALL_CLIENTS_BYTES_MAX = 32 * MiB;
 
 /** Reading from a client pauses while the server has more than this many of its bytes left to consume. */

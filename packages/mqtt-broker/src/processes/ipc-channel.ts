@@ -50,8 +50,8 @@ export class IpcChannel {
   #gathered = 0;
   #isScheduled = false;
   /**
-   * The buffers that the other end has cached in this iteration: the newest small one, and the large ones with their
-   * numbers.
+   * The buffers that the other end has cached in this iteration. It caches the newest small buffer and all large ones,
+   * which are numbered.
    */
   #newestSmall: Buffer | undefined;
   readonly #large = new Map<Buffer, number>();

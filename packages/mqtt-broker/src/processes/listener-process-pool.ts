@@ -31,7 +31,7 @@ export interface ListenerProcessesOptions {
   readonly count: number;
   /** Maximum number of open sockets per process. */
   readonly socketsMax: number;
-  /** Whether the main process also listens. It has the capacity if there are few listener processes. */
+  /** Whether the main process also listens. It has spare capacity for that if there are few listener processes. */
   readonly here: 'listens' | 'serves only';
   readonly start: () => StartedProcess;
   readonly clock: Clock;
@@ -113,8 +113,8 @@ export class ListenerProcesses {
 }
 
 /**
- * Checks that the port is free by briefly binding it exclusively, because `reusePort` would silently share it with
- * another server. Returns the port, or the assigned port for port 0. Errors: ADDRESS_IN_USE.
+ * Checks that the port is free by briefly binding it exclusively. Without this check, `reusePort` would silently share
+ * the port with another server. Returns the port, or the assigned port for port 0. Errors: ADDRESS_IN_USE.
  */
 async function freePort({ host, port }: ResolvedListener): Promise<number> {
   const servers = { server: createServer(), second: createServer() };

@@ -19,8 +19,8 @@ interface BridgeReplay {
   /** The end offset of the replay range or of the shard. */
   readonly end: number;
   /**
-   * Whether the replay stays on its shard when the streams change. A SUBSCRIBE pins a replay that an earlier version
-   * created.
+   * Whether the replay is pinned, which means that it stays on its shard when the streams change. A replay created by
+   * an earlier version is pinned by the next SUBSCRIBE.
    */
   readonly isPinned: boolean;
 }
@@ -32,8 +32,8 @@ export interface BridgeSessions {
   /** Returns the publish time of the oldest message not yet sent to the session. Errors: StorageError. */
   oldestQueuedMs(clientId: string): Promise<number | undefined>;
   /**
-   * Lazily iterates over the matching retained messages that were set, or recently removed, after `sinceMs`. An
-   * undefined item marks a stretch of work without a result, after which the caller should yield.
+   * Lazily iterates over the matching retained messages that were set, or recently removed, after `sinceMs`. The
+   * iterator yields undefined after a stretch of work without a result. The caller should then yield to the event loop.
    */
   retainedSince(filter: string, sinceMs: number): Iterable<RetainedState | undefined>;
   /** Returns undefined if the session is not on this broker. Errors: StorageError. */

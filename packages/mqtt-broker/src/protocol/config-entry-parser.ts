@@ -4,10 +4,10 @@
 //   - Almost any text is a valid topic, so a misplaced word or typographic character would silently become part of the
 //     topic. An unquoted topic that looks like such a mistake is used literally, with a warning.
 //   - A quoted topic is used verbatim. Access rules quote with "…" or '…'.
-//   - In other entries, quotes can be part of a topic: `"a b"` has five characters, and existing configurations must
-//     keep their meaning. Quotes therefore delimit a topic only if the line is otherwise invalid, as with `"a b/#"`.
-//     The form `#"a b"`, with JSON escapes, is always a quoted topic. Versions without quoting reject that form instead
-//     of misreading it.
+//   - In other entries, quotes can be part of a topic, because existing configurations must keep their meaning. There,
+//     `"a b"` is a topic of five characters. Quotes therefore delimit a topic only if the line is otherwise invalid, as
+//     with `"a b/#"`. The form `#"a b"`, with JSON escapes, is always a quoted topic. Versions without quoting reject
+//     that form instead of misreading it.
 
 import { oddCharacterIn } from '@robustmq/stdx/lookalike-characters';
 import { covers } from './topic-filter.js';
@@ -64,8 +64,8 @@ export const shadowedEntry = (name: string, line: string, earlier: string): stri
   'all of its topics. The first match decides: move it up, or remove it';
 
 /**
- * Warns about entries that are shadowed in a first-match list. `competes` returns whether the earlier entry applies in
- * every context in which the later one does. Takes quadratic time, so use it only for short lists.
+ * Warns about entries that are shadowed in a first-match list. `competes` returns whether the earlier entry applies
+ * wherever the later entry applies. Takes quadratic time, so use it only for short lists.
  */
 export function warnOfShadowed<Entry extends { readonly line: string; readonly filter: string }>(
   name: string,

@@ -58,9 +58,9 @@ class DecodedPublish implements PublishPacket {
   }
 
   /**
-   * Returns the received bytes as a frame if the subscriber's packet would differ only in the packet id, which avoids
-   * encoding. Returns undefined otherwise, and for a large packet, which would be written by reference and retain the
-   * whole read buffer.
+   * Returns the received bytes as a frame, which avoids encoding. This works only if the subscriber's packet would
+   * differ in nothing but the packet id; otherwise returns undefined. Also returns undefined for a large packet, which
+   * would be written by reference and would retain the whole read buffer.
    */
   static frameOf(packet: PublishPacket, { version, qos, retain }: PublishShape): PublishFrame | undefined {
     if (!(#first in packet) || packet.properties !== undefined) return undefined;

@@ -14,8 +14,8 @@ const CACHED_NAME_BYTES_MAX = 128;
 
 /**
  * Cache of recent topic names, indexed by the hash of their bytes. Publishers repeat a few topics, so a lookup is
- * cheaper than creating the string, and a reused string has its hash cached for later Map lookups. A new name replaces
- * the one in its slot, which bounds memory to CACHE_SLOTS × CACHED_NAME_BYTES_MAX.
+ * cheaper than creating the string. A reused string also speeds up later Map lookups, because V8 has cached its hash. A
+ * new name replaces the one in its slot, which bounds memory to CACHE_SLOTS × CACHED_NAME_BYTES_MAX.
  */
 const cache: (string | undefined)[] = new Array<string | undefined>(CACHE_SLOTS).fill(undefined);
 

@@ -157,7 +157,9 @@ export interface MqttErrorOptions extends CodedErrorOptions {
 export class MqttError extends CodedError<MqttErrorCode> {
   readonly reasonCode: ReasonCode;
   readonly clause: string | undefined;
-  /** Set if a CONNECT is invalid after its client identifier, because the connection has no client id yet. */
+  /**
+   * The client id of an invalid CONNECT, if the error came after that field. The connection does not know the id yet.
+   */
   declare clientId?: string;
 
   constructor(code: MqttErrorCode, message: string, options: MqttErrorOptions = {}) {

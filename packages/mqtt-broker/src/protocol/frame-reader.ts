@@ -7,9 +7,9 @@
 // Invariants:
 //   - A packet within one chunk is decoded in place. Only a packet that spans chunks is copied. Each byte is copied a
 //     bounded number of times, so decoding takes linear time for any chunking.
-//   - Memory depends on the bytes received, not on the declared length. The buffer of a spanning packet is at most four
-//     times the received size (twice above LARGE_BYTES) and never larger than the packet. Above LARGE_BYTES it is
-//     allocated in full if memory has been reserved for the packet.
+//   - Memory depends on the bytes received, not on the declared length. The buffer of a spanning packet is never larger
+//     than the packet, and at most four times the bytes received. Above LARGE_BYTES it is at most twice the bytes
+//     received, unless memory has been reserved for the packet. In that case it is allocated in full.
 //   - The first byte is validated on arrival, and the size when the fixed header is complete, so an invalid packet is
 //     rejected early.
 //   - Nothing is decoded after an error.
@@ -31,7 +31,7 @@ export interface FrameLimits {
   readonly packetBytesMax: number;
   /**
    * Maximum bytes that may arrive while paused before the connection fails. Bytes received before the pause do not
-   * count, because they are already in memory and a message-based transport delivers large chunks.
+   * count. They are already in memory, and a message-based transport may deliver a large chunk at once.
    */
   readonly pausedBytesMax: number;
 }
@@ -239,8 +239,8 @@ export abstract class FrameReader {
     let at = from;
     while (span.total === 0 && at < chunk.length) this.#growHeader(span, chunk[at++] as number); // at < chunk.length
     if (span.total === 0) return at;
-    // Never pause on a complete packet. It needs no more memory, and no further byte may arrive to trigger its
-    // decoding.
+    // Never pause on a complete packet. It needs no more memory, and the next byte, which would trigger its decoding,
+    // might never arrive.
     if (span.length < span.total && !this.#maySpanOn(span)) {
       if (at < chunk.length) this.#wait(chunk, at);
       return chunk.length;

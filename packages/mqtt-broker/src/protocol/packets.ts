@@ -86,8 +86,8 @@ export interface ConnackPacket {
 }
 
 /**
- * A decoded PUBLISH. `payload` and `properties.correlationData` are views of the read buffer. Copy them to use them
- * beyond the current event-loop iteration, otherwise ten bytes can retain 64 KiB.
+ * A decoded PUBLISH. `payload` and `properties.correlationData` are views of the read buffer. Copy them if you keep
+ * them beyond the current event-loop iteration. Otherwise a ten-byte view can keep 64 KiB in memory.
  */
 export interface PublishPacket {
   /** Empty only in MQTT 5, when `properties.topicAlias` replaces it. */

@@ -51,8 +51,8 @@ export interface PublishShape {
 
 export class PublishFrame implements FrameLocation {
   /**
-   * The buffer that contains the head at `start`. Small frames share a buffer, because a Buffer object each would cost
-   * more than their bytes.
+   * The buffer that contains the head at `start`. Small frames share a buffer, because a separate Buffer object would
+   * use more memory than the frame itself.
    */
   declare readonly source: Buffer;
   declare readonly start: number;
@@ -79,7 +79,8 @@ export class PublishFrame implements FrameLocation {
   }
 
   /**
-   * Returns the payload, copied if it retains a larger buffer, because it may be queued in a socket for a long time.
+   * Returns the payload. If it is a view of a larger buffer, returns a copy, because the payload may stay queued in a
+   * socket for a long time.
    */
   tightPayload(payload: Buffer): Buffer {
     if (isTight(payload)) return payload;

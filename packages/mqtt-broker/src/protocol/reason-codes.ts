@@ -234,8 +234,8 @@ export function reasonForDisconnect(reason: ReasonCode): ReasonCode {
 }
 
 /**
- * Returns whether a refusal is transient, in which case the broker closes the connection without a CONNACK, as MQTT 5,
- * 3.1.4 allows. MQTT.js and other clients treat a CONNACK error as final, but reconnect after a plain close.
+ * Returns whether a refusal is transient. The broker then closes the connection without a CONNACK, which MQTT5 §3.1.4
+ * allows. MQTT.js and other clients treat a CONNACK error as final, but reconnect after a plain close.
  */
 export function isTransientRefusal(reason: ReasonCode): boolean {
   return reason === R.serverUnavailable || reason === R.serverBusy;

@@ -38,7 +38,7 @@ export function parseReplayStart(text: string): ReplayStart | undefined {
   return place && { ...place, isAcknowledged: true };
 }
 
-/** March 1973 in milliseconds, and the year 5138 in seconds. */
+/** Read as milliseconds, this is March 1973. Read as seconds, it is the year 5138. */
 const TIME_MS_MIN = 1e11;
 
 /**

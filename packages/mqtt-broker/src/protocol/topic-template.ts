@@ -51,7 +51,7 @@ function parseLevel(level: string, names: readonly string[]): TemplateLevel | st
     return `${level} is not a wildcard number${others === '' ? '' : `, nor ${others}`}`;
   }
   if (level.includes('${')) return 'a placeholder must fill a whole level';
-  // An empty level is valid although an empty name is not, so check `x` instead.
+  // An empty level is valid, but an empty topic name is not. So an empty level is checked as `x`.
   return checkTopicName(level || 'x', LIMITS)?.why ?? { kind: 'text', text: level };
 }
 

@@ -3,9 +3,9 @@
 // A wildcard may match a hundred thousand messages. They are sent in pages, at the rate that the client's send window
 // and socket allow.
 //
-//   - A delayed page is revalidated before it is sent. If a message was replaced meanwhile, the subscriber has received
-//     the new one live and must not receive the older one afterwards. A blocked client may have missed the live
-//     message, so it gets the topic's current message.
+//   - A page that had to wait is checked again before it is sent. If a message was replaced meanwhile, the subscriber
+//     has received the new one live and must not receive the older one afterwards. A blocked client may have missed the
+//     live message, so it gets the topic's current message.
 //   - A message whose replacement is being stored is deferred, because the subscriber may already have the replacement.
 //     It is sent if the replacement fails.
 //   - A session has at most one read in progress per filter, so the number of reads is bounded by its subscriptions.

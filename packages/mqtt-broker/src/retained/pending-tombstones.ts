@@ -1,8 +1,8 @@
 // Tracks topics whose retained message has expired, until their tombstones are stored.
 //
-// If peers also write retained messages, tombstones are appended only if the log end equals the offset that the
-// in-memory mirror has reached. Otherwise a tombstone could delete a newer message. After a conflict, the append is
-// retried when the mirror has advanced.
+// If peers also write retained messages, tombstones are appended only if the in-memory mirror has reached the log end.
+// Otherwise a tombstone could delete a newer message. After a conflict, the append is retried when the mirror has
+// advanced.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';

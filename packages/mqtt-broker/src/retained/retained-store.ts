@@ -10,8 +10,8 @@
 //     at most one second.
 //   - In a cluster, a subscriber also waits until the peers have stored their pending retained messages and the trie
 //     contains them.
-//   - If a message may be retransmitted, the timestamps of its topic increase strictly, regardless of clock skew. The
-//     timestamps then determine which message is newer.
+//   - On a topic whose messages may be retransmitted, timestamps increase strictly, regardless of clock skew. The
+//     timestamps then show which message is newer.
 //   - Messages set with show() are not stored. They are broker statistics, which are meaningless after a restart.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -93,8 +93,8 @@ export class RetainedStore {
   readonly #shown = new Set<string>();
   readonly #removals = new RemovalTimes();
   /**
-   * By topic, the client whose retransmitted packet caused the latest stored or pending change. The oldest entries are
-   * evicted.
+   * Topics whose latest change, stored or pending, came from a retransmitted packet. The value is the id of the client
+   * that sent it. The oldest entries are evicted.
    */
   readonly #repeats = new Map<string, string>();
   /** Pending writes, by topic. */
@@ -232,9 +232,9 @@ export class RetainedStore {
   }
 
   /**
-   * Removes the topic's retained message when a newer message is delivered but cannot be retained, so that subscribers
-   * do not mistake the old message for the latest. Resolves when the removal is stored. [MQTT-3.3.1-7] of MQTT 3.1.1,
-   * [MQTT-3.3.1-5] of MQTT 5
+   * Removes the topic's retained message. Called when a newer message is delivered but cannot be retained. Subscribers
+   * would otherwise mistake the old message for the latest. Resolves when the removal is stored. [MQTT-3.3.1-7] of MQTT
+   * 3.1.1, [MQTT-3.3.1-5] of MQTT 5
    */
   removeOlder({ topicName, publishedAtMs, qos }: Pick<Message, 'topicName' | 'publishedAtMs' | 'qos'>): Promise<void> {
     if (!this.#hasOrAwaits(topicName)) return Promise.resolve();
@@ -246,9 +246,9 @@ export class RetainedStore {
   }
 
   /**
-   * Returns the timestamp for a message published now. It is strictly later than the topic's last timestamp if either
-   * message may be retransmitted (QoS 2) or if peers also write. Otherwise the timestamps may be equal, so that a busy
-   * topic does not run ahead of the clock.
+   * Returns the timestamp for a message published now. It is strictly later than the topic's last timestamp in two
+   * cases: peers also write, or the new or the previous message may be retransmitted (QoS 2). Otherwise the timestamps
+   * may be equal, so that a busy topic does not run ahead of the clock.
    */
   timeOfNext({ topicName, qos }: Pick<Message, 'topicName' | 'qos'>): number {
     const nowMs = this.#deps.clock.wallTime();
@@ -491,9 +491,10 @@ export class RetainedStore {
   }
 
   /**
-   * Handles a failed write. If a later change of the topic is pending, the failed write takes that change's outcome.
-   * Reporting the failure would make the publisher resend its message, which would overwrite the later change. The
-   * write may also only appear to have failed, because compaction keeps only the last record of each topic.
+   * Handles a failed write. If a later change of the topic is pending, the caller gets the outcome of that later change
+   * instead. Reporting the failure would make the publisher resend its message, which would overwrite the later change.
+   * Also, the write may have succeeded after all: compaction keeps only the last record of each topic, so a stored
+   * write can look like a failed one.
    */
   #onFailed(store: StoreCallbacks, error: unknown): void {
     const { topicName, resolve, reject } = store;

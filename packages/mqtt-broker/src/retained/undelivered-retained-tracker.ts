@@ -1,8 +1,8 @@
 // Tracks the retained messages that are pending for a new subscription of a persistent session.
 //
 //   - From SUBACK until all those messages are sent and acknowledged, the subscription record is marked `owed`. After a
-//     restart, the messages of marked subscriptions are resent, because the client has no reason to subscribe again and
-//     would miss the rest. This may cause duplicates.
+//     restart, the retained messages of marked subscriptions are sent again. The client has no reason to subscribe
+//     again, so it would otherwise miss the rest. This may cause duplicates.
 //   - The mark is cleared only for subscriptions whose messages were sent, because another SUBSCRIBE may be in
 //     progress.
 

@@ -4,7 +4,10 @@ import type { ConnectedSubscriberFlags } from './connected-subscriber-flags.js';
 import { type Receiver, receiverOf } from './matched-subscriber.js';
 import { NO_SLOT, type Subscriber, type Subscription } from './subscription.js';
 
-/** From this many subscribers, only locally connected ones are listed, so that the others add no per-message cost. */
+/**
+ * If a filter has at least this many subscribers, only the locally connected ones are listed. The others then cost
+ * nothing per message.
+ */
 export const MANY = 8;
 
 /**
@@ -62,7 +65,7 @@ export class FilterSubscribers<Session extends Subscriber> {
     return this.#only?.session === session ? this.#only : undefined;
   }
 
-  /** Returns the filter's receivers. From MANY subscribers on, returns only those that are connected locally. */
+  /** Returns the filter's receivers. With MANY or more subscribers, returns only those that are connected locally. */
   receivers(presence: ConnectedSubscriberFlags): readonly Receiver<Session>[] {
     const isMany = this.size >= MANY;
     if (this.#receivers === undefined || (isMany && this.#asOf !== presence.changes)) {
@@ -73,7 +76,10 @@ export class FilterSubscribers<Session extends Subscriber> {
     return this.#receivers;
   }
 
-  /** Returns all subscriptions. They may change during iteration, and those present throughout are visited. */
+  /**
+   * Returns all subscriptions. They may change during iteration. Every subscription that exists for the whole iteration
+   * is visited.
+   */
   values(): Iterable<Subscription<Session>> {
     if (this.#many !== undefined) return this.#many.values();
     return this.#only === undefined ? [] : [this.#only];

@@ -12,8 +12,8 @@ export interface Receiver<Session> {
   /** Undefined when no matching subscription has an identifier. */
   readonly subscriptionIdentifiers: readonly number[] | undefined;
   /**
-   * The receiver to use for the session's own publishes. It is this receiver if no matching subscription is No Local,
-   * undefined if all are [MQTT-3.8.3-3], and otherwise the merge of the remaining subscriptions.
+   * The receiver to use for the session's own publishes. If no matching subscription is No Local, it is this receiver.
+   * If all are, it is undefined [MQTT-3.8.3-3]. Otherwise it merges the subscriptions that are not No Local.
    */
   readonly toPublisher: Receiver<Session> | undefined;
 }

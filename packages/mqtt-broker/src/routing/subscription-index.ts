@@ -8,9 +8,9 @@
 //   - The cache is bounded (match-cache.ts). An eviction costs only another match.
 //
 // Invalidation: a change to a filter without wildcards drops the result of that one topic. A change to a wildcard
-// filter increments a generation counter: that of its first two levels if both are literal, otherwise that of its first
-// level if literal, otherwise the global one. A result stores the sum of the three counters for its topic. Counters
-// only increase, so an equal sum means that none has changed.
+// filter increments one of three generation counters. `a/b/#` increments the counter for its first two levels, `a/+/c`
+// the counter for its first level, and `+/b` the global counter. A result stores the sum of the three counters for its
+// topic. Counters only increase, so an equal sum means that none has changed.
 
 import { assert } from '@robustmq/stdx/assert';
 import { hash32 } from '@robustmq/stdx/hash32';

@@ -24,7 +24,7 @@ export interface ConsumeOptions {
    * retention has deleted resolves to the oldest message. Default `latest`.
    */
   readonly from?: 'earliest' | 'latest' | Date | { readonly position: number };
-  /** `now`: stop at the end of the stream as of the start of the loop. Default: wait for new messages. */
+  /** `now`: stop after the messages that existed when the loop started. Default: wait for new messages. */
   readonly until?: 'now';
   /** Aborts the loop. The iterator throws the abort reason. */
   readonly signal?: AbortSignal;

@@ -3,14 +3,15 @@
 //   $replay/<start>/<topic filter>      replay-position-parser.ts defines <start>
 //
 // Invariants:
-//   - A replay reads its stream's shard (replay-cursor.ts). A replay that is caught up receives a message in the event-loop
-//     iteration in which it is stored. If the replay lags or its client has no capacity, the message is read from the
-//     log later.
+//   - A replay reads its stream's shard (replay-cursor.ts). A replay that is caught up receives a message in the
+//     event-loop iteration in which it is stored. If the replay lags or its client has no capacity, the message is read
+//     from the log later.
 //   - Delivery is limited by the client's Receive Maximum and by its socket. Even QoS 0 messages wait in the log
 //     instead of being dropped.
 //   - The cursors of persistent sessions are stored like those of share groups, and are first written before SUBACK.
-//   - After a configuration change, a bridge receives its backlog in this order: bounded replays (ranges), oldest
-//     first; the messages queued for its plain subscriptions; its other replays.
+//   - After a configuration change, a bridge receives its backlog in a fixed order. Bounded replays (ranges) come
+//     first, from oldest to newest. The messages queued for its plain subscriptions follow, and its other replays come
+//     last.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -80,8 +81,8 @@ export class ReplaySubscriptions {
   }
 
   /**
-   * Returns the shard that a replay reads, or to which `record` is pinned. Returns undefined if no stream covers the
-   * whole filter.
+   * Returns the shard that a replay reads. If `record` is pinned to a shard, returns that shard. Returns undefined if
+   * no stream covers the whole filter.
    */
   shardOf(
     { clientId }: Session,
@@ -94,8 +95,9 @@ export class ReplaySubscriptions {
   }
 
   /**
-   * Pins a bridge's replays from an earlier version to their shards, in case the upgrade also changed the streams. Such
-   * a replay's cursor lists all shards that existed then, and is 0 in all but its own. Errors: StorageError.
+   * Pins the bridge replays that an earlier version created to their shards, in case the upgrade also changed the
+   * streams. The cursor of such a replay identifies its shard: it has one offset for each shard that existed then, and
+   * all other offsets are 0. Errors: StorageError.
    */
   async pinned(clientId: string, records: readonly SubscriptionRecord[]): Promise<readonly SubscriptionRecord[]> {
     return isBridge(clientId) ? await Promise.all(records.map((record) => this.#pin(clientId, record))) : records;
@@ -254,8 +256,8 @@ export class ReplaySubscriptions {
         continue;
       }
       if (position !== offset || reader?.isReading || replay.before !== undefined || this.#isDeferred(replay)) {
-        // The replay lags and will read the message from the log. Wake its reader, which is idle if the gap contains
-        // only records without receivers.
+        // The replay lags and will read the message from the log. Wake its reader, which may be idle if no record
+        // between its position and this message had a receiver.
         if (position !== undefined && position < offset && !reader?.isInFlight) this.#pump(replay);
         continue;
       }
@@ -365,7 +367,7 @@ export class ReplaySubscriptions {
         else cursors.restored(replay, replay.cursors());
         return position;
       }
-      // The storage has lost the cursor. "Latest" still means the end at the time of the subscription.
+      // Storage has lost the cursor. `latest` still means the log end at the time when the client subscribed.
       const offset = replay.record.since.get(shard) ?? replay.session.beginnings[shard];
       if (start.kind === 'latest' && offset !== undefined)
         return await findReplayStart({ kind: 'offset', offset }, { storage, shard: id, end });

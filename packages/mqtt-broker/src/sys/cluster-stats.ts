@@ -3,8 +3,8 @@
 import type { Readings } from '../cluster/peer-sys-stats.js';
 
 /**
- * Statistics of shared storage. Every broker counts the same data, so the minimum is used. A broker that has not seen
- * the last trim counts too much.
+ * Statistics of shared storage. Every broker counts the same data, but one that has not seen the last trim counts too
+ * much. So the minimum is used.
  */
 const SHARED = new Set(['messages/stored', 'store/messages/count', 'store/messages/bytes', 'retained messages/count']);
 

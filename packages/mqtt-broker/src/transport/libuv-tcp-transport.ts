@@ -1,8 +1,9 @@
 // Plain TCP connections on libuv's handle, without a net.Socket.
 //
-// A net.Socket costs a third of a CONNECT and a sixth of a small message: it builds a Duplex per connection, allocates
-// 64 KiB per read and a request per write. This file is the only one that uses Node's internal stream binding. It is
-// active only on Linux and on the Node versions that the tests cover; otherwise StreamTransport serves the connection.
+// A net.Socket accounts for a third of the cost of a CONNECT, and a sixth of the cost of a small message. It builds a
+// Duplex per connection, and allocates 64 KiB per read and a request object per write. This file is the only one that
+// uses Node's internal stream binding. It is active only on Linux and on the Node versions that the tests cover;
+// otherwise StreamTransport serves the connection.
 
 import type { Server } from 'node:net';
 import { getSystemErrorName } from 'node:util';
@@ -288,7 +289,10 @@ class DirectTransport implements ClientTransport {
     else this.#check('shutdown', this.#handle.shutdown(request));
   }
 
-  /** The kernel still delivers the bytes that it has accepted, so closing saves a system call and an event. */
+  /**
+   * Closes without a half-close first, which saves a system call and an event. The kernel still delivers the bytes that
+   * it has accepted.
+   */
   leave(): void {
     if (this.#queued === undefined) this.destroy();
     else this.end();

@@ -22,8 +22,8 @@ interface AnyListener {
    */
   readonly proxyProtocol?: readonly string[];
   /**
-   * With `trusted`, the broker accepts the common name in a PROXY version 2 header as a verified client certificate,
-   * provided that the load balancer verified it. Default `ignored`.
+   * With `trusted`, the common name in a PROXY version 2 header counts as a verified client certificate. The header
+   * must state that the load balancer verified the certificate. Default `ignored`.
    */
   readonly proxyCertificates?: 'ignored' | 'trusted';
   /** Maximum concurrent connections on this listener. Default: the node's limit. */

@@ -24,8 +24,8 @@ import { WebStreamDuplex } from './web-stream-duplex.js';
 type Quic = typeof import('@matrixai/quic');
 
 /**
- * The server offers no idle timeout: it is negotiated before CONNECT, and would override the MQTT keep alive. One that
- * the client offers still applies. [RFC 9000 §10.1]
+ * The server offers no QUIC idle timeout. That timeout is negotiated before CONNECT, and would override the MQTT keep
+ * alive. If the client offers an idle timeout, it still applies. [RFC 9000 §10.1]
  */
 const NO_IDLE_TIMEOUT = 0;
 /** Interval of PING frames, which keep the UDP flow in routers and reset the client's idle timer. [RFC 9000 §10.1.2] */

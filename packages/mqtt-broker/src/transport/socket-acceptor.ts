@@ -178,8 +178,8 @@ function take(socket: Socket): Buffer | undefined {
 }
 
 /**
- * Returns the TCP socket under a TLS socket, for which Node has no public API. It caches its address, whereas a
- * destroyed TLS socket has none.
+ * Returns the TCP socket under a TLS socket. Node has no public API for this. The TCP socket caches its address,
+ * whereas a destroyed TLS socket has none.
  */
 function acceptedSocketOf(socket: Socket): Socket | undefined {
   if (!(socket instanceof TLSSocket)) return socket;

@@ -64,8 +64,8 @@ export class StreamTransport implements ClientTransport {
   }
 
   /**
-   * Node emits `drain` only after exceeding the high-water mark. Below it, the callback of an empty write serves
-   * instead.
+   * Node emits `drain` only if the high-water mark was exceeded. Below that mark, the callback of an empty write
+   * signals the drain.
    */
   reportDrain(): void {
     if (this.#socket.writableNeedDrain) return;
@@ -87,8 +87,8 @@ export class StreamTransport implements ClientTransport {
   }
 
   /**
-   * Closes directly if the kernel has accepted all bytes. They are still delivered, with half the system calls and
-   * events.
+   * If the kernel has accepted all bytes, closes without a half-close first. The bytes are still delivered, and closing
+   * takes half the system calls and events.
    */
   leave(): void {
     if (this.kind === 'tcp' && this.unsentBytes === 0) this.#socket.destroy();
@@ -143,9 +143,9 @@ function onClose(this: BoundSocket): void {
 }
 
 /**
- * Returns the bytes queued in a socket plus the part of the current write that the kernel has not accepted. The latter
- * is a private Node field, which Node's own socket timeout uses. Without it, a large write shows no progress until it
- * completes.
+ * Returns the bytes that a socket has not sent: those in its queue, plus the part of the current write that the kernel
+ * has not accepted. That part comes from a private Node field, which Node's own socket timeout also uses. Without it, a
+ * large write would show no progress until it completes.
  */
 export function unsentBytesOf(socket: Duplex): number {
   const handle: unknown = Reflect.get(socket, '_handle');

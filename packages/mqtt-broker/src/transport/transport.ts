@@ -53,8 +53,8 @@ export interface TransportReceiver {
 }
 
 /**
- * Callers reuse buffers up to this length once pendingBytes is 0, so a transport that holds one longer must copy it.
- * Larger buffers are never modified.
+ * Callers reuse a buffer of up to this size as soon as pendingBytes is 0. A transport that needs such a buffer after
+ * that must copy it. Larger buffers are never modified.
  */
 export const REUSED_BYTES_MAX = 8192;
 
@@ -114,6 +114,7 @@ export function scopeOf(address: string): PeerAddress['scope'] {
 
 /** Formats the address with its port, which distinguishes connections from the same machine. */
 export function addressOf({ address, port }: Pick<PeerAddress, 'address' | 'port'>): string {
-  // The event log retains the result. join() creates one string, where a template creates a tree of four.
+  // The event log keeps the result in memory. join() creates one flat string, whereas a template literal would create a
+  // tree of four strings.
   return [address.includes(':') ? `[${address}]` : address, port].join(':');
 }

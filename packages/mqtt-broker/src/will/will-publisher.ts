@@ -2,14 +2,15 @@
 //
 // Invariants:
 //   - A will is stored in the session record from CONNECT until it is published, discarded or abandoned. If the broker
-//     stops or crashes first, the will becomes due at the next startup. The session does not end before then
-//     (session-registry.ts). If the client reconnects while storage is rejecting the will, the record holds both the
-//     old and the new will. If the client starts a new session instead, the old will is lost when this broker stops.
-//   - Each will has its own producer id, so that a crash right after publishing cannot deliver it twice to persistent
-//     sessions; other subscribers do not survive the crash. The id includes the session's creation time, because epochs
-//     can decrease between sessions if a clock moves back. It also includes the will's epoch, so that the session's
-//     next will does not fence a pending one. The producer epoch is 0, because session epochs derive from the wall
-//     clock and a version 0.1.0 journal node accepts only 32 bits.
+//     stops or crashes first, the will becomes due at the next startup. The session does not end while it holds the
+//     will (session-registry.ts). If the client reconnects while storage is rejecting the will, the record holds both
+//     the old and the new will. If the client starts a new session instead, the old will is lost when this broker
+//     stops.
+//   - Each will has its own producer id, so that persistent sessions do not receive it twice if the broker crashes
+//     right after publishing it. Other subscribers do not survive the crash. The id includes the session's creation
+//     time, because epochs can decrease between sessions if a clock moves back. It also includes the will's epoch, so
+//     that the session's next will does not fence a pending one. The producer epoch is 0, because session epochs derive
+//     from the wall clock and a version 0.1.0 journal node accepts only 32 bits.
 //   - The publish permission is rechecked when the will is due, because it may have been revoked since CONNECT.
 //   - A will blocks its client's reconnect for at most BLOCKING_MS_MAX. Then publishing continues in the background.
 //   - A will that was delayed does not overwrite a newer retained message, which may come from the reconnected client.
@@ -53,8 +54,8 @@ const RETRIES_MAX = 12;
 const LATE_WILLS_MAX = 8;
 
 /**
- * Long enough for a disk write. A slower append may take arbitrarily long, as may a will that is queued after such an
- * append.
+ * Long enough for a disk write. An append that takes longer may take arbitrarily long, and so may a will that is queued
+ * behind it.
  */
 const BLOCKING_MS_MAX = 250;
 assert(BLOCKING_MS_MAX < RETRY_MS, 'a retried will must not block its client');
@@ -254,7 +255,7 @@ export class WillPublisher {
   #messageOf({ session: { clientId: publisherId }, record: { will }, sinceMs }: DueWill): Message {
     const { topicName, payload, qos, properties: given } = will;
     const nowMs = this.#deps.clock.wallTime();
-    const hasWaited = nowMs > sinceMs; // if not, it is the newest even if the clock moved back
+    const hasWaited = nowMs > sinceMs; // a will that has not waited is the newest, whatever the clock says
     // A newer retained message may come from the reconnected client.
     const retain = will.retain && !(hasWaited && this.#deps.retained.isChangedSince(topicName, sinceMs));
     const { messageExpiryInterval, willDelayInterval: _, ...properties } = given ?? {};
