@@ -24,7 +24,7 @@ interface CliContext {
   readonly run: number;
 }
 
-/** The default duration of `mqtt sub`, which in practice runs until it is stopped. */
+/** The default duration of `mqtt sub`. It is so long that the command in practice runs until it is stopped. */
 const UNTIL_STOPPED_SECONDS = 30 * 86_400;
 
 /** Returns undefined after printing --help or --version. Throws USAGE. */

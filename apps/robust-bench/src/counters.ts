@@ -9,7 +9,7 @@ export class Counters {
   received = 0;
   /** Messages from other runs, or delivered to the wrong subscriber. */
   foreign = 0;
-  /** How often nothing arrived for a second and the closed loop was reset. */
+  /** How often the publishers' windows were reset because no message arrived for a second. */
   stalls = 0;
   disconnects = 0;
   /** Unexpected acknowledgements. */

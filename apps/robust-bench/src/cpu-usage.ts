@@ -1,5 +1,5 @@
-// Reads CPU time and memory from /proc: for the broker, this process, and the whole machine (to measure noise). The
-// values are undefined on systems other than Linux, and for a process that has exited.
+// Reads CPU time and memory from /proc. It covers the broker, this process, and the whole machine, which shows the
+// background load. The values are undefined on systems other than Linux, and for a process that has exited.
 
 import { readFileSync } from 'node:fs';
 
@@ -9,7 +9,10 @@ const TICKS_PER_SECOND = 100;
 export interface CpuTime {
   /** The user and system time of this process, in seconds. */
   readonly client: number;
-  /** The total of the broker processes, in seconds; undefined if there are none or one cannot be read. */
+  /**
+   * The total CPU time of the broker processes, in seconds. Undefined if there are no such processes, or if any of them
+   * cannot be read.
+   */
   readonly broker: number | undefined;
   /** The time of each broker process, in order. */
   readonly brokers: readonly (number | undefined)[];
@@ -59,7 +62,10 @@ function parseProc(file: string, parse: (text: string) => number): number | unde
   }
 }
 
-/** Sums fields 14 and 15. Counts from the end of the parenthesized process name, which may contain spaces. */
+/**
+ * Sums fields 14 and 15. Fields are counted from the closing parenthesis of the process name, because the name may
+ * contain spaces.
+ */
 export function ticksOfProcess(stat: string): number {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return Number(fields[11]) + Number(fields[12]);

@@ -30,7 +30,7 @@ export interface RunDeps extends ConnectionDeps {
 export interface Progress {
   readonly phase: 'connecting' | 'warming up' | 'measuring' | 'draining' | 'disconnecting';
   readonly counters: Readonly<Counters>;
-  /** Sent messages that not all of their subscribers have received. */
+  /** The number of sent messages that at least one subscriber has not received yet. */
   readonly inFlight: number;
   readonly lost: number;
 }

@@ -1,14 +1,15 @@
-// Detects lost, duplicate and reordered messages per stream (one publisher as seen by one subscriber).
+// Detects lost, duplicate and reordered messages per stream. A stream is the messages from one publisher to one
+// subscriber.
 //
-// In-order messages need one number per stream. Skipped sequence numbers are tracked individually, up to
-// TRACKED_GAPS_MAX. A message that fills an untracked gap counts as a duplicate.
+// While messages arrive in order, only one number is stored per stream. Skipped sequence numbers are tracked
+// individually, up to TRACKED_GAPS_MAX. A message that fills an untracked gap counts as a duplicate.
 
 const TRACKED_GAPS_MAX = 500_000;
 
 export type FirstMessage = 'zero' | 'any';
 
 export class SequenceAudit {
-  /** The highest sequence number seen plus one, per stream. */
+  /** For each stream, the next expected sequence number: one more than the highest seen so far. */
   readonly #next: Float64Array;
   readonly #skipped = new Map<number, Set<number>>();
   #skippedCount = 0;

@@ -57,12 +57,13 @@ export interface ConnectionDeps {
 const SESSION_EXPIRY_SECONDS = 3600;
 const SUBSCRIBE_PACKET_ID = 1;
 const ACKS_BYTES = 128 * 1024;
-/** The connection is aborted if more bytes than this are buffered because the broker does not read. */
+/** If the broker does not read, outgoing bytes are buffered. Above this limit, the connection is aborted. */
 const PENDING_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * Collects the acknowledgements for a chunk, which are written together at its end. All connections share this buffer,
- * because only one reads at a time. It is replaced if a write does not complete synchronously.
+ * Collects the acknowledgements for a chunk, so that they are written together after the chunk is processed. All
+ * connections share this buffer, because only one reads at a time. If a write does not complete synchronously, a new
+ * buffer is allocated.
  */
 let acks: Buffer = Buffer.allocUnsafeSlow(ACKS_BYTES);
 

@@ -1,8 +1,9 @@
-// Schedules the publishers, which send as soon as their window allows or when their messages are due.
+// Schedules the publishers. A publisher sends as soon as its window allows or, with a fixed rate, when its next message
+// is due.
 //
 // There is one pass over all publishers per event-loop iteration, after all input has been read. With a fixed rate, a
-// timer fires shortly before the next due time and the event loop spins for the remainder. This is needed because
-// timers have only millisecond resolution, and latency is measured from the due time.
+// timer fires shortly before the next due time, and the event loop spins until then. Spinning is needed because timers
+// have only millisecond resolution, and latency is measured from the due time.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Publisher, Schedule } from './publisher.js';

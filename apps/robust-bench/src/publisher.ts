@@ -1,7 +1,8 @@
 // A publishing client.
 //
-// Its messages differ only in packet id, sequence number and time. `#batch` holds as many copies of the PUBLISH as fit
-// in one write. Sending k messages patches those fields in the first k copies and writes that part of the buffer.
+// Its messages differ only in packet id, sequence number and time. So `#batch` is prefilled with as many copies of the
+// PUBLISH as fit in one write. To send k messages, the publisher patches those fields in the first k copies and writes
+// that part of the buffer.
 
 import { encodePublishFrame, type PacketReader } from '@robustmq/mqtt-broker/client';
 import type { Counters } from './counters.js';
@@ -49,7 +50,7 @@ export class Publisher implements ConnectionReceiver {
   readonly connection: MqttConnection;
   readonly clientId: string;
   sequence = 0;
-  /** The number of deliveries of its messages, incremented by subscribers. */
+  /** How many times this publisher's messages have been delivered. Subscribers increment it. */
   delivered = 0;
 
   constructor(number: number, deps: ConnectionDeps & { plan: LoadPlan; counters: Counters; owner: PublisherOwner }) {

@@ -34,8 +34,8 @@ export interface LoadPlan {
   /** The maximum number of unacknowledged messages per publisher, at QoS 1 and 2. */
   readonly inflight: number;
   /**
-   * The maximum number of messages per publisher that not all subscribers have received (closed loop). 0 selects an
-   * open loop, in which a broker can appear fast by dropping messages.
+   * The window of a closed loop: how many messages a publisher may have sent that some subscriber has not received yet.
+   * 0 selects an open loop, in which a broker can appear fast by dropping messages.
    */
   readonly window: number;
   /** The maximum number of messages per socket write. */
@@ -44,7 +44,7 @@ export interface LoadPlan {
   readonly rate: number;
   readonly durationMs: number;
   readonly warmupMs: number;
-  /** How long to wait for outstanding messages after the last one has arrived. */
+  /** The run stops waiting for outstanding messages if none arrives for this long. */
   readonly drainMs: number;
   /** The session type of the subscribers. */
   readonly session: 'clean' | 'persistent';

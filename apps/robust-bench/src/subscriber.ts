@@ -18,7 +18,10 @@ interface SubscriberDeps extends ConnectionDeps {
   readonly counters: Counters;
   readonly audit: SequenceAudit;
   readonly owner: SubscriberOwner;
-  /** The publishers in this process, which are credited with deliveries. Empty if they run elsewhere. */
+  /**
+   * The publishers in this process. The subscriber updates their delivery counts. Empty if the publishers run in
+   * another process.
+   */
   readonly publishers: readonly Publisher[];
   /** The offset from clock.now() to the system-wide monotonic clock. */
   readonly originMs: number;

@@ -1,5 +1,5 @@
-// The startup sequence of a server. Each step returns when the next one can rely on it, and shutdown closes the steps
-// in reverse order.
+// The startup sequence of a server. Each step returns once the next step can rely on it. Shutdown closes the steps in
+// reverse order.
 
 import {
   connectMetaRole,
@@ -23,8 +23,8 @@ export async function serve(node: Node): Promise<void> {
   const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(node));
   await steps.step(STEPS.http, {}, () => startHttp(node));
 
-  //   2. Recover the Raft log, find the peers and elect a leader, or connect to the metadata nodes. (There is no step
-  //      3.)
+  //   2. A metadata node recovers the Raft log, finds its peers and elects a leader. Any other node connects to the
+  //      metadata nodes. (There is no step 3.)
   const meta = runsRole(node, 'meta')
     ? await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => startMetaRole(node, rpc, signal))
     : await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => connectMetaRole(node, signal));

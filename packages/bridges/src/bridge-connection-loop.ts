@@ -28,7 +28,10 @@ export interface BridgeDeps {
   /** Whether this node currently owns the bridge. */
   readonly isOwner: () => boolean;
   readonly open: (bridge: Bridge, signal: AbortSignal) => Promise<OpenSession>;
-  /** Whether the current session must be replaced, because its backlog is drained or another queue is due. */
+  /**
+   * Whether the current session must be replaced, because its backlog is drained or the bridge must switch to another
+   * queue.
+   */
   readonly isOutdated: () => Promise<boolean>;
   readonly resend: Pick<Resend, 'request'>;
 }
@@ -39,7 +42,10 @@ export type BridgeState =
   | { readonly kind: 'waiting' | 'held'; readonly untilMs: number; readonly why: string };
 
 const POLL_MS = 1000;
-/** An outdated session closes when nothing is in flight (to avoid duplicates), or after this many polls. */
+/**
+ * To avoid duplicates, an outdated session is closed only when nothing is in flight. After this many polls, it is
+ * closed anyway.
+ */
 const BUSY_POLLS_MAX = 10;
 const BACKOFF_MS = { first: 1000, longest: 60_000 } as const;
 /** A connection that lasts this long counts as healthy and resets the backoff. */
@@ -47,7 +53,10 @@ const HEALTHY_MS = 30_000;
 const MISCONFIGURED_RETRY_MS = 600_000;
 /** This many takeovers within a minute indicate that another client is configured with the same client id. */
 const TAKEN_OVER = { times: 3, withinMs: 60_000 } as const;
-/** During an outage, each distinct reason is logged once per window, up to LOGGED_REASONS_MAX reasons. */
+/**
+ * During an outage, each distinct failure reason is logged once per window. At most LOGGED_REASONS_MAX reasons are
+ * logged.
+ */
 const LOG_WINDOW_MS = 600_000;
 const LOGGED_REASONS_MAX = 3;
 
@@ -84,7 +93,10 @@ export class Bridge {
     this.#retried.abort();
   }
 
-  /** Makes the next session resend the dead letters that have not been resent yet. Errors: MetaError, StorageError. */
+  /**
+   * Makes the next session resend the dead letters, except those that were resent before. Errors: MetaError,
+   * StorageError.
+   */
   resendDeadLetters(): Promise<ResendCount> {
     return this.#deps.resend.request();
   }

@@ -78,12 +78,15 @@ export function checkBridge(settings: BridgeSettings): void {
 
 type QueueSettings = Pick<BridgeSettings, 'url' | 'out' | 'table' | 'columns'>;
 
-/** Nodes that start together compete for the session, and the loser is disconnected. The delay doubles per attempt. */
+/**
+ * Nodes that start together compete for the bridge's session. The loser is disconnected and retries, with a delay that
+ * doubles each time.
+ */
 const PREPARE = { attempts: 5, pauseMs: 200 } as const;
 
 /**
- * Starts queuing for all configured bridges, whichever node owns them, and stops queuing for `removed` bridges.
- * Failures are logged, and a bridge retries when it connects.
+ * Starts queuing messages for all configured bridges, including those that other nodes own. Stops queuing for `removed`
+ * bridges. Failures are logged, and a bridge retries when it connects.
  */
 export async function prepareQueues(
   {

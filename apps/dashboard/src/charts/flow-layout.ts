@@ -46,7 +46,7 @@ export interface PlacedBand extends FlowBand {
 
 export interface FlowLayout {
   readonly height: number;
-  /** Whether the diagram is too narrow for names at the sides, so that they are drawn above their bars. */
+  /** Whether the diagram is too narrow for names at the sides. If so, the names are drawn above their bars. */
   readonly isNarrow: boolean;
   /** The x position of each column. */
   readonly x: readonly [number, number, number];
@@ -60,7 +60,7 @@ const BAR_WIDTH = 4;
 export const NAME_HEIGHT = 20;
 export const NOTE_HEIGHT = 16;
 
-/** Whether the note is text, which goes on a second line so that it does not shorten the name. */
+/** Whether the note is text rather than a rate. Text goes on a second line, which leaves more room for the name. */
 export const hasTwoLines = ({ outcome = 'arrives' }: FlowItem): boolean => outcome !== 'arrives';
 
 interface Slot {
@@ -173,7 +173,9 @@ function placeBands(flow: Flow, gap: 0 | 1, { items, x, widthOf }: Placed): Plac
   });
 }
 
-/** Stacks the bands of each item in the order of their other ends, to minimize crossings. */
+/**
+ * Stacks the bands at each item. To minimize crossings, they are sorted by the position of the item at their other end.
+ */
 function stack(
   bands: readonly FlowBand[],
   widthOf: (band: FlowBand) => number,

@@ -6,7 +6,8 @@ export interface LineBox {
   /** The padding above and below the line. */
   readonly margin: number;
   /**
-   * The minimum range of the scale as a fraction of the largest value, so that noise looks flat but an outage does not.
+   * The minimum range of the y axis, as a fraction of the largest value. It makes noise look flat, while an outage
+   * stays visible.
    */
   readonly minSpan: number;
 }
@@ -36,7 +37,10 @@ function scaleOf(values: readonly number[], minSpan: number): { low: number; hig
   return { low: middle - least / 2, high: middle + least / 2 };
 }
 
-/** A gap is a pause if it exceeds `ms` and is `times` as long as the intervals on both sides. */
+/**
+ * A gap counts as a pause if it is longer than `ms`, and also `times` times as long as the intervals before and after
+ * it.
+ */
 const PAUSE = { ms: 30_000, times: 8 } as const;
 
 /** Splits the points at each pause, because a line across it would suggest values that were never sent. */

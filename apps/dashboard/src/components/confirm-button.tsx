@@ -18,7 +18,9 @@ interface ConfirmProps {
   readonly isPlain?: boolean;
 }
 
-/** A button with an inline confirmation. The first field, or otherwise "Cancel", receives the focus. */
+/**
+ * A button with an inline confirmation. The first field receives the focus. If there is no field, "Cancel" receives it.
+ */
 export function Confirm({
   label,
   question,

@@ -16,7 +16,7 @@ export function EventLog({ events }: { events: readonly ApiEvent[] }): JSX.Eleme
   );
 }
 
-/** Shows how far back the events go, so that an empty list does not imply that nothing happened. */
+/** Shows how far back the events go. Otherwise an empty list would suggest that nothing ever happened. */
 export function EventsSince({ events }: { events: Events }): JSX.Element {
   const { items, completeSinceMs, begins = [], missing } = events;
   const time = (atMs: number): string => clockTime(atMs, nowMs.value);

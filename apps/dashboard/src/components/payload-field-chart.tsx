@@ -34,7 +34,7 @@ interface FieldChartProps {
   readonly chart: PinnedChart;
   /** The points received since the topic was opened. */
   readonly live: readonly Point[];
-  /** Samples from the tree, for the time before the nodes started to record every message. */
+  /** Samples that the topic tree collected. They cover the time before the nodes started to record every message. */
   readonly earlier: readonly Point[];
 }
 
@@ -72,7 +72,10 @@ interface TimeChartProps {
   readonly earlier?: readonly Point[];
 }
 
-/** Charts a field's history from the nodes or a stream, followed by the points that the page has received. */
+/**
+ * Charts the history of a field, which comes from the nodes or from a stream. Points that the page has received are
+ * appended.
+ */
 export function TimeChart({ chart, span, live = [], earlier = [] }: TimeChartProps): JSX.Element {
   const lengthMs = LENGTH_MS[span];
   const sinceMs = Math.floor(nowMs.value / MINUTE_MS) * MINUTE_MS - lengthMs; // changes once per minute
@@ -99,7 +102,7 @@ export function TimeChart({ chart, span, live = [], earlier = [] }: TimeChartPro
   );
 }
 
-/** Returns the later points, preceded by the earlier points that are older than all of them. */
+/** Joins two series. Points of `earlier` are included only if they are older than every point of `later`. */
 function joined(earlier: readonly Point[], later: readonly Point[]): Point[] {
   const beginMs = later[0]?.timeMs ?? Number.POSITIVE_INFINITY;
   return [...earlier.filter(({ timeMs }) => timeMs < beginMs), ...later];

@@ -65,7 +65,10 @@ function Picture({ payload }: { payload: Payload }): JSX.Element {
   return <canvas class="payload" ref={canvas} role="img" aria-label="The payload, as an image" />;
 }
 
-/** The Copy and Save buttons. Hidden for a truncated payload, which could be mistaken for the complete one. */
+/**
+ * The Copy and Save buttons. They are hidden if the payload is truncated, because a copy could be mistaken for the
+ * complete payload.
+ */
 export function PayloadActions({ payload, topic }: { payload: Payload; topic: string }): JSX.Element | null {
   if (payload.isCut) return null;
   const save = (): void => {

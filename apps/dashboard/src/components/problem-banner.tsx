@@ -8,7 +8,7 @@ import { clockTime, duration } from '../format.js';
 import { Command } from './copyable-command.js';
 import { nowMs } from './current-time.js';
 
-/** The server repeats an update error at least this often while it persists. */
+/** While an update error persists, the server repeats it at least this often. */
 const TROUBLE_MS = 6000;
 
 /** The banner of current problems and their remedies, most severe first. Minor problems appear only on the overview. */

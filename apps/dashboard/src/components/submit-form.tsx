@@ -5,8 +5,8 @@ interface ChangeFormProps {
   /** The button label. */
   readonly verb: string;
   /**
-   * Resolves to a result message, or throws an error for display. Undefined means that nothing has changed yet, and the
-   * fields keep their values.
+   * Resolves to a result message, or throws an error for display. If it resolves to undefined, nothing has changed yet,
+   * and the fields keep their values.
    */
   readonly act: (form: FormData) => Promise<string | undefined>;
   readonly children: ComponentChildren;

@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { outage } from '../data/live-stream.js';
 
-/** Holds the result of an action. A result from before or during an outage is cleared when the server is back. */
+/** Holds the result of an action. When the server returns after an outage, any older result is cleared. */
 export function useResult<Result>(): [Result | undefined, (result: Result | undefined) => void] {
   const [result, setResult] = useState<Result>();
   const isDown = outage.value !== undefined;

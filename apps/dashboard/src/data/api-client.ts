@@ -49,7 +49,7 @@ async function requestJson<Answer>(path: string, init: RequestInit): Promise<Ans
   return (await request(path, init)).json(); // the API contract defines the response type
 }
 
-/** Notifies the login state when any request finds that the login has ended. */
+/** Signals to the login state that a request was rejected because the login has ended. */
 export const loginEnded = new EventTarget();
 
 /** Resolves to a successful response. Throws RequestError or AbortError. */

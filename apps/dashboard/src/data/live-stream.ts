@@ -28,7 +28,10 @@ export const updateError = signal<{ readonly atMs: number; readonly why: string 
 
 const RETRY_MS = 2000;
 const BUSY_RETRY_MS = 10_000;
-/** The overview arrives every second, or every four from a busy node. A dead connection may never report an error. */
+/**
+ * The stream counts as silent after this time. A timeout is needed because a dead connection may never report an error.
+ * The overview normally arrives every second, or every four seconds from a busy node.
+ */
 const SILENCE_MS = 10_000;
 const subscription = signal<string>('');
 const isVisible = signal(!document.hidden);
@@ -117,7 +120,9 @@ listen({
   end: () => loginEnded.dispatchEvent(new Event('ended')),
 });
 
-/** Reports a silent stream, but waits longer before replacing it, because a slow server may still respond. */
+/**
+ * Reports that the stream is silent. Reconnects only after a further delay, because a slow server may still respond.
+ */
 function watchSilence(): void {
   wait(SILENCE_MS, () => {
     fail('The server is not sending updates.');

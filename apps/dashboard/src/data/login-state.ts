@@ -16,7 +16,7 @@ loginEnded.addEventListener('ended', () => {
   login.value = null;
 });
 
-/** Whether the page holds data from an earlier login, which the next user may not be allowed to see. */
+/** Whether the page holds data from an earlier login. The next user may not be allowed to see that data. */
 let wasLoggedIn = false;
 
 /** Whether the user has at least this role. Each role includes the permissions of the previous ones. */

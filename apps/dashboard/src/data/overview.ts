@@ -38,7 +38,10 @@ export function startOverview(): () => void {
   });
 }
 
-/** Appends a point to the history when one is due, with unknown points for the time that the page was hidden. */
+/**
+ * Appends a point to the history when the next one is due. Fills the time during which the page was hidden with unknown
+ * values.
+ */
 export function appendHistory(history: Overview['history'], { atMs, now }: OverviewNow): Overview['history'] {
   const { everyMs, endMs, points, begins } = history;
   const due = Math.floor((atMs - endMs) / everyMs);

@@ -11,7 +11,7 @@ const nameOf = ({ path }: Field): string => path.split(PATH_SEPARATOR).at(-1) ??
 
 export const isDiagnostic = (field: Field): boolean => DIAGNOSTIC.test(nameOf(field).toLowerCase());
 
-/** Sorts measurements before diagnostics, and changing fields first within each group. */
+/** Sorts measurements before diagnostics. Within each group, fields whose values change come first. */
 export function byInterest(fields: readonly Field[], isChanging: (path: string) => boolean): Field[] {
   const rank = (field: Field): number => {
     const known = MEASUREMENTS.indexOf(nameOf(field).toLowerCase());

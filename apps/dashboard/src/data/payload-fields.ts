@@ -9,7 +9,10 @@ export interface Field {
   readonly path: string;
   /** The value as it was sent, so that a number keeps all its digits. */
   readonly text: string;
-  /** The value for charts. Undefined if it is not a number, or is an integer that a double cannot represent exactly. */
+  /**
+   * The numeric value for charts. Undefined if the field is not a number, or is an integer too large for a double to
+   * represent exactly.
+   */
   readonly value: number | undefined;
 }
 
@@ -97,7 +100,7 @@ export interface Part {
 const TOKENS = /"(?:[^"\\]|\\.)*"|[\p{L}\p{N}_.+-]+|[^"\p{L}\p{N}_.+-]+|"/gu;
 const SHOWN_MAX = 400;
 
-/** Splits a message into parts, and marks those that differ from the previous message at the same position. */
+/** Splits a message into parts. Marks each part that differs from the corresponding part of the previous message. */
 export function diffParts(payload: Payload, before: Payload | undefined): Part[] {
   const tokens = tokensOf(payload);
   const old = before && tokensOf(before);

@@ -21,7 +21,7 @@ addEventListener('hashchange', () => {
 
 type Query = Readonly<Record<string, string | undefined>>;
 
-/** The search, filter and sort parameters of a list, which links within a page preserve. */
+/** The search, filter and sort parameters of a list. Links within a page preserve them. */
 const LIST_PARAMS = ['q', 'show', 'sort'];
 
 /** Returns the URL of a view: `link('topics', { name: 'garden/valve' })`. */

@@ -11,7 +11,10 @@ export interface Reading {
 }
 
 const HISTORY_MS = 180_000;
-/** Limits on readings per series and on the number of series, which bound the memory of a long-lived tab. */
+/**
+ * The maximum number of readings per series, and the maximum number of series. They bound the memory of a long-lived
+ * tab.
+ */
 const READINGS_MAX = 120;
 const SERIES_MAX = 10_000;
 

@@ -130,7 +130,10 @@ const COLUMNS: readonly { name: string; sort?: Sorted }[] = [
   { name: 'Queued', sort: 'waiting' },
 ];
 
-/** Returns the CSS classes of the columns. A narrow list hides `c3`, then `c2`, but never the sort column. */
+/**
+ * Returns the CSS classes of the columns. As the list gets narrower, it hides class `c3` and then `c2`. The sort column
+ * is never hidden.
+ */
 function classesFor(sorted: Sorted): readonly string[] {
   const shown = sorted === 'id' ? 'waiting' : sorted;
   const number = (column: Sorted, hidden: string): string => (column === shown ? 'num' : `num ${hidden}`);

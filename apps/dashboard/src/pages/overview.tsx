@@ -130,7 +130,8 @@ function ActiveOverview({ state }: { state: State }): JSX.Element {
 }
 
 /**
- * The nodes track publishers only while the diagram is open, so an empty flow does not imply that there is no traffic.
+ * The placeholder for an empty flow diagram. There may still be traffic, because the nodes track publishers only while
+ * the diagram is open.
  */
 function NoFlow({ state: { now } }: { state: State }): JSX.Element {
   if (flow.value === undefined || now.in !== 0 || demo.value.isRunning)
@@ -212,7 +213,7 @@ function DayFigures({ state }: { state: State }): JSX.Element {
   return <Trends state={{ ...state, history }} lengthMs={LENGTH_MS.day} />;
 }
 
-/** Describes since when the history is complete. It is held in memory, so a node loses it on restart. */
+/** Describes how far back the history is complete. A node holds its history in memory, and loses it on restart. */
 function historyNote({ history, nodes }: State, lengthMs: number): string {
   const late = history.begins.filter(({ atMs }) => atMs > nowMs.value - lengthMs);
   const last = late.toSorted((one, other) => other.atMs - one.atMs)[0];
@@ -247,8 +248,8 @@ interface FigureProps {
 }
 
 /**
- * A metric with its trend line, and a marker where a node became unreachable. While there are few points, the chart
- * spans a fifth of the time range.
+ * A metric with its trend line. A marker shows when a node became unreachable. Even with few points, the chart spans at
+ * least a fifth of the time range.
  */
 function Figure({ kind, state, lengthMs, read }: FigureProps): JSX.Element {
   const { points, everyMs, endMs } = state.history;

@@ -28,7 +28,7 @@ const MESSAGES_SHOWN = 12;
 /** The selected topic: its state on the broker, and the messages since it was opened, newest first. */
 const topic = signal<Topic | undefined>();
 const messages = signal<readonly TopicMessage[]>([]);
-/** The number of messages that the live stream skipped because of their rate. */
+/** The number of messages that the live stream skipped because they arrived too fast. */
 const skipped = signal(0);
 listen({
   topic: (now) => {
@@ -141,7 +141,10 @@ function PathAndName({ name, isBranch }: { name: string; isBranch: boolean }): J
   );
 }
 
-/** Shown for a branch without its own message, or for a topic with no message since tracking started. */
+/**
+ * Shown for a branch that has no message of its own. Also shown for a topic that has had no message since tracking
+ * started.
+ */
 function NoMessage({ row, isKnown }: { row: TopicRow | undefined; isKnown: boolean }): JSX.Element | null {
   if (!row && !isKnown) return null;
   if (!row) return <p>This topic has no retained message, and none has been published since the page was opened.</p>;

@@ -33,7 +33,7 @@ function setOpen(path: string, isOpen: boolean): void {
   open.value = changed;
 }
 
-/** The number of lines up to which branches are expanded automatically. */
+/** Branches are expanded automatically until the tree has this many lines. */
 const FIRST_LINES = 24;
 const FIRST_MS = 4000;
 let firstMs: number | undefined;
@@ -43,7 +43,7 @@ let isToggled = false;
 function autoExpand(lines: ReturnType<typeof linesOf>): void {
   if (isToggled) return;
   const rows = lines.flatMap((line) => ('row' in line ? [line.row] : []));
-  // Expand the only branch on a level regardless of its size.
+  // If a level has only one branch, expand it regardless of its size.
   const last = rows.at(-1);
   const isChain = lines.every(({ level }, index) => level === index + 1);
   if (isChain && last?.isBranch && !open.value.has(last.path)) setOpen(last.path, true);

@@ -1,5 +1,6 @@
-// Escapes bidirectional control characters. U+202E reverses the following text, which makes `invoice\u202efdp.exe` look
-// like a PDF. Names appear in almost every component, so a Preact hook escapes all element text.
+// Escapes bidirectional control characters. For example, U+202E reverses the text after it, which makes
+// `invoice\u202efdp.exe` look like a PDF. A Preact hook escapes the text of all elements, because almost every
+// component shows names.
 import { options } from 'preact';
 
 /** The embeddings, overrides and isolates of UAX #9. */

@@ -3,7 +3,7 @@ import { nowMs } from '../components/current-time.js';
 import { outage, updatedMs } from '../data/live-stream.js';
 import { clockSeconds, duration } from '../format.js';
 
-/** The live indicator. It shows the time of the last update, so it stops when updates stop. */
+/** The live indicator. It shows the time of the last update, so it freezes when updates stop. */
 export function LiveIndicator(): JSX.Element {
   const sinceMs = outage.value?.sinceMs;
   const atMs = updatedMs.value;

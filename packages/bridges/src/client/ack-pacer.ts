@@ -1,6 +1,6 @@
 // Limits how many messages are acknowledged to the local broker per event-loop iteration. The broker sends one new
-// message per acknowledgement, and iterations take longer when other clients are busy. A backlog therefore drains with
-// the CPU time that other clients leave unused.
+// message per acknowledgement, so this also limits the bridge's rate. Iterations take longer when other clients are
+// busy, so a backlog uses only the CPU time that those clients leave unused.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientConnection } from './client-connection.js';

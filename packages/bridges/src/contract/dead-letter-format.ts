@@ -13,7 +13,8 @@ const REASON = 'reason';
 const PUBLISHED_AT = 'published-at';
 
 /**
- * The reason prefix of inbound dead letters, which are never resent to the remote broker. Stored, so do not change it.
+ * The reason prefix that marks inbound dead letters. These are never resent to the remote broker. Do not change the
+ * prefix, because it is part of stored messages.
  */
 export const INBOUND_REASON_PREFIX = 'this broker does not take it';
 

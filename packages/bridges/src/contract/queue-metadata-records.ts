@@ -3,7 +3,7 @@
 import type { Checkpoint } from './stream-checkpoint.js';
 
 export interface QueueRecord {
-  /** The `out` routes that the session was last subscribed for. */
+  /** The `out` routes for which the session's subscriptions were last set up. */
   readonly out: readonly string[];
   /** A hash of the target settings at that time. */
   readonly target?: number | undefined;
@@ -13,7 +13,7 @@ export interface QueueRecord {
   readonly filters: readonly QueuedFilter[];
   /** The last dead letter that was resent. */
   readonly resent?: Checkpoint | undefined;
-  /** The number of dead letters that had not been resent when the queue of a removed bridge was closed. */
+  /** For a removed bridge: how many dead letters were still waiting to be resent when its queue was closed. */
   readonly deadLetters?: number | undefined;
 }
 
@@ -21,7 +21,10 @@ export interface QueuedFilter {
   readonly filter: string;
   /** The message shard of the filter's stream; undefined if no stream covers the whole filter. */
   readonly shard?: number | undefined;
-  /** The offset at which the filter was added; earlier messages are not sent. Earlier versions do not record it. */
+  /**
+   * The stream offset at the time when the filter was added. Messages before it are not sent. Earlier releases do not
+   * record this field.
+   */
   readonly since?: number | undefined;
 }
 

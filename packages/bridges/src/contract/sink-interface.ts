@@ -35,8 +35,9 @@ export interface SinkMessage {
 export interface SinkWork {
   readonly signal: AbortSignal;
   /**
-   * Stores rejected messages as dead letters, given their batch indexes and reasons. A sink with checkpoints calls this
-   * before it commits them. If it throws, the batch fails and no message counts as rejected.
+   * Stores rejected messages as dead letters. The map has the rejection reason for each batch index. A sink with
+   * checkpoints must call this before it commits a checkpoint. If the call throws, the batch fails and no message
+   * counts as rejected.
    */
   readonly storeRejected: (refused: ReadonlyMap<number, string>) => Promise<void>;
 }
@@ -47,7 +48,8 @@ export interface Deferral {
   /** The minimum delay before the next attempt, in milliseconds. */
   readonly afterMs?: number | undefined;
   /**
-   * The message itself may be the cause. It is rejected if it keeps failing while a later one on its topic succeeds.
+   * Whether the message itself may be the cause. Such a message is rejected if it keeps failing while a later message
+   * on the same topic succeeds.
    */
   readonly isSuspect?: boolean;
 }
@@ -59,29 +61,35 @@ export interface Sink {
   /** The maximum number of messages per batch. */
   readonly batchMax: number;
   /**
-   * The maximum number of batches in flight. If set, concurrent batches never share a topic, and a deferred message
-   * delays only its own topic. If absent, all messages are sent in a single order, one batch at a time.
+   * The maximum number of batches in flight. If it is set, concurrent batches never share a topic, and a deferred
+   * message delays only its own topic. Otherwise one batch is sent at a time, and order is preserved across all topics.
    */
   readonly concurrency?: number | undefined;
   /** The maximum number of unacknowledged messages. If all of them are deferred, nothing else is sent. */
   readonly window?: number;
-  /** Connects without writing and returns its findings. A sink without this method first connects in write(). */
+  /**
+   * Connects without writing, and returns the findings. If a sink lacks this method, it connects on the first write().
+   */
   check?(): Promise<string[]>;
   /**
-   * Replaces check() at the start of a session, if check() would fail for a problem that affects only some messages.
+   * If present, this is called instead of check() at the start of a session. A sink needs it if its check() fails on
+   * problems that affect only some messages.
    */
   connect?(): Promise<void>;
   /**
-   * Resolves when each message is stored, rejected or deferred. Deferred messages are passed again as the same objects.
-   * A sink that defers a message must also defer the later messages of the batch that depend on its order. An exception
-   * ends the session, and the next session resends the whole batch, after `afterMs` if a BridgeError has one.
+   * Resolves when each message is stored, rejected or deferred.
+   *
+   *   - Deferred messages are passed again later, as the same objects.
+   *   - If a sink defers a message, it must also defer the later messages of the batch that must not overtake it.
+   *   - An exception ends the session, and the next session resends the whole batch. If the exception is a BridgeError
+   *     with `afterMs`, the next session starts after that delay.
    */
   // biome-ignore lint/suspicious/noConfusingVoidType: a sink that never defers need not return anything
   write(batch: readonly SinkMessage[], work: SinkWork): Promise<Deferrals | void>;
   /**
-   * For a sink that commits checkpoints atomically with its writes: returns the offset of the first message that the
-   * target does not have. The bridge reads the stream of `filter` from there, which gives exactly-once delivery. For
-   * `since`, see QueuedFilter.
+   * Returns the offset of the first message that the target does not have. The bridge reads the stream of `filter` from
+   * there, which gives exactly-once delivery. Only a sink that commits checkpoints atomically with its writes has this
+   * method. For `since`, see QueuedFilter.
    */
   resumeOffset?(filter: string, read?: ReadStream, since?: number): Promise<number | undefined>;
   /** Called periodically while there is nothing to write. An exception ends the session. */

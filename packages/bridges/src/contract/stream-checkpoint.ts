@@ -1,5 +1,5 @@
-// A checkpoint identifies the last message of a stream that a reader has processed. An offset alone is not enough,
-// because offsets restart in a renamed stream and are reused after storage has lost its tail.
+// A checkpoint identifies the last message of a stream that a reader has processed. An offset alone is not enough, for
+// two reasons. Offsets restart when a stream is renamed, and they are reused after storage has lost its newest records.
 
 import type { SinkMessage } from './sink-interface.js';
 import type { ReadStream, StreamEntry } from './stream-reader-interface.js';
@@ -29,8 +29,9 @@ export function isCommitted(
 }
 
 /**
- * Returns the offset at which the reader resumes in the filter's current stream. Returns undefined if the checkpoint
- * belongs to another stream and this stream has nothing newer; the cursor of the bridge's session applies then.
+ * Returns the offset at which the reader resumes in the filter's current stream. If the checkpoint belongs to another
+ * stream and the current stream has no newer message, returns undefined. The bridge then resumes at its session's
+ * cursor.
  */
 export async function resumeOffset(
   { next, last }: Checkpoint,

@@ -72,7 +72,7 @@ export class Routes {
     return new Routes(routes);
   }
 
-  /** The filters to subscribe to. A filter that another one covers is omitted, to avoid duplicate messages. */
+  /** The filters to subscribe to. To avoid duplicate messages, a filter is omitted if another filter covers it. */
   get filters(): readonly string[] {
     const filters = this.#routes.flatMap(({ filter, shared = filter, template }) =>
       template === undefined ? [] : [shared],
@@ -81,7 +81,7 @@ export class Routes {
     return different.filter((one) => !different.some((other) => other !== one && covers(other, unshared(one))));
   }
 
-  /** Returns these routes, followed by `others`, followed by identity routes for `filters`. */
+  /** Returns a combined list: first these routes, then `others`, then routes that forward `filters` unchanged. */
   followedBy(others: Routes, filters: readonly string[]): Routes {
     const unchanged = filters.map((filter) => ({ filter, name: filter, template: 'unchanged' }) as const);
     return new Routes([...this.#routes, ...others.#routes, ...unchanged]);
@@ -108,8 +108,8 @@ export class Routes {
   }
 
   /**
-   * Returns the reason why an outbound message without a destination becomes a dead letter. Returns undefined if it is
-   * discarded instead, because it is excluded or has QoS 0 and no route.
+   * For an outbound message without a destination, returns the reason why it becomes a dead letter. Returns undefined
+   * if the message is simply discarded. That applies to excluded topics, and to QoS 0 messages that match no route.
    */
   rejectionReason({ topicName, qos }: { readonly topicName: string; readonly qos: number }): string | undefined {
     if (this.hasInvalidDestination(topicName)) return INVALID_DESTINATION;

@@ -155,7 +155,7 @@ function settingsOf(bridge: Draft): MosquittoBridge['settings'] {
 
 function printBridge({ name, settings, remarks }: MosquittoBridge): string[] {
   const urls = [settings.get('url') ?? []].flat();
-  /** All lines of a bridge are in one file, so only the first location names it. */
+  /** Only the first location includes the file name, because all lines of a bridge are in the same file. */
   const locations = new Map<string, string>();
   for (const [line, remark] of remarks) {
     const text = `${line.option}: ${remark}`;

@@ -24,7 +24,10 @@ const VERSIONS = new Set(['mqttv50', 'mqttv311']);
 
 const SYSTEM_AUTHORITIES = /^\/etc\/(ssl|pki\/tls)\/certs\/?$/;
 
-/** Mosquitto reads a number or keyword up to the next space, so a comment may follow. A string takes the whole line. */
+/**
+ * Mosquitto reads a number or keyword only up to the next space, so a comment may follow it. A string value extends to
+ * the end of the line.
+ */
 const firstWord = (value: string): string => value.split(/\s/, 1)[0] ?? '';
 
 const setting =
@@ -36,7 +39,7 @@ const setting =
       : undefined;
   };
 
-/** An unsupported option that needs no remark if its value matches RobustMQ's fixed behavior. */
+/** An option that RobustMQ does not support. It needs no remark if its value matches what RobustMQ always does. */
 const only =
   (always: string, why: string): Option =>
   (value) =>
@@ -50,7 +53,10 @@ const without =
   () =>
     `is not supported: ${why}`;
 
-/** An option that implies TLS. If that is wrong, the connection fails instead of sending a password in plaintext. */
+/**
+ * An option that turns on TLS. If the remote broker does not use TLS, the connection fails, which is safer than sending
+ * a password in plaintext.
+ */
 const withTls =
   (option: Option): Option =>
   (value, bridge) => {

@@ -10,7 +10,10 @@ import { type KafkaRequest, writeText } from './requests.js';
 
 /** The request timeout. */
 const REQUEST_TIMEOUT_MS = 30_000;
-/** Also detects a server that is not Kafka, whose first bytes decode to a larger length. */
+/**
+ * The response size limit. It also detects a server that is not Kafka, because the first bytes from such a server
+ * decode to a larger length.
+ */
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 const CLIENT_ID = 'robustmq';
 

@@ -57,9 +57,15 @@ const REQUEST_BYTES_MAX = 1_000_000;
 const BATCH_OVERHEAD_BYTES = 384;
 /** A record above REQUEST_BYTES_MAX is rejected after it has caused this many disconnects. */
 const DISCONNECTS_MAX = 5;
-/** A longer throttle time defers the records, so that other brokers are not delayed. */
+/**
+ * If a broker throttles for longer than this, its records are deferred, so that requests to other brokers are not
+ * delayed.
+ */
 const THROTTLE_WAIT_MS_MAX = 1000;
-/** The limit on partitions with sequence state. Above it, sequences restart under a new producer id. */
+/**
+ * The maximum number of partitions whose sequence numbers are tracked. Above it, the producer gets a new id and all
+ * sequences restart.
+ */
 const TRACKED_PARTITIONS_MAX = 100_000;
 
 export class KafkaProducer {
@@ -230,7 +236,10 @@ export class KafkaProducer {
     settle(batches.splice(0, 1), { kind: 'refused', why });
   }
 
-  /** Also required after dropping a batch that Kafka may have, or Kafka would treat the next batch as a duplicate. */
+  /**
+   * Discards the producer id. This is also required after dropping a batch that Kafka may have stored. Otherwise Kafka
+   * would treat the next batch as a duplicate.
+   */
   #forgetProducer(): void {
     this.#producer = undefined;
   }
@@ -259,7 +268,7 @@ function settle(batches: readonly Batch[], outcome: Outcome): void {
     }
 }
 
-/** Returns the leading partitions whose next batches fit in one request. */
+/** Returns as many partitions from the front of the list as fit in one request, counting the next batch of each. */
 function inOneRequest(partitions: readonly Partition[]): readonly Partition[] {
   let bytes = 0;
   const count = partitions.findIndex(({ batches }) => {

@@ -13,8 +13,8 @@ import { TopicMetadata } from './topic-metadata.js';
 
 export interface KafkaOptions extends KafkaClusterOptions {
   /**
-   * The Kafka topics named literally in the configuration. If one is missing, its messages are deferred. If a topic
-   * derived from an MQTT topic is missing, the message is rejected.
+   * The Kafka topics that the configuration names literally. If such a topic does not exist, its messages are deferred.
+   * Other topic names are derived from MQTT topics. If one of those does not exist, the message is rejected.
    */
   readonly topics: readonly string[];
 }
@@ -95,8 +95,8 @@ function outgoingOf(message: SinkMessage): Outgoing {
 }
 
 /**
- * Builds a record. The bridge's headers follow the publisher's, because Kafka clients use the last header of a name. An
- * empty retained message, which is a deletion in MQTT, becomes a tombstone.
+ * Builds a record. The bridge's headers come after the publisher's headers, because Kafka clients use the last header
+ * with a given name. An empty retained message, which is a deletion in MQTT, becomes a tombstone.
  */
 function recordOf({ id, source, payload, retain, properties, publishedAtMs }: SinkMessage): KafkaRecord {
   const { userProperties = [], contentType } = properties;

@@ -21,7 +21,9 @@ type ScramHash = 'sha256' | 'sha512';
 
 const UNSUPPORTED_MECHANISM = 33;
 const ILLEGAL_SASL_STATE = 34;
-/** RFC 7677 requires at least 4,096 iterations. This many take about one second of CPU time. */
+/**
+ * The maximum iteration count, which takes about one second of CPU time. RFC 7677 requires at least 4,096 iterations.
+ */
 const ITERATIONS_MAX = 1_000_000;
 
 /** Resolves with false if the broker does not offer the mechanism. Errors: REFUSED, UNREACHED. */

@@ -38,7 +38,8 @@ export class TopicMetadata {
   }
 
   /**
-   * Whether the error rejects messages permanently: the topic is not writable, and its name came from an MQTT topic.
+   * Whether the error rejects messages permanently. It does if the Kafka topic is not writable and its name was derived
+   * from an MQTT topic.
    */
   isPermanentError(topic: string, errorCode: number): boolean {
     return isUnwritable(errorCode) && !this.#configured.has(topic);

@@ -1,5 +1,6 @@
-// One session between the local and a remote MQTT broker. It connects to the remote broker, then to the local broker,
-// sets up the configured subscriptions on both, and relays messages until either connection closes.
+// One session between the local broker and a remote MQTT broker. It connects to the remote broker first, and then to
+// the local broker. It sets up the configured subscriptions on both, and relays messages until either connection
+// closes.
 
 import { clusterNamedIn, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -116,7 +117,10 @@ export class MqttSession {
     this.#start(relay, remote);
   }
 
-  /** Sends local retained messages before resubscribing, so that the retained messages sent back are up to date. */
+  /**
+   * Sends the local retained messages first, and then resubscribes. This way, the retained messages that the remote
+   * broker sends back are up to date.
+   */
   async #followUp(
     relay: Relay,
     subscriptions: RemoteSubscriptions,

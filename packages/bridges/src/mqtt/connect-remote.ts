@@ -58,7 +58,7 @@ interface ProtocolVariant {
 }
 
 const MQTT_5: ProtocolVariant = { version: 5, bridge: false };
-/** Tried in order, because some brokers, such as NATS, do not support the bridge flag. */
+/** The variants are tried in order, because some brokers, such as NATS, do not support the bridge flag. */
 const MQTT_311: readonly ProtocolVariant[] = [
   { version: 4, bridge: true },
   { version: 4, bridge: false },
@@ -93,8 +93,9 @@ async function negotiate(url: string, options: RemoteOptions, deps: RemoteDeps):
   const first = await tryConnect(url, MQTT_5, { options, deps });
   if (isConnected(first)) return first;
   if (first !== 'unsupported') {
-    // RabbitMQ 3 closes the connection on an MQTT 5 CONNECT, but so does a network failure. MQTT 3.1.1 has neither
-    // properties nor negative acknowledgements, so retry MQTT 5 once the remote broker is known to be reachable.
+    // The connection closed without a CONNACK. The cause may be RabbitMQ 3, which lacks MQTT 5, or a network failure.
+    // So check with MQTT 3.1.1 that the broker is reachable, and then try MQTT 5 again. MQTT 5 is worth the retry,
+    // because MQTT 3.1.1 has neither properties nor negative acknowledgements.
     const probe = await connectMqtt311(url, { options, deps: { ...deps, events: IGNORED } });
     probe.connection.close('the remote broker is reachable');
     const second = await tryConnect(url, MQTT_5, { options, deps });

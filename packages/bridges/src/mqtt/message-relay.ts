@@ -1,10 +1,10 @@
 // Relays messages between the connections to the local broker and the remote broker.
 //
-//   - A message is acknowledged to its source after the destination has acknowledged it, or after the destination has
-//     rejected it and the local broker has stored it as a dead letter.
+//   - A message is acknowledged to its source after the destination has acknowledged it. If the destination rejects it,
+//     it is acknowledged after the local broker has stored it as a dead letter.
 //   - An outbound message keeps the packet id that the local broker assigned, so acknowledgements cannot be confused.
 //     After a reconnect, the local session redelivers in-flight messages with the same ids, before any new message.
-//   - An error is not a rejection. Both connections close, and the messages are resent after the reconnect.
+//   - An error does not count as a rejection. Both connections close, and the messages are resent after the reconnect.
 
 import {
   BRIDGE_PATH,
@@ -88,9 +88,7 @@ const PACKET_IDS = 65_534;
 /** A skipped message is retried after this much idle time. */
 const RETRY_MS = 10_000;
 const TOPIC_BYTES_MAX = 65_535;
-/**
- * The size that a bridge may add to a message, within the allowance of the broker's in-process-bridge-connection.ts.
- */
+/** How many bytes a bridge may add to a message. The broker allows for them; see in-process-bridge-connection.ts. */
 const ADDED_BYTES_MAX = 1024;
 const ADDED_PROPERTIES_MAX = 4;
 
@@ -198,8 +196,8 @@ export class Relay {
     const { pathId } = this.#options;
     const { clusterId } = this.#limits;
     if (pathId === undefined || packet.properties === undefined) return false;
-    // Inbound messages that arrived while the bridge drained an assigned queue were published with that queue's client
-    // id.
+    // The bridge marked this message as inbound. No Local misses such a message if it arrived while the bridge drained
+    // an assigned queue, because it was then published under that queue's client id.
     if (hasPassed(packet, `${pathId}-${this.#options.name}`)) return true;
     return hasPassed(packet, pathId) || (clusterId !== undefined && hasPassed(packet, clusterId));
   }
@@ -352,7 +350,10 @@ export class Relay {
     return count < ERRORS_MAX ? 'failed' : { rejection: `the remote broker returned an error ${count} times` };
   }
 
-  /** Handles a message from the remote broker. `isBacklog` means that it was queued there for a removed filter. */
+  /**
+   * Handles a message from the remote broker. `isBacklog` means that the remote broker queued it for a filter that is
+   * no longer configured.
+   */
   receive(packet: PublishPacket, { isBacklog }: { readonly isBacklog: boolean }): void {
     const routed = this.#options.in.find(packet.topicName);
     const { pathId, name } = this.#options;
@@ -415,14 +416,18 @@ export class Relay {
     this.#localAcks.set(packetId, (reasonCode) => {
       if (reasonCode < ReasonCode.unspecifiedError) return then(undefined);
       const reason = describeReason(reasonCode);
-      // For a retained message, a quota error means the retained limit. If the disk is full, the dead letter fails too.
+      // For a retained message, a quota error means that the limit on retained messages is reached. The cause could
+      // also be a full disk, but then storing the dead letter fails too.
       const isOfMessage = REJECTIONS.has(reasonCode) || (packet.retain && reasonCode === ReasonCode.quotaExceeded);
       if (isOfMessage) then(reason);
       else this.#local.close(`the local broker could not store a message: ${reason}; it will be redelivered`);
     });
   }
 
-  /** Publishes the message, or returns the reason why the local broker would close the connection on it. */
+  /**
+   * Publishes the message to the local broker. If the message would make that broker close the connection, returns the
+   * reason instead.
+   */
   #writeLocal(message: PublishPacket): string | undefined {
     const { packetBytesMax } = this.#local;
     if (3 * message.topicName.length > TOPIC_BYTES_MAX && Buffer.byteLength(message.topicName) > TOPIC_BYTES_MAX)

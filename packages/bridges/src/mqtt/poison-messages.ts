@@ -1,11 +1,11 @@
 // Detects poison messages: messages that make the remote broker close the connection. An MQTT 3.1.1 broker has no other
-// way to reject a message, and the bridge would retry it forever, blocking all later messages. An unreliable network
-// causes the same symptom temporarily, so detection has several stages:
+// way to reject a message. Without detection, the bridge would retry such a message forever and block all later
+// messages. An unreliable network causes the same symptom temporarily, so detection has several stages:
 //
 //   - After several disconnects with the same oldest in-flight message, messages are sent one at a time.
 //   - After several more disconnects with only that message in flight, it is skipped and the next one is tried.
-//   - A skipped message is retried alone after each acknowledgement, and when the bridge is idle. It is rejected if it
-//     causes several more disconnects after a later message was acknowledged.
+//   - A skipped message is retried alone after each acknowledgement, and when the bridge is idle. Once a later message
+//     has been acknowledged, further disconnects count against the skipped message. After several, it is rejected.
 //   - If many messages are skipped and none is accepted, the remote broker is at fault. All are retried and none is
 //     rejected.
 
@@ -15,7 +15,10 @@ const SKIPPED_MAX = 20;
 
 interface Skipped {
   readonly topicName: string;
-  /** The disconnects it has caused since a later message was acknowledged; undefined until one is. */
+  /**
+   * The number of disconnects that this message has caused since a later message was acknowledged. Undefined if no
+   * later message has been acknowledged yet.
+   */
   disconnects: number | undefined;
   /** Whether a later retained message on the same topic has been acknowledged. */
   isSuperseded: boolean;

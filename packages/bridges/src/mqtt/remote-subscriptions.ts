@@ -1,5 +1,6 @@
-// Maintains the `in` subscriptions on the remote broker. The local session has a marker subscription for each, so that
-// a filter removed from the configuration can be detected and unsubscribed remotely.
+// Maintains the `in` subscriptions on the remote broker. For each of them, the local session has a marker subscription.
+// When a filter is removed from the configuration, its marker shows that the bridge must unsubscribe from it on the
+// remote broker.
 
 import { covers, type PublishPacket, ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -59,7 +60,10 @@ export class RemoteSubscriptions {
     for (const filter of this.#resumed) await this.#subscribe(filter);
   }
 
-  /** Must be called for each inbound message. Returns whether it was queued for a removed filter. */
+  /**
+   * Must be called for each inbound message. Returns whether the message was queued for a filter that is no longer
+   * configured.
+   */
   isBacklog({ qos, topicName }: PublishPacket): boolean {
     if (qos === 0 || this.#removed.length === 0) return false;
     this.#isQuiet = false;
@@ -68,8 +72,8 @@ export class RemoteSubscriptions {
   }
 
   /**
-   * Downgrades removed filters to QoS 0, so that they queue nothing new. Used with a remote RobustMQ, which would
-   * discard their backlog on UNSUBSCRIBE. end() follows when the backlog is drained.
+   * Downgrades removed filters to QoS 0, so that they queue no new messages. This is used if the remote broker is
+   * RobustMQ, where UNSUBSCRIBE would discard their backlog. Call end() when the backlog is drained.
    */
   async retire(): Promise<void> {
     const plain = this.#removed.filter((filter) => unshared(filter) === filter);
@@ -85,7 +89,10 @@ export class RemoteSubscriptions {
     }
   }
 
-  /** Unsubscribes from removed filters. Their markers stay until end(), to recognize a backlog after a reconnect. */
+  /**
+   * Unsubscribes from removed filters. Their markers stay until end(), so that a backlog is still recognized after a
+   * reconnect.
+   */
   async unsubscribe(): Promise<void> {
     if (this.#removed.length > 0) await this.#sides.remote.unsubscribe(this.#removed);
   }

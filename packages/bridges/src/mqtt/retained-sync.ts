@@ -1,8 +1,10 @@
-// Sends the retained messages that the remote broker has missed, because QoS 0 is not queued while it is offline.
+// Sends the retained messages that the remote broker has missed. It misses QoS 0 messages while it is offline, because
+// they are not queued.
 //
-//   - It sends the changes since the last confirmed sync, or everything if the remote session was lost or a filter is
-//     new.
-//   - It runs after the backlog, which may contain older states, and skips the states that the backlog delivered.
+//   - The sync sends the changes since the last confirmed sync. If the remote session was lost or a filter is new, it
+//     sends everything.
+//   - The sync runs after the backlog, because the backlog may contain older retained values. It skips values that the
+//     backlog has already delivered.
 //   - A PINGRESP confirms that the remote broker has read everything sent before the PINGREQ.
 
 import { hash } from 'node:crypto';
@@ -43,14 +45,14 @@ const BACKPRESSURE_POLL_MS = 20;
 /** A message is assumed to reach the bridge within this time after it is published. */
 const ARRIVED_MS = 250;
 const STORE_MS = 60_000;
-/** The limit on tracked backlog topics. Beyond it, a state may be sent twice. */
+/** The maximum number of backlog topics that are tracked. For further topics, a retained message may be sent twice. */
 const SENT_MAX = 100_000;
 /** The sync is skipped after this many failures, so that a poison message cannot block the bridge. */
 const FAILURES_MAX = 3;
 
 const digestOf = ({ payload }: Pick<PublishPacket, 'payload'>): string => hash('sha1', payload, 'base64');
 
-/** A record without filters means that the remote broker lost its state, and overrides the stored record. */
+/** A record without filters means that the remote broker lost its state. Such a record overrides the stored one. */
 const isNewer = (stored: RetainedRecord | undefined, { syncedMs, filters }: RetainedRecord): boolean =>
   filters.length > 0 && stored !== undefined && stored.syncedMs > syncedMs;
 
@@ -58,7 +60,7 @@ export class RetainedSync {
   readonly #name: string;
   readonly #filters: readonly string[];
   readonly #deps: RetainedSyncDeps;
-  /** A digest of the last retained payload in the backlog, by topic; undefined once the sync is complete. */
+  /** For each topic, a digest of the last retained payload in the backlog. Undefined once the sync is complete. */
   #sent: Map<string, string> | undefined = new Map();
   #hasRelayed = false;
 

@@ -1,10 +1,11 @@
 // The table `robustmq_places`, which stores checkpoints in the same schema as the target table.
 //
-// The bridge's user may not be allowed to alter the table, and nodes of earlier versions write to it during an upgrade.
-// A checkpoint is therefore stored as four rows per filter, distinguished by a suffix of `reader`:
+// The table cannot get new columns: the bridge's user may not be allowed to alter it, and nodes of earlier versions
+// write to it during an upgrade. A checkpoint is therefore stored as four rows per filter, distinguished by a suffix of
+// `reader`:
 //
 //   <reader>           the next offset; the only row that earlier versions use
-//   <reader>:offset    the next offset when the two rows below were written; they are invalid if it differs
+//   <reader>:offset    a copy of the next offset; if the copy differs, the two rows below are stale
 //   <reader>:shard     the shard of the last message
 //   <reader>:time      the publish time of the last message
 

@@ -24,7 +24,10 @@ const PLACEHOLDER = /\$\{([^}]*)\}/;
 /** Matches a number whose digits or exponent may not fit in a double. */
 const LONG_NUMBER = /\d[\d.]{15}|\d[eE][+-]?\d{3}/;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
-/** Long numbers are parsed as strings with a U+0000 prefix, which cannot occur in a PostgreSQL string. */
+/**
+ * Long numbers are parsed as strings and marked with a U+0000 prefix. That character cannot occur in a PostgreSQL
+ * string.
+ */
 const MARKED_NUMBER = /"\\u0000(-?\d[\d.eE+-]*)"/g;
 /** A path step: `.name`, `[0]`, `["name"]` or `['name']`. Other brackets are part of the name. */
 const STEP = /\[(\d+)\]|\["([^"]*)"\]|\['([^']*)'\]|\.?((?:(?!\[(?:\d+|"[^"]*"|'[^']*')\])[^.])+)|\.(?!\[)/g;

@@ -1,5 +1,5 @@
-// Builds the connection options for `pg`, which ignores its `ssl` option if the URL has a TLS parameter. These
-// parameters are therefore removed from the URL and merged with the bridge's TLS files. They mean the same as in `pg`
+// Builds the connection options for `pg`. If the URL has a TLS parameter, `pg` ignores its `ssl` option. So TLS
+// parameters are removed from the URL and merged with the bridge's TLS files. The parameters mean the same as in `pg`
 // 8.
 
 import type { ClientConfig } from 'pg';

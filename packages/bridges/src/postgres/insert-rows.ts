@@ -1,4 +1,4 @@
-// Inserts rows in a transaction, and finds by bisection those that the database rejects.
+// Inserts rows in a transaction. If the database rejects a batch, bisects it to find the offending rows.
 // https://www.postgresql.org/docs/current/errcodes-appendix.html
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -12,7 +12,10 @@ export interface Row {
 
 export interface Rejection {
   readonly why: string;
-  /** False if the cause may be the table instead, such as a missing partition or a bug in a trigger. */
+  /**
+   * Whether the row itself caused the error. False if the table may be at fault, for example because of a missing
+   * partition or a bug in a trigger.
+   */
   readonly isAboutRow: boolean;
 }
 
@@ -50,7 +53,7 @@ export class RowInserter {
       this.lastInserted = Math.max(this.lastInserted, rows.at(-1)?.index ?? -1);
       return;
     }
-    // A missing column or privilege also fails with an empty batch.
+    // Check whether the error affects all rows. If a column or a privilege is missing, even an empty batch fails.
     if (this.rejected.size === 0 && !isAboutRow(error)) await this.#client.query(statement, ['[]']);
     if (rows.length === 1) {
       this.rejected.set(first.index, { why: await this.#describe(error), isAboutRow: isAboutRow(error) });

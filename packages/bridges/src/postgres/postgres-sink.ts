@@ -1,8 +1,8 @@
 // The PostgreSQL and TimescaleDB sink. Each message becomes a row, and each batch is one transaction.
 //
 //   - Stream messages are written exactly once, because the transaction also stores a checkpoint. If the stored
-//     checkpoint differs from the one that this sink last saw, the session ends and the next one resumes from the
-//     stored checkpoint.
+//     checkpoint is not the one that this sink last saw, the session ends. The next session resumes from the stored
+//     checkpoint.
 //   - Other messages are written at least once. A unique key on the table prevents duplicate rows.
 //   - A failed row is rejected if the error concerns its values, or if a later row is accepted. Otherwise the table may
 //     be at fault, and the row is deferred. Dead letters are stored before the transaction commits.
@@ -51,7 +51,7 @@ interface Progress {
   readonly checkpoint: Checkpoint | undefined;
   /** The offset to resume from if the checkpoint disappears. */
   readonly origin: number;
-  /** Whether the checkpoint is a bare offset that belongs to another stream. */
+  /** Whether the checkpoint has only an offset, and that offset belongs to another stream. */
   readonly isObsolete?: boolean;
 }
 
@@ -129,14 +129,15 @@ export class PostgresSink implements Sink {
       this.#checkpoints.read(client),
     );
     const checkpoint = checkpoints.get(filter);
-    // A bare offset comes from an earlier version, so it cannot refer to a stream that the filter was given later.
+    // Only earlier releases wrote checkpoints that have just an offset. If `since` is set, the filter got its stream
+    // later, so such a checkpoint belongs to another stream.
     const usable = since === undefined || checkpoint?.last ? checkpoint : undefined;
     const offset = usable && read ? await resumeOffset(usable, { filter, read }) : usable?.next;
     this.#progress.set(filter, { checkpoint, origin: 0, isObsolete: offset === undefined && !checkpoint?.last });
     return offset;
   }
 
-  /** Detects a restored backup while the bridge is idle. Errors: UNREACHED. */
+  /** Detects that the database was restored from a backup while the bridge is idle. Errors: UNREACHED. */
   async probe(signal: AbortSignal): Promise<void> {
     const written = [...this.#progress].flatMap(([filter, { checkpoint }]) => (checkpoint ? [filter] : []));
     if (written.length > 0) await this.#withClient(signal, (client) => this.#verify(client, written));
@@ -181,7 +182,8 @@ export class PostgresSink implements Sink {
       return !isDeepStrictEqual(known.checkpoint, stored.get(filter));
     });
     if (changed === undefined) return;
-    // A backup taken before the first row has no checkpoint, so write the starting offset from memory.
+    // The database may have been restored from a backup that predates the first row, and so has no checkpoint. In that
+    // case, write the starting offset from memory.
     const lost = [...this.#progress].filter(([filter, { checkpoint }]) => checkpoint && !stored.has(filter));
     const origins = new Map(lost.map(([filter, { origin }]) => [filter, { next: origin }]));
     await client.query(`ROLLBACK; ${this.#checkpoints.store(client, origins)}`);
@@ -258,7 +260,9 @@ export class PostgresSink implements Sink {
   }
 }
 
-/** The checkpoint key for a filter's former stream, whose backlog may be redelivered after a crash. */
+/**
+ * The checkpoint key for a stream that the filter used earlier. That stream's backlog may be redelivered after a crash.
+ */
 const formerKey = (filter: string, shard: number): string => `$shard/${shard}/${filter}`;
 
 const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;

@@ -1,5 +1,5 @@
-// Prepares and selects the queue that a bridge reads. Queues of removed bridges that an operator has assigned to it are
-// drained before its own.
+// Prepares and selects the queue that a bridge reads. An operator can assign the queue of a removed bridge to another
+// bridge. That bridge then drains the assigned queue before its own.
 
 import { isDeepStrictEqual } from 'node:util';
 import { type BridgeSubscription, covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
@@ -37,7 +37,8 @@ export interface Queue {
 }
 
 /**
- * The first round retires subscriptions, the second removes drained ones, and the third those that drained meanwhile.
+ * Reconciliation takes up to three rounds. The first retires subscriptions, and the second removes those that are
+ * drained. The third removes those that finished draining in the meantime.
  */
 const ROUNDS_MAX = 3;
 
@@ -62,7 +63,8 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
   const { broker, records } = deps;
   let before = await records.get(name);
   const wanted = Routes.of(out).filters.map((filter) => ({ filter, shard: broker.insight.bridges.shardOf(filter) }));
-  // A session created by an earlier version has no record. Its filters must sort before the ones added now.
+  // A session created by an earlier release has no queue record. Its existing filters must sort before the filters that
+  // are added now.
   const beforeChanges = async (found: readonly BridgeSubscription[]) => {
     if (before !== undefined || found.length === 0) return;
     before = await records.get(name); // another node may have created both meanwhile
@@ -126,7 +128,7 @@ async function subscribeTo(
 }
 
 /**
- * Stops the queue of a removed bridge from growing, and returns it if it has a backlog. Deletes the queue if it has
+ * Stops queuing messages for a removed bridge. Returns the queue if it has a backlog. Deletes the queue if it has
  * neither a backlog nor dead letters. Errors: those of prepareQueue().
  */
 export async function closeQueue(name: string, deps: QueueDeps): Promise<Queue | undefined> {
@@ -142,9 +144,9 @@ export async function closeQueue(name: string, deps: QueueDeps): Promise<Queue |
 }
 
 /**
- * Prepares the bridge's own queue. During a rolling restart the owner may still have the old routes, so it uses the
- * routes of the most recently started node, provided that the target is the same. Otherwise it would unsubscribe from a
- * filter whose messages that node acknowledges.
+ * Prepares the bridge's own queue. During a rolling restart, the owner of the bridge may still have the old routes. If
+ * the target is unchanged, the owner therefore uses the routes of the most recently started node. Otherwise the owner
+ * could unsubscribe from a new filter while the restarted node acknowledges messages for it.
  */
 async function prepareOwn(options: QueueOptions, deps: QueueDeps): Promise<Queue> {
   const record = deps.isShared ? await deps.records.get(options.name) : undefined;
@@ -174,7 +176,10 @@ export async function isOutdated(bridge: string, queue: Queue, { broker, records
   return all.every(({ state }) => state !== 'draining');
 }
 
-/** Returns the routes for a queue. A backlog uses the routes it was queued under, unless a current route matches. */
+/**
+ * Returns the routes for a queue. The current routes are tried first. If none matches, a backlog message uses the
+ * routes under which it was queued.
+ */
 export function routesOf(out: Routes, { retired, previous }: Queue): Routes {
   if (retired.length + previous.length === 0) return out;
   return out.followedBy(

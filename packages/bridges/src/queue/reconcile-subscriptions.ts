@@ -1,7 +1,8 @@
 // Reconciles the subscriptions of a bridge's session with its configuration, without losing messages.
 //
 //   - A subscription that is no longer configured is retired: it queues nothing new, and is removed once it is drained.
-//   - Its successor is created before it is retired, so that no message falls into a gap between the two.
+//   - The new subscription is created before the old one is retired, so that no message falls into a gap between the
+//     two.
 //   - Each step is durable and idempotent. A crash between steps may cause duplicates, but no loss.
 
 import type { BridgeSubscription } from '@robustmq/mqtt-broker/client';
@@ -44,7 +45,10 @@ interface ChangeDeps {
   readonly isIdentified: boolean;
 }
 
-/** A subscription that is retired without a backlog is removed by the next call. Errors: UNREACHED, StorageError. */
+/**
+ * Applies the changes. If a retired subscription has no backlog, the next call removes it. Errors: UNREACHED,
+ * StorageError.
+ */
 export async function applyChanges(
   { added, unpinned, retired, drained }: QueueChanges,
   deps: ChangeDeps,
@@ -52,7 +56,8 @@ export async function applyChanges(
   const { local, listSubscriptions, isIdentified } = deps;
   if (drained.length > 0) await local.unsubscribe(drained.map(({ topicFilter }) => topicFilter));
   for (const { topicFilter } of unpinned) await subscribeLocal(local, { topicFilter, isIdentified });
-  // Add plain subscriptions first. A backlog ends where a new replay starts, and they must cover everything after it.
+  // Add plain subscriptions first. A backlog ends where a new replay starts, so the plain subscriptions must already
+  // exist to receive all later messages.
   const plain = added.filter(({ shard }) => shard === undefined);
   for (const { filter } of plain) await subscribeLocal(local, { topicFilter: filter, isIdentified });
   const left = new Set(retired);

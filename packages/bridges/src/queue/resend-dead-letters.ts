@@ -28,7 +28,7 @@ export interface ResendCount {
 const COUNTED_MAX = 10_000;
 
 export class Resend {
-  /** Whether begin() must be called before the next session opens. */
+  /** Whether enqueue() must be called before the next session opens. */
   isRequested = false;
   readonly #name: string;
   readonly #out: Routes;

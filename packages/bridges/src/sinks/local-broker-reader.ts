@@ -1,8 +1,10 @@
 // Reads messages from the local broker for a sink, with their offsets if the topic is in a stream.
 //
-// The session and its subscriptions are those of queue/local-session.ts, with two differences. First, a sink with a
-// checkpoint reads the stream from that checkpoint, regardless of the session's cursor. Second, each subscription has
-// an identifier that shows which one delivered a message, because a publisher could forge a user property.
+// The session and its subscriptions are those of queue/local-session.ts, with two differences:
+//
+//   - A sink with a checkpoint reads the stream from that checkpoint, regardless of the session's cursor.
+//   - Each subscription has an identifier, which shows which subscription delivered a message. A user property would
+//     not do, because a publisher could forge it.
 
 import { covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -88,7 +90,7 @@ export class LocalBrokerReader {
   read(packet: PublishPacket): SourceMessage | undefined {
     const { message, publishedAtMs, position } = stripBrokerProperties(packet);
     const { subscriptionIdentifiers, ...properties } = message.properties ?? {};
-    // Among overlapping filters the oldest one is used, because only it has the whole backlog.
+    // If filters overlap, use the oldest, because only the oldest filter has the whole backlog.
     const oldest = this.#active.find(({ filter }) => covers(filter, packet.topicName));
     const filter = oldest?.filter ?? packet.topicName;
     const plain = { message: { ...message, properties }, publishedAtMs, position, filter, offset: undefined };
@@ -110,9 +112,9 @@ export class LocalBrokerReader {
 }
 
 /**
- * Returns the replay start for an offset. An identical subscription would resume at its cursor, which is past the
- * offset after a restore. Leading zeros make it a new subscription with a new identifier, so that messages from the old
- * one can be recognized.
+ * Returns the start of a `$replay` filter for an offset. If an identical subscription exists, it would resume at its
+ * cursor, and after a restore that cursor is past the offset. So a leading zero is added to the offset. That creates a
+ * new subscription with a new identifier, so messages from the old subscription can be recognized.
  */
 function startAfter(before: string, offset: number): string {
   const [, digits = ''] = /^\$replay\/offset-(\d+)/.exec(before) ?? [];

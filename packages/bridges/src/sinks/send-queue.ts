@@ -1,10 +1,11 @@
 // The queue of messages for a sink. It decides which messages may be sent next.
 //
-//   - A lane is an ordering unit. Its messages are sent in order, and it is in at most one in-flight batch.
+//   - A lane is a group of messages that must be sent in order. At most one in-flight batch has messages of a given
+//     lane.
 //   - A deferred message delays only its lane, with exponential backoff.
-//   - A suspect message is retried alone. If it keeps failing, a later message of its lane is sent first. If that
-//     succeeds and the suspect fails again, the suspect is rejected, because an outage of the target would have failed
-//     both.
+//   - A message that may itself cause the failure is a suspect, and is retried alone. If it keeps failing, a later
+//     message of its lane is sent first. If the later message succeeds and the suspect fails again, the suspect is
+//     rejected. An outage of the target would have failed both.
 
 import { at } from '@robustmq/stdx/at';
 import type { Deferral, Deferrals } from '../contract/sink-interface.js';
@@ -25,7 +26,7 @@ export interface Retry<Item> {
 }
 
 const BACKOFF_MS = { first: 100, longest: 10_000 } as const;
-/** The failed attempts (about 30 seconds) after which a later message overtakes a suspect. */
+/** After this many failed attempts (about 30 seconds), a later message overtakes a suspect. */
 const OVERTAKE_AFTER = 10;
 /** After this many consecutive failed batches the target is probably down, and all lanes share one retry interval. */
 const OUTAGE = { batches: 20, intervalMs: 250 } as const;
@@ -86,7 +87,7 @@ export class SendQueue<Item extends Queued> {
     return batch;
   }
 
-  /** Whether deferring this in-flight message would reject it. */
+  /** Whether this in-flight message is on its last attempt, so that another deferral would reject it. */
   isFinal({ lane }: Item, { isSuspect }: Deferral): boolean {
     return isSuspect === true && this.#retries.get(lane)?.step === 'last attempt';
   }

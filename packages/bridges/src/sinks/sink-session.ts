@@ -1,8 +1,8 @@
 // Delivers messages from the local broker to a sink.
 //
-//   - A message is acknowledged to the local broker after the target has stored it or, if it is rejected, after it is
-//     stored as a dead letter. Deferred messages are retried within the session; see send-queue.ts.
-//   - An exception is not a rejection. It ends the session, and the next session resends the messages.
+//   - A message is acknowledged to the local broker after the target has stored it. A rejected message is acknowledged
+//     after it is stored as a dead letter. Deferred messages are retried within the session; see send-queue.ts.
+//   - An exception does not count as a rejection. It ends the session, and the next session resends the messages.
 //   - Many consecutive rejections indicate a configuration error, so further messages stay queued.
 
 import { hash } from 'node:crypto';
@@ -290,7 +290,8 @@ export class SinkSession {
     this.#queue.settle(batch, deferrals, clock.now());
     const stalled = deferrals.size > 0 && this.stalled;
     if (stalled) onStalled(stalled.why);
-    // A sink may still hold an expired deferred message, so close the session. The next one discards the message.
+    // If a deferred message has expired, close the session, because the sink may still hold the message. The next
+    // session discards it.
     for (const [index, { why }] of deferrals) if (this.#isTooOld(at(batch, index).source)) this.close(why);
   }
 

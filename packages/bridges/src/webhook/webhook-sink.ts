@@ -33,7 +33,7 @@ export interface WebhookOptions extends TlsFiles {
   readonly url: string;
   /** The number of messages per request. With 1 the body is the payload; otherwise it is a JSON array. */
   readonly batch: number;
-  /** The maximum number of requests in flight. With 1, messages arrive in a single order across all topics. */
+  /** The maximum number of requests in flight. With 1, order is preserved across all topics. */
   readonly concurrency: number;
   /** Sent with each request, such as `authorization`. */
   readonly headers: Readonly<Record<string, string>>;
@@ -50,7 +50,10 @@ export class WebhookSink implements Sink {
   readonly #post: HttpPost;
   readonly #closed = new AbortController();
   readonly #startedAtMs: number;
-  /** For each message, when a request that the server may have received last ended without a definite response. */
+  /**
+   * A request is in doubt if it ended without a definite response, but the server may have received it. For each
+   * message, this is when its last such request ended.
+   */
   readonly #inDoubtSinceMs = new WeakMap<SinkMessage, number>();
 
   constructor(options: WebhookOptions, clock: Clock) {

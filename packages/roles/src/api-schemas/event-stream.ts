@@ -51,8 +51,8 @@ export const LiveEvents = {
   /** New and updated events; an updated event keeps its id. The first batch has the 50 newest events. */
   events: z.object({ items: z.array(ApiEvent) }),
   /**
-   * New or changed rows, at most four times a second and 250 at a time. The initial rows are those of the open
-   * branches, up to 1,000 per branch and 2,000 in total.
+   * New or changed rows, sent at most four times a second in batches of up to 250. At first, the rows of the open
+   * branches are sent: up to 1,000 per branch and 2,000 in total.
    */
   topics: z.object({
     items: z.array(TopicRow).describe('Each row replaces the row with the same `path`.'),
@@ -62,7 +62,9 @@ export const LiveEvents = {
   }),
   /** Sent when the topic changes, at most four times a second. */
   topic: Topic,
-  /** The topic's messages, up to 100 per second and node. The first event confirms that the nodes are listening. */
+  /**
+   * The topic's messages, up to 100 per second from each node. The first event confirms that the nodes are listening.
+   */
   messages: z.object({
     items: z.array(TopicMessage).describe('Oldest first.'),
     more: z.number().describe('The number of skipped messages.'),
@@ -71,9 +73,12 @@ export const LiveEvents = {
   flow: Flow,
   /** New entries, at most four times a second. The first event has the existing entries. */
   trace: z.object({ items: z.array(TraceEntry).describe('Oldest first.') }),
-  /** A part failed and will be retried, or was rejected (see `of`). */
+  /** A requested part of the stream failed and will be retried, or the request for it was rejected (see `of`). */
   trouble: ApiError,
-  /** Sent while a stream limit is reached. Reply with `POST /live/pong`, or the stream is closed after 15 s. */
+  /**
+   * Sent while the number of open streams is at a limit. Reply with `POST /live/pong`, or the stream is closed after 15
+   * s.
+   */
   ping: LivePong,
   /** The server has ended the stream, for example after a logout. Do not reopen it before the next login. */
   end: z.object({ say: z.string() }),

@@ -11,8 +11,8 @@ export const LoginRequest = z.union([
 export type LoginRequest = z.infer<typeof LoginRequest>;
 
 /**
- * The response of `POST /login`, which also sets the cookie, and of `GET /login`, which the dashboard calls on load.
- * Without a login the status is 401 LOGIN_NEEDED.
+ * The response of `POST /login` and `GET /login`. POST also sets the cookie, and the dashboard calls GET on load.
+ * Without a login, the status is 401 LOGIN_NEEDED.
  */
 export const Login = z.object({
   name: z.string().describe('The name of the logged-in user. `admin` after a login by URL.'),

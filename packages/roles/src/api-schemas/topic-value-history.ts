@@ -1,5 +1,5 @@
-// GET /history: past numeric values of a topic, read from the stream that stores it. Without a stream, the nodes keep
-// one day of the most recently requested values in memory.
+// GET /history: past numeric values of a topic, read from the stream that stores it. For topics without a stream, the
+// nodes keep one day of history in memory, but only for the most recently requested series.
 
 import * as z from 'zod';
 import { atMs } from './common-fields.js';

@@ -1,7 +1,7 @@
 // GET /topics, GET /topic, GET /flow, and the events `topics`, `topic`, `messages` and `flow` of the live stream.
 //
-// The nodes start counting at the first such request, and stop a minute after the last. So the first response has only
-// retained messages, and other topics appear with their next message.
+// The nodes start counting messages at the first such request, and stop a minute after the last request. So the first
+// response lists only topics with retained messages. Other topics appear with their next message.
 
 import * as z from 'zod';
 import { ClientState } from './clients.js';
@@ -73,7 +73,10 @@ export const TopicMessage = z.object({
 });
 export type TopicMessage = z.infer<typeof TopicMessage>;
 
-/** Requires the read role. A topic without messages since counting started has neither `last` nor `retained`. */
+/**
+ * Requires the read role. If the topic has had no message since counting started, `last` and `retained` may both be
+ * absent.
+ */
 export const Topic = z.object({
   name: z.string(),
   rate: z.number().describe('Messages per second.'),
@@ -90,8 +93,8 @@ export const FlowQuery = z.strictObject({
 export type FlowQuery = z.input<typeof FlowQuery>;
 
 /**
- * The flow diagram: publishers on the left, topics in the middle, receivers on the right. For `#` the topics are the
- * busiest first levels. Otherwise the only topic is the requested branch or topic.
+ * The flow diagram: publishers on the left, topics in the middle, receivers on the right. For `#`, the middle column
+ * has the busiest top-level branches. Otherwise it has only the requested branch or topic.
  */
 export const Flow = z.object({
   filter: z.string(),

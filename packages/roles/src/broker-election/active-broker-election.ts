@@ -1,8 +1,9 @@
-// The right of this node to run a broker: one key under a lease, held exclusively or shared by all brokers.
+// The broker claim: the right of this node to run a broker. The claim is one metadata key under a lease. It is either
+// held exclusively or shared by all brokers.
 //
 // Invariants:
-//   - A node that wants to share the claim after an exclusive holder first holds it exclusively, to fence that holder.
-//   - An exclusive holder reads nothing before the metadata, the session store and storage reject lower epochs. So a
+//   - Before an exclusive claim becomes shared, a node must take it over exclusively. This fences the previous holder.
+//   - An exclusive holder reads nothing until the metadata, the session store and storage all reject lower epochs. So a
 //     broker that stalled for longer than its lease cannot write when it resumes.
 
 import {
@@ -33,14 +34,14 @@ import {
 import { describeRollback } from './rollback-restart-message.js';
 
 const RETRY_MS = 250;
-/** Checking the peers connects to each of them. */
+/** The retry interval for the peer check, which opens a connection to every peer. */
 const PEER_RETRY_MS = 500;
 /** Releasing the claim must not delay a shutdown; the lease expires by itself. */
 const RELEASE_MS_MAX = 500;
-/** The lease expired at once, or another node was faster. */
+/** Errors that allow a retry: the lease expired immediately, or another node acquired the claim first. */
 const TRANSIENT: readonly string[] = ['LEASE_NOT_FOUND', 'FENCED'] satisfies MetaErrorCode[];
 
-/** A standby runs its other roles meanwhile, so the startup deadline does not apply. */
+/** The startup deadline does not apply to a standby, because its other roles keep running while it waits. */
 export const STANDBY_MS_MAX = 365 * 24 * 60 * 60 * 1000;
 
 export type BrokerClaimOptions = Omit<Holder, 'forAll'> & Pick<Candidate, 'disk'>;
@@ -48,7 +49,7 @@ export type BrokerClaimOptions = Omit<Holder, 'forAll'> & Pick<Candidate, 'disk'
 export interface BrokerClaimDeps extends AttemptDeps {
   readonly log: Logger;
   readonly probe: ProbeHolder;
-  /** Present if the broker is to serve together with others. The claim owns it from then on. */
+  /** Present if the broker will serve together with other brokers. The claim takes ownership of this object. */
   readonly join?: ClusterJoin | undefined;
   /** Called after every failed attempt. */
   readonly onStandby?: (reason: StandbyReason) => void;
@@ -93,7 +94,7 @@ export class BrokerClaim implements AsyncDisposable {
     return this.#deps.join;
   }
 
-  /** Undefined while the claim is shared: each broker then draws its own epoch. */
+  /** Undefined while the claim is shared, because each broker then allocates its own epoch. */
   get epoch(): number | undefined {
     return this.#grant.kind === 'exclusive' ? this.#grant.epoch : undefined;
   }
@@ -103,7 +104,7 @@ export class BrokerClaim implements AsyncDisposable {
     return this.#lost.signal;
   }
 
-  /** No other broker can have taken over before this moment. */
+  /** The earliest moment at which another broker could take over. */
   get exclusiveUntil(): Moment {
     const grant = this.#grant;
     return grant.kind === 'exclusive' && grant.keyLease === grant.renewer.id ? grant.renewer.heldUntil : LONG_AGO;
@@ -116,8 +117,8 @@ export class BrokerClaim implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the broker may read storage: the previous exclusive holder is fenced, and its lease has expired.
-   * Brokers that are to share the claim may join from then on. Errors: MetaError, and those of `fenceStorage`.
+   * Resolves when the broker may read storage. By then the previous exclusive holder is fenced, and its lease has
+   * expired. If the claim is to be shared, other brokers may then join. Errors: MetaError, and those of `fenceStorage`.
    */
   async activate(fenceStorage: (epoch: number, onFenced: (cause: unknown) => void) => Promise<void>): Promise<void> {
     const { meta, clock, join } = this.#deps;
@@ -138,7 +139,10 @@ export class BrokerClaim implements AsyncDisposable {
     else this.#stopMaintenance = this.#startMaintenance();
   }
 
-  /** Ends the broker: it was fenced or removed from the broker list, or storage or metadata was rolled back. */
+  /**
+   * Stops the broker. Called when the broker was fenced or removed from the broker list, or when storage or metadata
+   * was rolled back.
+   */
   lose(cause: unknown): void {
     if (this.lost.aborted || this.#isClosed) return;
     const what =
@@ -158,7 +162,10 @@ export class BrokerClaim implements AsyncDisposable {
     await Promise.all([this.#release(), this.join?.[Symbol.asyncDispose]()]);
   }
 
-  /** Spares the next broker the wait for the lease. A shared claim is released by the last broker. */
+  /**
+   * Releases the claim, so that the next broker need not wait for the lease to expire. A shared claim is released by
+   * the last broker.
+   */
   async #release(): Promise<void> {
     const { meta, clock, log } = this.#deps;
     const grant = this.#grant;
@@ -179,7 +186,7 @@ export class BrokerClaim implements AsyncDisposable {
     }
   }
 
-  /** Returns the function that stops it. */
+  /** Starts maintaining the claim key in the background. Returns a function that stops the maintenance. */
   #startMaintenance(): () => Promise<void> {
     const stop = new AbortController();
     const running = this.#maintain(stop.signal);
@@ -203,7 +210,10 @@ export class BrokerClaim implements AsyncDisposable {
     }
   }
 
-  /** Writes the key again if its lease has expired, and returns when it is deleted or gets another lease. */
+  /**
+   * If the lease of the claim key has expired, writes the key again. Then watches the key until it is deleted or
+   * attached to another lease.
+   */
   async #restoreAndWatch(signal: AbortSignal): Promise<void> {
     const { meta } = this.#deps;
     const grant = this.#grant;
@@ -228,7 +238,9 @@ export class BrokerClaim implements AsyncDisposable {
   }
 }
 
-/** Retries, also through outages of the metadata, until the result is no reason to wait. Logs each new reason. */
+/**
+ * Retries `attempt` until it no longer returns a reason to wait, even through metadata outages. Logs each new reason.
+ */
 async function standBy<Result extends Grant | undefined>(
   attempt: () => Promise<Result | StandbyReason>,
   { clock, log, onStandby, retryMs, signal }: BrokerClaimDeps & { retryMs: number; signal: AbortSignal },

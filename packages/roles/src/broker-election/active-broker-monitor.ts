@@ -1,5 +1,5 @@
-// Probes the holder of the claim on behalf of a standby. The lease is short, and a broker on a busy machine may miss a
-// renewal; a failover would then disconnect its clients needlessly.
+// Lets a standby probe the holder of the claim. The lease is short, so a broker on a busy machine may miss a renewal.
+// Without the probe, a failover would then disconnect its clients needlessly.
 
 import type { PeerState } from '@robustmq/node-runtime';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -38,7 +38,7 @@ export class ActiveBrokerMonitor {
     return this.#node;
   }
 
-  /** Records the current holder. One without an address cannot be probed. */
+  /** Records the current holder. A holder without an address cannot be probed. */
   observe(node: number | undefined, holder: HolderAddress | undefined): void {
     this.#node = node;
     this.#lastHeldMs = this.#clock.now();

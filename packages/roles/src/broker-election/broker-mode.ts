@@ -5,7 +5,10 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { type Config, type LoadedConfig, listNodes } from '@robustmq/node-runtime';
 import type { Logger } from '@robustmq/stdx/logger';
 
-/** Follows mqtt.cluster.brokers. By default: several nodes and suitable storage mean many. Errors: MetaError. */
+/**
+ * Whether the cluster may run many brokers, according to mqtt.cluster.brokers. By default it may if it has several
+ * nodes and suitable storage. Errors: MetaError.
+ */
 export async function allowsManyBrokers(
   { loaded, log }: { readonly loaded: LoadedConfig; readonly log: Logger },
   meta: MetaClient,
@@ -30,7 +33,10 @@ function hasPeersInConfig({ roles, meta, journal }: Config): boolean {
   return !hasAll || meta.peers.size > 1 || meta.join || journal.replication_factor > 1;
 }
 
-/** Nodes that joined later, or that will join after a recovery, are not in this node's configuration. */
+/**
+ * Checks the metadata for peers, because this node's configuration omits some nodes: those that joined later, and those
+ * that will join after a recovery.
+ */
 async function hasPeersInMetadata({ node_id: own }: Config, meta: MetaClient): Promise<boolean> {
   if ((await meta.get(JOURNAL_KEYS.recovered)) !== undefined) return true;
   return (await listNodes(meta)).some(({ nodeId, roles }) => nodeId !== own && roles.includes('broker'));

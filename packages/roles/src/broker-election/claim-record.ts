@@ -10,7 +10,7 @@ export const CLAIM_KEYS = {
   claim: 'mqtt/broker',
   /** The latest epoch, in decimal. The session store has the same key. */
   epoch: BROKER_KEYS.newest,
-  /** The Holder on whose local disk the messages are stored, if any. */
+  /** If messages are stored on one node's local disk, this key has that node as a Holder. */
   disk: 'mqtt/broker-disk',
 } as const;
 
@@ -42,7 +42,7 @@ export function decodeClaim(entry: KeyValue | undefined): ClaimRecord {
   }
 }
 
-/** Removes the claims of lost nodes, so that the others wait neither for their leases nor for their disks. */
+/** Removes the claims of lost nodes, so that the remaining nodes do not wait for the lost nodes' leases or disks. */
 export async function forgetHolders(meta: MetaClient, lost: readonly number[]): Promise<void> {
   for (const key of [CLAIM_KEYS.claim, CLAIM_KEYS.disk])
     if (lost.includes(decodeClaim(await meta.get(key)).node ?? 0)) await meta.delete({ key });

@@ -1,9 +1,11 @@
-// Checks that a broker can join its peers. Two brokers that cannot reach each other would each evict the other, so a
-// broker stands by until it reaches all that came before it. It also stands by while its listener ports are in use.
+// Checks that a broker can join its peers. Two brokers that cannot reach each other would evict each other. So a broker
+// stands by until it can reach every broker that joined before it. It also stands by while its listener ports are in
+// use.
 //
 //   mqtt/broker-arriving/<node>    a broker that has not opened its listeners yet, under a lease
 //
-// A broker writes its key before it checks. So of two that join at once, the later one always checks the earlier one.
+// A broker writes its key before it checks its peers. So if two brokers join at once, the later one always checks the
+// earlier one.
 
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
@@ -33,7 +35,7 @@ interface JoinRecord {
   readonly machine: string;
   /** The host:port of each MQTT listener. */
   readonly listeners: readonly string[];
-  /** The nodes whose peer port it cannot reach. */
+  /** The nodes whose peer port this broker cannot reach. */
   readonly misses: readonly number[];
 }
 
@@ -45,7 +47,10 @@ interface Blocker {
 interface Peer {
   readonly node: number;
   readonly address: string;
-  /** `listed`: on the broker list, possibly as the previous instance of a node that has restarted. */
+  /**
+   * `listed` means that the broker is on the broker list. The entry may belong to the previous instance of a node that
+   * has restarted.
+   */
   readonly state: 'listed' | 'arriving';
 }
 
@@ -98,8 +103,9 @@ export class ClusterJoin implements AsyncDisposable {
   /** Returns why the broker cannot join yet, or undefined if it can. Errors: MetaError. */
   async check(signal: AbortSignal): Promise<StandbyReason | undefined> {
     if (this.#polling === undefined) {
-      // The previous instance on this node has ended, because this process holds its data directory. New streams take
-      // effect only while the broker list is empty (shard-numbering.ts in mqtt-broker).
+      // Remove this node's previous instance from the broker list. That instance has stopped, because this process
+      // holds its data directory. The removal matters because new streams take effect only while the list is empty
+      // (shard-numbering.ts in mqtt-broker).
       await this.#deps.meta.delete({ key: BROKER_KEYS.brokers + this.#node.config.node_id }, { signal });
       this.#polling = this.#poll();
     }
@@ -169,12 +175,14 @@ export class ClusterJoin implements AsyncDisposable {
       } catch (error) {
         if (!this.#lease.noteExpiry(lease, error) || this.#isComplete) throw error;
       } finally {
-        if (this.#isComplete) await this.complete(); // it was called while the lease was being granted
+        if (this.#isComplete) await this.complete(); // complete() ran during the lease grant
       }
     }
   }
 
-  /** Checks the listed brokers, and the joining ones whose key was written up to this revision. */
+  /**
+   * Checks the brokers on the broker list. Also checks joining brokers that wrote their key at or before `revision`.
+   */
   async #findBlocker(revision: number, signal: AbortSignal): Promise<Blocker | undefined> {
     const { meta } = this.#deps;
     const { config } = this.#node;
@@ -207,9 +215,9 @@ export class ClusterJoin implements AsyncDisposable {
   }
 
   /**
-   * Finds running brokers that are unreachable, including drained ones and those with a full disk. Stopped brokers do
-   * not count: their peers remove them. A node that does not respond at all counts while it is registered, because
-   * refused connections do not prove that it has stopped.
+   * Finds running brokers that are unreachable, including drained brokers and brokers with a full disk. Stopped brokers
+   * are ignored, because their peers remove them. If a node does not respond at all, it is assumed to be running as
+   * long as it is registered. A refused connection does not prove that it has stopped.
    */
   async #findUnreachable(peers: readonly Peer[]): Promise<Blocker | undefined> {
     const { config, tls } = this.#node;
@@ -257,7 +265,10 @@ function decodeJoinRecord({ key, value, modRevision }: KeyValue): JoinRecord & {
   return { ...JSON.parse(value.toString()), node: Number(key.slice(JOIN_PREFIX.length)), modRevision };
 }
 
-/** Falls back to any free port if the default one is in use: peers look it up in the metadata. Errors: PORT_IN_USE. */
+/**
+ * Opens the peer port. If the default port is in use, any free port will do, because peers look the port up in the
+ * metadata. Errors: PORT_IN_USE.
+ */
 async function openPort({ config, tls, log, clock }: JoiningNode): Promise<BrokerPort> {
   const bind = brokersBind(config);
   const open = (port: number) => BrokerPort.open({ host: bind.host, port, tls: tls?.pem, clock });

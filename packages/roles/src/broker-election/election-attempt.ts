@@ -1,7 +1,11 @@
-// One attempt to acquire the broker claim: the only code that decides whether a node may run a broker.
+// One attempt to acquire the broker claim. No other code decides whether a node may run a broker.
 //
-// An exclusive claim is taken over when its holder has released it, is dead, has lost its lease and stopped responding
-// (active-broker-monitor.ts), or was an earlier process on the same data directory. Each takeover has a higher epoch.
+// Each takeover has a higher epoch. An exclusive claim is taken over in any of these cases:
+//
+//   - The holder has released it.
+//   - The holder is dead.
+//   - The holder has lost its lease and stopped responding (active-broker-monitor.ts).
+//   - The holder was an earlier process on the same data directory.
 
 import {
   type KeyValue,
@@ -17,7 +21,10 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { ActiveBrokerMonitor } from './active-broker-monitor.js';
 import { CLAIM_KEYS, type ClaimRecord, decodeClaim, encodeClaim, type Holder } from './claim-record.js';
 
-/** The shortest TTL that the metadata grants, for a fast failover. A busy broker is protected by being probed. */
+/**
+ * The shortest TTL that the metadata grants, for a fast failover. A busy broker that misses a renewal is not replaced,
+ * because standbys probe it first.
+ */
 export const CLAIM_TTL_MS = 2_000;
 /** Brokers of earlier releases renew a shared claim only once a second. */
 const SHARED_TTL_MS = 4_000;
@@ -33,7 +40,7 @@ export interface AttemptDeps {
   /** The session store; may be `meta`. */
   readonly sessions: MetaClient;
   readonly clock: Clock;
-  /** Called, possibly more than once, with a holder whose process is dead. */
+  /** Called with the node id of a holder whose process is dead. It may be called more than once. */
   readonly onDead?: (node: number) => void;
 }
 
@@ -51,7 +58,7 @@ interface ExclusiveGrant {
   /** The lease under which the key was last written. */
   keyLease: LeaseId;
   readonly epoch: number;
-  /** When the lease of the previous holder has certainly expired, by Clock.now(). */
+  /** The time, by Clock.now(), at which the previous holder's lease is certain to have expired. */
   readonly serveFromMs: number;
 }
 
@@ -100,7 +107,8 @@ export async function attemptClaim(
   }
 
   const grant = await underLease(claimRenewer('exclusive', deps), signal, async (renewer, lease) => {
-    // At least the wall clock: external storage may remember epochs of metadata that was lost.
+    // The epoch is never lower than the wall-clock time. If the metadata was lost, external storage may still remember
+    // earlier epochs.
     const epoch = Math.max(Number(lastEpoch?.value.toString() ?? 0) + 1, Math.floor(clock.wallTime()));
     const value = encodeClaim(holder);
     const when = entries.map((entry, i) => unchanged(at(READ_KEYS, i), entry));
@@ -111,14 +119,15 @@ export async function attemptClaim(
     ];
     if (!(await meta.transact({ when, then }, { signal })).succeeded) return undefined;
     await raiseFence(sessions, { key: CLAIM_KEYS.epoch, epoch }, { signal });
-    // A refused connection may come from a firewall instead of a dead process, so the old lease is waited out.
+    // The holder may only seem dead, because a firewall can also refuse connections. So wait until its lease has
+    // expired.
     const serveFromMs = dead === undefined ? 0 : clock.now() + CLAIM_TTL_MS;
     return { kind: 'exclusive', renewer, keyLease: lease, epoch, serveFromMs };
   });
   return grant ?? { why: 'another node has just claimed the broker role' };
 }
 
-/** Runs `write` with a new lease, and keeps renewing that only if the result is a grant. */
+/** Runs `write` with a new lease. Keeps renewing the lease only if the result is a grant. */
 export async function underLease<Result extends Grant | undefined>(
   renewer: LeaseRenewer,
   signal: AbortSignal,
@@ -133,7 +142,10 @@ export async function underLease<Result extends Grant | undefined>(
   }
 }
 
-/** Whether there is no exclusive holder to fence. Only brokers that share the claim are listed or record an epoch. */
+/**
+ * Whether the claim was last shared or never held, so that there is no exclusive holder to fence. Only brokers that
+ * share the claim appear on the broker list or record an epoch.
+ */
 async function wasShared(
   lastEpoch: KeyValue | undefined,
   { meta, signal }: { readonly meta: MetaClient; readonly signal: AbortSignal },

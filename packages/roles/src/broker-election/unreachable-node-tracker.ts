@@ -1,9 +1,10 @@
-// Tracks broker nodes that are down although no operator has stopped or removed them. They are stored in the metadata,
-// so every node knows them, also after a restart:
+// Tracks broker nodes that are down although no operator has stopped or removed them. Such nodes are called silent.
+// They are stored in the metadata, so every node knows them, even after a restart:
 //
 //   expected-nodes/<node>    {"roles":["meta","journal","broker"],"silentSince":1766…}
-//                            exists from when the node serves until it shuts down gracefully or is removed. Any other
-//                            node sets `silentSince` while the node is not registered
+//
+// The key is written when the node starts serving. It is deleted when the node shuts down gracefully or is removed.
+// While the node is not registered, any other node may set `silentSince`.
 
 import { type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { type Config, limitedSignal, listNodes } from '@robustmq/node-runtime';
@@ -35,7 +36,10 @@ interface UnreachableNodesDeps {
 
 const POLL_INTERVAL_MS = 5_000;
 const POLL_MS_MAX = 1_000;
-/** Long enough for a Raft election; bounded so that a lost quorum does not block a shutdown. */
+/**
+ * The timeout for recording a shutdown. It allows for a Raft election, but keeps a lost quorum from blocking the
+ * shutdown.
+ */
 const LEAVE_MS_MAX = 2_500;
 /** Bounds the list when brokers get a new node id at every start. The oldest entries are dropped. */
 export const UNREACHABLE_NODES_MAX = 100;
@@ -70,7 +74,9 @@ export class UnreachableNodes {
     return this.#known;
   }
 
-  /** Like `list()`, for frequent callers: reads the metadata only if a node was silent at the last poll. */
+  /**
+   * Like `list()`, but cheaper for frequent callers. It reads the metadata only if a node was silent at the last poll.
+   */
   async refresh(): Promise<readonly UnreachableNode[]> {
     return this.#known.length === 0 ? this.#known : await this.list();
   }
@@ -112,7 +118,10 @@ export class UnreachableNodes {
       .map(({ sinceMs, ...one }) => ({ ...one, since: new Date(sinceMs).toISOString() }));
   }
 
-  /** Only a metadata node counts as removed: a former member may still run a broker. */
+  /**
+   * Removal from the metadata cluster counts only if the node still has the meta role. A former member may continue to
+   * run a broker.
+   */
   #isRemoved(node: number, { roles }: Expectation): boolean {
     return roles.includes('meta') && this.#deps.removed().includes(node);
   }
@@ -135,7 +144,7 @@ export class UnreachableNodes {
   }
 }
 
-/** Forgets a node that will not return. False if it was not expected. Errors: MetaError. */
+/** Forgets a node that will not return. Returns false if the node was not being tracked. Errors: MetaError. */
 export async function forgetNode(meta: MetaClient, node: number): Promise<boolean> {
   const { deleted } = await meta.delete({ key: EXPECTED_NODES + node });
   return deleted > 0;

@@ -154,8 +154,8 @@ function addCommand<Result>(parser: Argv, one: Command<Result>, options: AddOpti
 }
 
 /**
- * Adds examples, each with its description as a shell comment so that it can be pasted. The comments go above the
- * commands if the lines would be too long.
+ * Adds examples. Each description is formatted as a shell comment, so that the example can be pasted. If the lines
+ * would be too long, the comments go above the commands.
  */
 function withExamples(
   parser: Argv,
@@ -174,7 +174,7 @@ function withExamples(
 const PLACEHOLDER = String.fromCodePoint(0xe000);
 
 /**
- * Substitutes placeholders for example lines while yargs wraps the help, because a wrapped command cannot be pasted.
+ * Replaces example lines with placeholders while yargs wraps the help text, because a wrapped command cannot be pasted.
  */
 class UnwrappedLines {
   readonly #lines: string[] = [];

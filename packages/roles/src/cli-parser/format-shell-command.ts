@@ -42,8 +42,9 @@ export function commandOf(program: string, line: string): string {
 }
 
 /**
- * Returns how to invoke the launcher: by name if it is on the PATH, otherwise by path. The launcher is in a clone's
- * `bin`, or in a `bin` next to the running bundle or its directory.
+ * Returns the command that invokes the launcher: its name if it is on the PATH, otherwise its path. The launcher is in
+ * a `bin` directory. That directory is in a clone of the repository, next to the running bundle, or next to the
+ * bundle's directory.
  */
 function programAt(name: string, bundle: string): string {
   const directory = dirname(bundle);
@@ -80,8 +81,8 @@ function flagsOf({ config, given, origins, file }: LoadedConfig): string[] {
 }
 
 /**
- * Returns flags for the configuration file and for related settings given outside it. `more` selects additional
- * settings.
+ * Returns the flags that name the configuration file, and flags for related settings that were given outside the file.
+ * `more` selects additional settings.
  */
 function settingsOf({ given, origins, file }: Pick<LoadedConfig, 'given' | 'origins' | 'file'>, more = /^$/): string[] {
   const originOf = (key: string) => [...origins].find(([at]) => at === key || at.startsWith(`${key}.`))?.[1] ?? '';

@@ -17,7 +17,10 @@ interface KnownCommand {
   readonly flags: FlagTable;
 }
 
-/** `found` is the parser's own message, which has no suggestions and does not name missing arguments. */
+/**
+ * Builds the message for a usage error. `found` is the parser's own message, which lacks suggestions and does not name
+ * missing arguments.
+ */
 export function explainUsageError(program: KnownCommands, argv: readonly string[], found = ''): string {
   const typed = splitArguments(argv, Object.assign({}, ...program.commands.map(({ flags }) => flags)));
   const [first, second] = typed.words;

@@ -1,5 +1,5 @@
-// The HTTP API client of the CLI. It logs in like a browser, with a one-time code that any client of the metadata can
-// create.
+// The HTTP API client of the CLI. It logs in like a browser, with a one-time code. Anyone with access to the metadata
+// can create such a code.
 
 import { type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';

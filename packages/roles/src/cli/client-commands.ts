@@ -123,8 +123,8 @@ interface KickDeps {
 }
 
 /**
- * Disconnects a client with a short ban, and describes the outcome. The ban needs only the metadata, so `find` may
- * fail. Errors: STILL_CONNECTED if the disconnect is not confirmed before the ban expires; MetaError.
+ * Disconnects a client by banning it briefly, and describes the outcome. The ban needs only the metadata, so it works
+ * even if `find` fails. Errors: STILL_CONNECTED if the disconnect is not confirmed before the ban expires; MetaError.
  */
 export async function kick(client: string, { meta, clock, find }: KickDeps): Promise<string> {
   const store = new BanStore(meta, clock);
@@ -132,8 +132,8 @@ export async function kick(client: string, { meta, clock, find }: KickDeps): Pro
   const isBanned = ban !== undefined && (ban.untilMs ?? Number.POSITIVE_INFINITY) > clock.wallTime();
   // The metadata is available at this point, so the node can look up its peers.
   const found = await find().catch(() => undefined);
-  // A ban that has expired by the local clock may still apply on the nodes. Do not shorten it while the client is
-  // offline.
+  // A ban that has expired by the local clock may still apply on the nodes. If the client is offline, do not replace
+  // that ban with a shorter one.
   const candidates = isBanned || (ban !== undefined && isOffline(client, found));
   if (!candidates) await store.add(kickBan(client, clock));
   const connection = connectionOf(client, found);
@@ -198,7 +198,7 @@ async function findConnection(
   }
 }
 
-/** `found` has the clients whose id contains `client`, if the lookup succeeded. */
+/** Formats the outcome of a kick. If the lookup succeeded, `found` has the clients whose id contains `client`. */
 export function formatKickResult(client: string, found: ClusterClients | undefined): string {
   const it = connectionOf(client, found);
   if (it !== undefined) return `${formatConnection(it)} is disconnected`;

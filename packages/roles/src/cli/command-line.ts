@@ -1,7 +1,7 @@
 // The command table that all apps share.
 //
-// Every command loads this file and its static imports. Code that only some commands need is imported dynamically, so
-// that commands that query a running server start quickly.
+// Every command loads this file and its static imports. Code that only some commands need is imported dynamically. This
+// keeps startup fast for commands that just query a running server.
 
 import { fstatSync } from 'node:fs';
 import {
@@ -234,8 +234,8 @@ function loadFor(app: App, context: Required<RunContext>, flags: ConfigFlags): L
 }
 
 /**
- * Tolerates missing settings that only startup requires, because the data directory is enough to locate a running
- * server.
+ * Loads the configuration in order to locate a running server. The data directory is enough for that, so settings that
+ * only startup requires may be missing.
  */
 function loadToFind(app: App, context: Required<RunContext>, flags: ConfigFlags): LoadedConfig {
   try {

@@ -1,6 +1,6 @@
-// `config check`: finds every configuration error that would fail startup, without starting or writing files. It
-// contacts only a server running on the same data directory, to read its stored access rules. That server's ports do
-// not count as conflicts.
+// `config check`: finds every configuration error that would fail startup. It neither starts the server nor writes
+// files. If a server is running on the same data directory, the command reads its stored access rules, and does not
+// report its ports as conflicts. No other server is contacted.
 
 import { checkBroker } from '@robustmq/mqtt-broker';
 import { AccessStore } from '@robustmq/mqtt-broker/access';

@@ -1,5 +1,5 @@
-// The `losses` commands. A loss is data that the broker found damaged, or that was only on nodes declared lost. The
-// health check reports it until an operator confirms it.
+// The `losses` commands. A loss is data that the broker found damaged, or data whose only replicas were on nodes
+// declared lost. The health check reports a loss until an operator confirms it.
 
 import { forgetLostRanges, lostRanges } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';

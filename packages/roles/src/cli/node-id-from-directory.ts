@@ -11,8 +11,8 @@ interface Identity {
 }
 
 /**
- * Loads the configuration, with the directory's node_id and cluster_name in place of the defaults. A configuration file
- * is assumed to be complete and is not amended. Errors: USAGE, and those of `load`.
+ * Loads the configuration. The node_id and cluster_name stored in the data directory replace the defaults. If there is
+ * a configuration file, it is assumed to be complete, and nothing is replaced. Errors: USAGE, and those of `load`.
  */
 export function loadWithIdentity(load: (flags: ConfigFlags) => LoadedConfig, flags: ConfigFlags): LoadedConfig {
   const loaded = load(flags);
@@ -30,8 +30,8 @@ export function loadWithIdentity(load: (flags: ConfigFlags) => LoadedConfig, fla
 }
 
 /**
- * Reads the identity from two files, either of which may be damaged. Returns undefined if they disagree, so that the
- * settings apply.
+ * Reads the identity from two files, either of which may be damaged. If they disagree, returns undefined, and the
+ * configured settings apply.
  */
 function identityOf(path: string): Identity | undefined {
   const [one, other] = [

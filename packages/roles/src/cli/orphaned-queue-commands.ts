@@ -41,7 +41,7 @@ export async function discardQueue(
   { print }: Pick<AccessTerminal, 'print'>,
 ): Promise<ExitCode> {
   await withOrphan(loaded, name);
-  // Delete the record first, or a bridge that delivers the queue would reconnect to it.
+  // Delete the record first. Otherwise a bridge to which the queue is assigned would reconnect to the queue.
   await withMetadata(config, (meta) => new BridgeMetadataStore(meta).delete(name));
   const query = new URLSearchParams({ id: `$bridge/${name}`, session: 'true' });
   await callApi(loaded, { method: 'DELETE', path: `/client?${query}` });

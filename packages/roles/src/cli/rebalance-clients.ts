@@ -1,8 +1,8 @@
 // Distributes clients evenly across the brokers of a cluster.
 //
 // A server cannot choose where a client reconnects. Most clients take the next address on their list, so one node may
-// receive all disconnected clients. Its excess is then disconnected in another round, until the distribution is even or
-// stops improving.
+// receive all disconnected clients. That node's excess clients are then disconnected in another round. Rounds continue
+// until the distribution is even or stops improving.
 
 import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
 import { assert } from '@robustmq/stdx/assert';
@@ -27,7 +27,7 @@ const SENT_MS = 10;
 const RECONNECT_MS_MAX = 3_000;
 const POLL_INTERVAL_MS = 250;
 
-/** Returns each node's number of clients above the average. */
+/** Returns, for each node, how many more clients it has than the average. */
 export function aboveAverage(brokers: readonly BrokerClients[]): Map<number, number> {
   const serving = brokers.filter(({ state }) => state === 'serves');
   const share = Math.ceil(sumOf(serving) / serving.length);

@@ -17,11 +17,12 @@ const RESPONSE_MS_MAX = 5_000;
 
 /** The lock of the node that may stop. */
 const STOPPING = 'stopping-node';
-/** Well above the three seconds for which a journal node that has stopped may still count as live. */
+/** Must be well above three seconds, because a stopped journal node may count as live for that long. */
 const LEASE_MS = 10_000;
 
 /**
- * Calls `stop` when it is safe, which is at once for a single-node journal or another storage type. Errors: NOT_SAFE.
+ * Calls `stop` when it is safe. With a single-node journal or another storage type, it is safe immediately. Errors:
+ * NOT_SAFE.
  */
 export async function whenSafe<Result>(
   loaded: LoadedConfig,
@@ -36,7 +37,8 @@ export async function whenSafe<Result>(
       await untilSafe(meta, lease, print);
       return await stop();
     } finally {
-      // Not revoked, so that the next node sees the missing replicas.
+      // Let the lease expire instead of revoking it. By the time the next node gets the lock, it sees that this node's
+      // replicas are missing.
       lease.stop();
     }
   });
@@ -49,7 +51,8 @@ async function untilSafe(meta: MetaClient, lease: LeaseRenewer, print: (line: st
     const limit = limitedSignal({ afterMs: RESPONSE_MS_MAX, clock: systemClock });
     const found = await findObstacle(meta, lease, limit.signal)
       .catch((error: unknown) => {
-        // Requests may fail while another node stops. Any other failure of the first one means a wrong address.
+        // Requests may fail while another node stops, so they are retried. But if the very first request fails, and not
+        // with CLOSED, the address is wrong.
         if (logged === '' && !(error instanceof MetaError && error.code === 'CLOSED')) throw error;
         return `the metadata is unavailable (${errorMessage(error)})`;
       })
@@ -66,7 +69,10 @@ async function untilSafe(meta: MetaClient, lease: LeaseRenewer, print: (line: st
   }
 }
 
-/** Returns why this node must not stop now. If there is no reason, a node of a cluster holds the lock afterwards. */
+/**
+ * Returns the reason why this node must not stop now, or undefined if it may stop. In a cluster, undefined also means
+ * that this node now holds the lock.
+ */
 async function findObstacle(meta: MetaClient, lease: LeaseRenewer, signal: AbortSignal): Promise<string | undefined> {
   const before = await countReplicas(meta, signal, mostMissingFirst);
   if (before === undefined || !isSafe(before)) return describeMissing(before);
@@ -75,7 +81,7 @@ async function findObstacle(meta: MetaClient, lease: LeaseRenewer, signal: Abort
   await meta.transact({ when: [unchanged(STOPPING, undefined)], then: [{ put }] }, { signal });
   const lock = await meta.get(STOPPING, { signal });
   if (lock?.lease !== id) return 'another node is stopping, or has just stopped';
-  // The previous holder may have stopped its node since the first count.
+  // Count again, because the previous lock holder may have stopped its node since the first count.
   return describeMissing(await countReplicas(meta, signal, mostMissingFirst));
 }
 

@@ -16,8 +16,8 @@ export function serviceAccountOf(directory: string): Account | undefined {
 }
 
 /**
- * Call this before writing into the directories of a node. On disposal, the files of root in each directory pass to its
- * owner. A new or empty journal directory passes to the owner of the data directory.
+ * Call this before writing into the directories of a node. On disposal, root's files under each such directory are
+ * transferred to that directory's owner. A new or empty journal directory goes to the owner of the data directory.
  */
 export function preserveOwnership({ data_path: path, journal }: Config): Disposable {
   const service = serviceAccountOf(path);
@@ -47,7 +47,7 @@ function firstMissing(path: string): string {
   return existsSync(parent) ? resolve(path) : firstMissing(parent);
 }
 
-/** Does not follow symbolic links or change hard-linked files, which the service account could have planted. */
+/** The service account could have planted links. So this neither follows symlinks nor changes hard-linked files. */
 function chownTree(path: string, account: Account): void {
   try {
     const status = lstatSync(path);

@@ -36,8 +36,8 @@ interface ListeningNode {
 }
 
 /**
- * Removes the previous process's file after the directory is locked. In a container, both processes may have the same
- * pid.
+ * Removes the file of the previous process. Call it after locking the directory. The old file could otherwise look
+ * valid, because in a container both processes may have the same pid.
  */
 export async function removeStaleServerFile(disk: Disk, dataPath: string): Promise<void> {
   const file = join(dataPath, FILE);
@@ -57,7 +57,7 @@ export async function writeServerFile({ disk, config, log, addresses, context }:
   );
 }
 
-/** Returns the server that has locked the directory. It has no addresses if it has only just started. */
+/** Returns the server that has locked the directory. A server that has only just started has no addresses yet. */
 export async function readRunningServer(dataPath: string): Promise<RunningServer | undefined> {
   const pid = await directoryHolder(dataPath).catch(() => undefined); // the directory is unreadable
   if (pid === undefined) return undefined;
@@ -75,14 +75,18 @@ export async function readRunningServer(dataPath: string): Promise<RunningServer
 
 type BindSetting = 'http.bind' | 'grpc.bind';
 
-/** Whether the server is identified by its directory. An address identifies it only if given without a directory. */
+/**
+ * Whether the server is identified by its data directory. This is false only if an address was given and a directory
+ * was not.
+ */
 export function isNamedByDirectory({ given }: LoadedConfig, setting: BindSetting): boolean {
   return given.has('data_path') || !given.has(setting);
 }
 
 /**
- * Whether the configured address must be ignored, because another server may listen there. An explicitly given address
- * still applies, unless the directory comes from a flag and the address does not.
+ * Whether to use only the address recorded in the data directory, because another server may listen at the configured
+ * address. This applies if a directory was given without an address. It also applies if the directory was given as a
+ * flag and the address was given in another way.
  */
 export function isOnlyFromDirectory({ given, origins }: LoadedConfig, setting: BindSetting): boolean {
   const isTyped = (key: string) => origins.get(key)?.startsWith('flag ') === true;

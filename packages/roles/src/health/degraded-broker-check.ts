@@ -1,5 +1,6 @@
-// Detects that peers would serve clients better than this node, because its disk is full or has failed, or its writes
-// are not accepted. Brokers exchange this state to decide whether a client would gain by moving.
+// Detects that peers would serve clients better than this node. That is the case if this node's disk is full or has
+// failed, or if its writes are not accepted. Brokers exchange this state to decide whether a client would gain by
+// moving.
 
 import type { Health } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -10,7 +11,8 @@ export const IMPAIRING_CHECKS = ['storage', 'shards'] as const;
 const CACHE_MS = 1_000;
 
 /**
- * Returns a function that is cheap to call often. Its result is up to one second old, or as old as the previous call.
+ * Returns a function that is cheap to call often. It returns a cached result, and refreshes the cache in the background
+ * at most once a second.
  */
 export function impairmentOf({
   health,

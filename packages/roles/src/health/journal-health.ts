@@ -5,7 +5,8 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { withAdvice } from './write-monitor.js';
 
 /**
- * The journal is ready while all locally written shards accept appends. A failed disk without shards is only reported.
+ * The journal is ready while all shards that this node writes accept appends. If a failed disk holds no shards, it is
+ * reported, but the journal stays ready.
  */
 export function checkJournal({
   disks,

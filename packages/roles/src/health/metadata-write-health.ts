@@ -1,5 +1,5 @@
-// Checks whether the metadata accepts writes. If it responds but rejects writes, the node is degraded but stays ready,
-// because all nodes share the metadata and messages do not pass through it.
+// Checks whether the metadata accepts writes. If the metadata responds but rejects writes, the node is degraded but
+// stays ready. Other nodes share the same metadata, and messages do not pass through it.
 
 import type { MetaClient, Transaction } from '@robustmq/meta-raft/client';
 import type { CheckResult, Config } from '@robustmq/node-runtime';
@@ -13,8 +13,8 @@ const PROBE_WAIT_MS = 500;
 
 const PROBE_KEY = 'health/probe';
 /**
- * The condition never holds, so this changes nothing and creates no revision. It still goes through Raft, and etcd
- * rejects it during an alarm because it contains a put.
+ * A write that changes nothing and creates no revision, because its condition never holds. It still goes through Raft.
+ * During an alarm, etcd rejects it because it contains a put.
  */
 export const WRITE_PROBE: Transaction = {
   when: [{ key: PROBE_KEY, target: 'version', is: 'less', than: 0 }],

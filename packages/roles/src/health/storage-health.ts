@@ -1,7 +1,7 @@
 // The health check of a message storage: whether it responds, and whether it accepts writes.
 //
 // If a database or bucket responds but rejects writes, the node is degraded but stays ready. All nodes share the
-// storage, so a client gains nothing elsewhere, and subscribers must be able to connect to drain it.
+// storage, so other nodes are no better. Also, subscribers must be able to connect in order to drain the storage.
 
 import { RemoteShardStorage } from '@robustmq/journal-engine/client';
 import type { CheckResult, Config } from '@robustmq/node-runtime';
@@ -14,7 +14,10 @@ import { describeFailure, type WriteFailure, WriteMonitor, withAdvice } from './
 type StorageType = Config['storage']['type'];
 
 const PROBE_MS_MAX = 800;
-/** Only a recent rejection counts, because an unready node may get no further write that would clear it. */
+/**
+ * Only a recent rejection counts. An unready node may get no further writes, so an old rejection might never be
+ * cleared.
+ */
 const RECENT_REFUSAL_MS = 30_000;
 
 const ADVICE: Readonly<Record<StorageType, { readonly failing: string; readonly full: string }>> = {
@@ -60,7 +63,8 @@ export class StorageHealth {
       probed?.then(() => undefined, errorMessage),
       isExternal ? storage.diagnose(PROBE_MS_MAX) : undefined,
     ]);
-    // The diagnosis comes first: stalled writes can occupy all connections, and then the probe times out.
+    // Check the diagnosis before the probe result. Stalled writes can occupy all connections, which makes the probe
+    // time out.
     if (diagnosis !== undefined) return { ok: true, degraded: true, detail: diagnosis };
     if (unavailable === undefined) return this.checkWrites();
     const reason = withAdvice(`the storage ${this.#type} is unavailable: ${unavailable}`, ADVICE[this.#type].failing);
@@ -78,7 +82,7 @@ export class StorageHealth {
     if (failure === undefined) return { ok: true };
     const isFull = failure.kind === 'refused' && failure.error.code === 'DISK_FULL';
     const text = describeFailure(`the storage ${this.#type}`, failure, isFull ? advice.full : advice.failing);
-    // LevelDB is on the disk of this node, and counts like the disk of its journal.
+    // LevelDB is on this node's own disk, so a failure makes the node unready, like a failed journal disk.
     if (this.#type === 'level' && isOngoing(failure)) return { ok: false, reason: text, serves: 'reads' };
     return { ok: true, degraded: true, detail: text };
   }

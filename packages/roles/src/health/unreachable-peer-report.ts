@@ -7,7 +7,10 @@ import { reachableNodes } from '../rpc-clients/node-reachability-probe.js';
 /** The delay of the first probe. Nodes that are started together are up by then. */
 const FIRST_CHECK_MS = 2_000;
 const POLL_INTERVAL_MS = 1_000;
-/** The setting may still name removed nodes. They do not block startup, because a quorum is enough. */
+/**
+ * The peer list in the configuration may still name removed nodes. They do not block startup, because a quorum is
+ * enough.
+ */
 const ADVICE = 'Start the missing nodes, and delete removed nodes from meta.peers';
 
 /** Probes the peers until the result is disposed of. */

@@ -7,8 +7,8 @@ import { CodedError } from '@robustmq/stdx/coded-error';
 /** Longer than an election or a slow sync. */
 const STALL_MS = 5_000;
 /**
- * A success on another key clears a rejection only after this time, because a full backend may still accept some
- * writes.
+ * After a rejection, a successful write to another key clears the failure only once this time has passed. A full
+ * backend may still accept some writes.
  */
 const REFUSAL_HOLD_MS = 5_000;
 
@@ -24,7 +24,7 @@ export type WriteFailure =
 
 export class WriteMonitor {
   readonly #clock: Clock;
-  /** By key, the number of writes in flight and the time of the last progress. */
+  /** For each key: the number of writes in flight, and when they last made progress. */
   readonly #inFlight = new Map<string, { count: number; sinceMs: number }>();
   #refusal: { readonly key: string; readonly atMs: number; readonly error: CodedError } | undefined;
 
@@ -64,7 +64,10 @@ export class WriteMonitor {
   }
 }
 
-/** Describes a failure of writes to `backend`, then what to do. `advice` is left out if the error has its own. */
+/**
+ * Describes a failure of writes to `backend`, followed by `advice`. If the error has its own advice, `advice` is
+ * omitted.
+ */
 export function describeFailure(backend: string, failure: WriteFailure, advice: string): string {
   if (failure.kind === 'stalled') return `writes to ${backend} have stalled for ${seconds(failure.forMs)}. ${advice}`;
   return withAdvice(`a write to ${backend} failed ${seconds(failure.agoMs)} ago: ${failure.error.message}`, advice);

@@ -176,9 +176,10 @@ export async function errorResponse(
 }
 
 /**
- * A 401 needs a challenge (RFC 9110, 15.5.2), and many clients send a password only after a Basic challenge. A browser
- * would show a dialog over the login form, so it gets a scheme that it ignores. Browsers send Sec-Fetch-Site only over
- * HTTPS and to localhost, so the dashboard also sends X-Requested-With.
+ * Returns the authentication challenge that a 401 needs (RFC 9110, 15.5.2). Most clients get Basic, because many send a
+ * password only after a Basic challenge. Browsers get a scheme that they ignore, because Basic would open a dialog over
+ * the login form. A browser is recognized by Sec-Fetch-Site, which it sends only over HTTPS and to localhost. So the
+ * dashboard also sends X-Requested-With.
  */
 function challengeFor({ headers }: IncomingMessage): string {
   const isBrowser = 'sec-fetch-site' in headers || 'x-requested-with' in headers;

@@ -17,8 +17,8 @@ import { DROP_ADVICE, int, OUTCOMES, plural, sentence, withProgramName } from '.
 const HOUR_MS = 3_600_000;
 const EVENTS_MAX = 10;
 /**
- * Nodes count topics only from the first query on. They must count for this long before a topic is reported as having
- * no publisher.
+ * Nodes start counting messages at the first query. A topic is reported as having no publisher only after they have
+ * counted for this long.
  */
 const COUNT_MS = 3_000;
 
@@ -256,8 +256,8 @@ async function explainNoMessages(
 }
 
 /**
- * Returns the size of a topic's last message, if any, to check against the client's maximum packet size. Also returns
- * how long all nodes have been counting.
+ * Returns the size of the topic's last message, if any, so that it can be compared with the client's maximum packet
+ * size. Also returns how long all nodes have been counting messages.
  */
 async function lastMessage(topic: string, cluster: ClusterQueries) {
   const { answers } = await cluster.query('topic', { name: topic });

@@ -20,7 +20,7 @@ const ROW_BATCH_SIZE = 250;
 const ALL_ROWS_MS = 5_000;
 const POLL_INTERVAL_MS = 250;
 const EVENTS_MAX = 50;
-/** The tolerated clock skew. Events from a node whose clock is slow by up to this much are not skipped. */
+/** The tolerated clock skew. If a node's clock is slow by up to this much, its events are still picked up. */
 const CLOCK_SKEW_MS = 5_000;
 
 export interface StreamSourcesDeps {
@@ -66,7 +66,7 @@ function ifChanged<Data extends object>(ask: () => Promise<Data>): () => Promise
   };
 }
 
-/** Returns the newest events first, and afterwards only new or updated events. */
+/** The first poll returns the newest events. Later polls return only new or updated events. */
 function pollEvents(cluster: ClusterQueries, clock: Clock): Poller<'events'> {
   let sinceMs = 0;
   let beforeMs = 0;

@@ -17,16 +17,16 @@ const STREAMS_MAX = 32;
 /** The limit per user. The remaining streams are reserved for other users. */
 const USER_STREAMS_MAX = 24;
 /**
- * A stalled reader goes unnoticed until the socket buffers fill, which takes hours at a stream's data rate. So while a
- * limit is reached, readers must reply to pings.
+ * A stalled reader goes unnoticed until the socket buffers fill, which takes hours at a stream's data rate. So while
+ * the number of streams is at a limit, readers must reply to pings.
  */
 const PING = { everyMs: 15_000, answerMs: 15_000 } as const;
 /** How often a stream checks that its login is still valid. */
 const LOGIN_CHECK_MS = 3_000;
 const TICK_MS = 250;
 /**
- * Backoff for slow parts. A part is polled so that it is in flight at most 1/20 of the time, but its interval grows at
- * most fourfold.
+ * Backoff for slow parts. The poll interval grows to 20 times the duration of a poll, but to at most four times the
+ * normal interval.
  */
 const BACKOFF_FACTOR = { timesTook: 20, timesEvery: 4 } as const;
 /** The keepalive interval. The server and proxies close connections that are idle for longer. */
@@ -210,7 +210,8 @@ export class LiveStreams {
 }
 
 /**
- * Returns the last known role and refreshes it in the background, so that stalled metadata does not stall the stream.
+ * Returns a function that gives the last known role. The role is refreshed in the background, so that slow metadata
+ * does not stall the stream.
  */
 function watchRole(clock: Clock, first: Role, roleNow: Subscriber['roleNow']): () => Role | undefined {
   let role: Role | undefined = first;

@@ -70,7 +70,7 @@ export async function currentFlow(
   };
 }
 
-/** Returns the cluster-wide client count if the name is a client id prefix. */
+/** If the name is a client id prefix, returns how many clients in the cluster have that prefix. */
 function fleetOf(name: string, publishers: QueryResult<'publishers'>['publishers']): { readonly count?: number } {
   const count = publishers.reduce((sum, one) => sum + (one.client === name ? (one.count ?? 0) : 0), 0);
   return count === 0 ? {} : { count };

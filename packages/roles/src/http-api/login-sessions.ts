@@ -24,8 +24,8 @@ export interface Identity {
 }
 
 /**
- * The cookie contains the role after a login by code. After a password login, the role is read from the metadata on
- * each request.
+ * The content of a cookie. After a login by code, it includes the role. After a password login, the role is read from
+ * the metadata on each request.
  */
 export type Signed = Identity | Pick<Identity, 'name'>;
 

@@ -8,7 +8,7 @@ import { ApiFailure } from './api-error.js';
 import type { Identity } from './login-sessions.js';
 import { RateLimiter } from './rate-limiter.js';
 
-/** The limit of failed logins from one address, per user name and for login codes. */
+/** The limit on failed logins from one address for one user name. All login codes together count as one name. */
 const PER_ACCOUNT = { times: 10, periodMs: 60_000 } as const;
 /** The limit of wrong passwords from one address, across all user names. */
 const PER_ADDRESS = { times: 100, periodMs: 60_000 } as const;
@@ -28,7 +28,7 @@ interface Limit {
 export class LoginThrottle {
   readonly #accounts: RateLimiter;
   readonly #addresses: RateLimiter;
-  /** Accounts that have logged in from their address, oldest first. PER_ADDRESS does not apply to them. */
+  /** Pairs of account and address with a successful login, oldest first. PER_ADDRESS does not apply to them. */
   readonly #knownLogins = new Set<string>();
   /** Checks in flight. Concurrent requests with the same password count as one attempt. */
   readonly #inFlight = new Map<string, ReturnType<Check>>();
@@ -84,7 +84,8 @@ async function counted(limits: readonly Limit[], check: Check): ReturnType<Check
     if (identity !== undefined) refund();
     return identity;
   } catch (error) {
-    // A full hash queue counts as a failure, because it reveals that the password differs from the last correct one.
+    // If the password hashing queue is full, the attempt counts as failed. The error reveals that the password differs
+    // from the last correct one.
     if (!(error instanceof CodedError && error.code === 'QUOTA_EXCEEDED')) refund();
     throw error;
   }

@@ -1,16 +1,19 @@
-// Reports that many clients disconnected at once, for as long as most of them are missing.
+// Reports that many clients disconnected at once. The report lasts as long as most of them are missing.
 //
-// It uses the cluster-wide client count rather than individual disconnects, so that short-lived clients and clients
-// that move to another node raise no alarm.
+// The detector watches the cluster-wide client count rather than individual disconnects. So short-lived clients raise
+// no alarm, and neither do clients that move to another node.
 
 import type { Problem } from '../api-schemas/index.js';
 import type { ClusterQueries } from './peer-query-fan-out.js';
 import { int, sentence } from './status-descriptions.js';
 
 const WINDOW_MS = 30_000;
-/** A drop is a loss of a fifth of all clients, and of at least 10. A loss of 1,000 always counts. */
+/**
+ * A drop is a loss of at least a fifth of all clients and at least 10 clients. A loss of 1,000 clients is always a
+ * drop.
+ */
 const DROP = { share: 0.2, min: 10, always: 1_000 } as const;
-/** The number of events per kind and node that are searched for a common address and reason. */
+/** How many events are searched for a common address and reason. The limit applies to each event kind on each node. */
 const EVENTS_MAX = 5_000;
 /** Compensates for the rounding of sample times. */
 const MARGIN_MS = 2_500;
@@ -27,8 +30,8 @@ interface Drop {
 }
 
 /**
- * Returns the largest drop of which at least half is still missing. `counts` is oldest first and ends with the current
- * count.
+ * Returns the largest drop in the client count from which at least half of the clients have not returned. `counts` is
+ * oldest first and ends with the current count.
  */
 export function findDrop(counts: readonly ClientCount[]): Drop | undefined {
   const present = counts.at(-1)?.clients ?? 0;

@@ -45,8 +45,8 @@ async function fullestDisk(directories: readonly string[]): Promise<number | und
 }
 
 /**
- * Drop reasons which mean that a client cannot keep up or accept a message. Expired or withheld messages are not
- * problems.
+ * The drop reasons that show that a client cannot keep up, or cannot accept a message. Expired or withheld messages are
+ * not problems.
  */
 const DROP_EVENTS: ReadonlySet<string> = new Set(['congested', 'queueFull', 'tooLarge']);
 const DROP_WINDOW_MS = 30_000;

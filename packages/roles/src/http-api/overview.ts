@@ -76,7 +76,7 @@ async function queryNodes({ cluster, silentNodes, backups }: OverviewDeps): Prom
   return { answers, missing, silent: silent.filter(({ node }) => !answered.has(node)), backup };
 }
 
-/** Compares only nodes that report both their current and their past client counts. */
+/** Detects mass disconnects. Only nodes that report both their current and their past client counts are included. */
 async function massDisconnects(
   now: readonly NodeResponse[],
   { cluster, disconnects, wallTime }: OverviewDeps,

@@ -1,9 +1,11 @@
 // Sends dashboard queries to all nodes, temporarily skipping unresponsive nodes.
 //
 // The dashboard polls several times a second, even while a node is down. So a node that times out is reported as
-// missing and is skipped for a while. A timeout on any query skips the node for all queries, so that a request with
-// several queries waits only once. However, a healthy but busy node may time out on a large query such as a client
-// list. The node therefore gets a status query immediately, and if it responds, only the slow query is skipped.
+// missing and is skipped for a while. After a timeout on one query, the node is skipped for all queries. A request with
+// several queries therefore waits only once.
+//
+// However, a healthy but busy node may time out on a large query such as a client list. So the node is sent a status
+// query immediately. If it responds, only the slow query is skipped.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
@@ -13,7 +15,10 @@ import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-qu
 
 /** How long an unresponsive node is skipped. */
 const SKIP_MS = 5_000;
-/** A node that fails faster than this, such as one of an earlier version, delays nothing and is not skipped. */
+/**
+ * A node that fails within this time is not skipped, because it delays nothing. A node of an earlier version may fail
+ * that way.
+ */
 const SHORT_TIMEOUT_MS = 500;
 
 type SkippedNode = Map<number, { readonly missing: MissingNode; readonly untilMs: number }>;
@@ -21,7 +26,10 @@ type SkippedNode = Map<number, { readonly missing: MissingNode; readonly untilMs
 export class ClusterQueries {
   readonly #clock: Clock;
   readonly #nodes: () => ClusterFanOut;
-  /** Skipped nodes by query. `any` has the nodes that missed a query and have not responded to a status query since. */
+  /**
+   * Skipped nodes by query name. Under `any` are the nodes that timed out on a query and have not responded to a status
+   * query since.
+   */
   readonly #skipped = new Map<QueryName | 'any', SkippedNode>();
   readonly #offline: () => Promise<readonly UnreachableNode[]>;
 
@@ -66,7 +74,7 @@ export class ClusterQueries {
     };
   }
 
-  /** Returns dead or partitioned brokers. ask() stops reporting them once their registration has expired. */
+  /** Returns dead or partitioned brokers. query() stops reporting them once their registration has expired. */
   async offlineBrokers(): Promise<readonly UnreachableNode[]> {
     return (await this.#offline()).filter(({ roles }) => roles.includes('broker'));
   }

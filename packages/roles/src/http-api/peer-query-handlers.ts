@@ -24,7 +24,10 @@ type QueryHandlers = {
   readonly [Name in QueryName]: (input: Input<Name>) => QueryResult<Name> | Promise<QueryResult<Name>>;
 };
 
-/** Errors: RuntimeError USAGE for a query from a later version, or for a broker query while no broker runs. */
+/**
+ * Errors: RuntimeError USAGE if the query is known only to a later version, or if it needs a broker and none is
+ * running.
+ */
 export function createQueryHandler(node: NodeWithHistory): (query: string, input: unknown) => Promise<object> {
   const handlers: QueryHandlers = {
     node: () => nodeStatus(node),

@@ -9,7 +9,10 @@ const topicRow = z.object({
   path: z.string(),
   rate: z.number(),
   topics: z.number(),
-  /** The number of topics retained before counting started. Nodes of earlier versions require it. */
+  /**
+   * The number of topics that had a retained message before counting started. Nodes of earlier versions require this
+   * field.
+   */
   retained: z.number(),
   /** A sample of topic hashes, if requested. */
   sample: z.array(z.number()).optional(),
@@ -252,7 +255,10 @@ export const QUERIES = {
       events: z.array(brokerEvent),
       /** When the node's broker started. */
       sinceMs: z.number().optional(),
-      /** The start of the broker, or the time of the last event that it discarded. */
+      /**
+       * The events are complete from this time on. It is the time of the last discarded event, or else the start of the
+       * broker.
+       */
       completeSinceMs: z.number().optional(),
     }),
   },

@@ -9,8 +9,8 @@ import { ApiFailure } from './api-error.js';
 
 const BODY_BYTES_MAX = MiB;
 /**
- * Parsing and validation block the event loop for a time that depends on these counts more than on the size. No route
- * needs more than a dozen fields or 10,000 list items.
+ * Limits on the number of fields and items. Parsing and validation block the event loop, and their cost depends more on
+ * these counts than on the body size. No route needs more than a dozen fields or 10,000 list items.
  */
 const FIELDS_MAX = 256;
 const ITEMS_MAX = 20_000;
@@ -32,8 +32,8 @@ export function checkHost({ host = '' }: IncomingHttpHeaders, hosts: readonly st
 const hostName = (host: string): string => host.toLowerCase().replace(/:\d*$/, '');
 
 /**
- * Prevents cross-site request forgery on mutating requests. Sec-Fetch-Site cannot be forged by a page, and survives a
- * proxy that rewrites Host, but browsers omit it over plain HTTP.
+ * Prevents cross-site request forgery on mutating requests. Sec-Fetch-Site is preferred, because a page cannot forge it
+ * and it survives a proxy that rewrites Host. However, browsers omit it over plain HTTP.
  */
 export function checkOrigin({ origin, host = '', 'sec-fetch-site': site }: IncomingHttpHeaders): void {
   if (origin === undefined || site === 'same-origin') return; // only browsers send an origin

@@ -1,6 +1,6 @@
-// Serializes responses as JSON. Client-chosen names are unchanged, except in human-readable sentences, where a name
-// must not reverse the following text or fill the page. There, bidirectional marks are escaped and long words are
-// truncated.
+// Serializes responses as JSON. Names that clients have chosen are normally left unchanged. Inside human-readable
+// sentences, however, a name must not reverse the following text or fill the page. So in sentences, bidirectional marks
+// are escaped and long words are truncated.
 
 import { withVisibleMarks } from '@robustmq/node-runtime';
 

@@ -81,8 +81,8 @@ export function describePermission({ client, action, topic, becomes, why }: Perm
 }
 
 /**
- * Describes the effect of proposed access rules on all clients. `beyond` counts changes not classified as losses or
- * gains.
+ * Describes the effect of proposed access rules on all clients. `beyond` is the number of further changes, which are
+ * not classified as losses or gains.
  */
 export function describePermissionChanges({
   lost,

@@ -38,9 +38,12 @@ export class TimeSeries {
     return [...this.#rings[span].steps(nowMs)];
   }
 
-  /** Returns one day, each period at the finest available resolution. */
+  /** Returns the steps of the last day. Each period has the finest resolution that is available for it. */
   allSteps(nowMs: number): TimeSeriesStep[] {
-    /** Returns the first step of the longer span that the shorter span covers completely. */
+    /**
+     * Returns the time at which to switch from the longer span to the shorter one: the first step boundary of the
+     * longer span that lies within the shorter span.
+     */
     const fromMs = (shorter: Span, longer: Span): number => {
       const { everyMs, steps } = SPANS[shorter];
       return Math.ceil((nowMs - everyMs * (steps - 1)) / SPANS[longer].everyMs) * SPANS[longer].everyMs;

@@ -7,11 +7,11 @@ import { numberIn } from './extract-payload-number.js';
 import type { QueryResult } from './peer-query-schemas.js';
 import { TimeSeries } from './time-series.js';
 
-/** With the node's own four metrics this makes 40 series, or 1 MB. */
+/** Together with the node's own four metrics, this gives 40 series, which take 1 MB. */
 const SERIES_MAX = 36;
 /**
- * Any message may be a peak, so all are parsed, up to this byte budget per period. A small message counts as
- * `bytesMin`.
+ * Every message is parsed, because any value may be a peak. This budget limits the bytes parsed per period. A small
+ * message counts as `bytesMin`.
  */
 const BUDGET = { periodMs: 1000, bytes: 65_536, bytesMin: 256 } as const;
 /** Larger payloads are skipped, because parsing them would delay other work. */

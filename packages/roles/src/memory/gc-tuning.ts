@@ -10,13 +10,14 @@ const CLIENT_BATCH_SIZE = 100;
 export type Steps = 'large steps' | 'small steps';
 
 /**
- * Sets how far the V8 heap grows between major collections.
+ * Sets how far the V8 heap grows between major collections. There are two modes.
  *
- * In large steps, the heap doubles before V8 marks it again. By default V8 starts at 25% growth and counts the buffer
- * of every stored message. With 10,000 sessions, marking then took a third of the CPU time.
+ * With large steps, the heap doubles before V8 marks it again. By default, V8 starts marking at 25% growth, and the
+ * buffer of every stored message counts as growth. With that default and 10,000 sessions, marking took a third of the
+ * CPU time.
  *
- * In small steps, V8 starts at 25% growth, and then checks every 8 s whether to release memory with two more
- * incremental collections. This needs --optimize-for-size, because V8's HasLowAllocationRate otherwise treats zero
+ * With small steps, V8 starts marking at 25% growth. It then checks every 8 s whether to release memory with two more
+ * incremental collections. This needs --optimize-for-size. Without that flag, V8's HasLowAllocationRate treats zero
  * allocation outside the heap spaces as a high rate.
  *
  * The Node.js manual warns against changing flags at runtime, but V8 reads these two flags for each collection. The
@@ -28,9 +29,9 @@ export function growHeapIn(steps: Steps): void {
 }
 
 /**
- * Runs a full GC before clients connect, which promotes code, recovered sessions and retained messages to the old
- * generation. Otherwise V8 would do so while clients wait, in pauses of about 40 ms with 100,000 retained messages.
- * Takes about 30 ms on an empty server.
+ * Runs a full GC before clients connect. This promotes code, recovered sessions and retained messages to the old
+ * generation, and takes about 30 ms on an empty server. Otherwise V8 would promote them while clients wait. With
+ * 100,000 retained messages, each such pause takes about 40 ms.
  */
 export function promoteLiveObjects(): void {
   collector()();

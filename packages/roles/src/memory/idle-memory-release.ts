@@ -6,14 +6,17 @@ import { onAbort } from '@robustmq/stdx/on-abort';
 import { collector, growHeapIn, type Steps } from './gc-tuning.js';
 
 const POLL_INTERVAL_MS = 2000;
-/** A server that allocates less per interval is idle. V8 shrinks the young generation below 1 MB/s. */
+/**
+ * A server counts as idle if it allocates less than this per poll interval. V8 shrinks the young generation when the
+ * allocation rate is below 1 MB/s.
+ */
 const IDLE_BYTES = 2 * MiB;
 /** A smaller young generation is not worth shrinking, because an idle server allocates this much in a minute. */
 const RELEASE_BYTES_MIN = 8 * MiB;
 
 /**
- * Larger heaps always grow in large steps. In small steps, a burst that reaches the limit makes V8 mark the whole heap
- * in one pause, at 1 ms of CPU time per MiB.
+ * A heap above this size always grows in large steps. With small steps, a burst could reach the heap's growth limit,
+ * and V8 would then mark the whole heap in one pause. That takes 1 ms of CPU time per MiB.
  */
 const SMALL_HEAP_BYTES = 128 * MiB;
 
@@ -29,13 +32,15 @@ export interface Heap {
 /**
  * Makes V8 return memory to the operating system when the server is idle after a burst of messages or clients.
  *
- * The young generation, up to 64 MiB, shrinks only in a collection, and V8 collects only after heavy allocation. So a
- * minor GC is forced, which takes 1 to 2 ms because few objects are live. The old generation shrinks incrementally once
- * V8 optimizes for size. Otherwise its garbage, a third of it after 20,000 clients, stays until as much is allocated
- * again.
+ * The young generation takes up to 64 MiB. It shrinks only during a collection, and V8 collects only after heavy
+ * allocation. So this function forces a minor GC, which takes 1 to 2 ms because few objects are live.
  *
- * In small steps a burst costs a third more CPU time, so the first collection of a burst switches back to large steps.
- * This avoids waking an idle process to poll for bursts.
+ * The old generation shrinks incrementally once V8 optimizes for size (small steps; see growHeapIn). Otherwise its
+ * garbage stays until the same amount is allocated again. After 20,000 clients, a third of the old generation is
+ * garbage.
+ *
+ * With small steps, a burst costs a third more CPU time. So the first collection of a burst switches back to large
+ * steps. Reacting to the collection avoids waking an idle process to poll for bursts.
  */
 export function releaseIdleMemory(clock: Clock, signal: AbortSignal, heap = processHeap()): void {
   let before = heap.young().usedBytes;

@@ -1,5 +1,5 @@
-// Counts the replicas of a cluster's messages from the metadata. The settings are not enough: they apply only to new
-// shards, and a cluster that lost nodes has fewer replicas until it has re-replicated.
+// Counts the replicas of a cluster's messages from the metadata. The settings cannot give this count, because they
+// apply only to new shards. Also, a cluster that has lost nodes has fewer replicas until it has re-replicated.
 
 import { countGoingOnAlone, JOURNAL_KEYS, mostCopiesOfShards, plannedCopies } from '@robustmq/journal-engine/client';
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
@@ -12,7 +12,10 @@ export type ReplicaStatus = ReplicaCount | 'unknown';
 export interface ReplicaCount {
   /** The replica count of the least replicated shard, counting only `nodes`. */
   readonly least: number;
-  /** That shard's target replica count: its replication factor at creation, or one per broker that stores messages. */
+  /**
+   * The target replica count of that shard. It is the shard's replication factor at creation, or one replica per broker
+   * that stores messages.
+   */
   readonly planned: number;
   /** The number of brokers that store messages, if there are no dedicated journal nodes. */
   readonly brokers?: number;
@@ -31,8 +34,8 @@ const CACHE_MS = 5_000;
 const RESPONSE_MS_MAX = 800;
 
 /**
- * Returns the replication factor for new shards. By default it matches the existing shards, because meta.peers of a
- * node that joined later lists too few nodes to derive it. Errors: JournalError UNAVAILABLE.
+ * Returns the replication factor for new shards. By default it matches the existing shards. It is not derived from
+ * meta.peers, because on a node that joined later that setting lists too few nodes. Errors: JournalError UNAVAILABLE.
  */
 export async function replicationFactorForNewShards(
   { config, given }: LoadedConfig,
@@ -85,7 +88,8 @@ type ShardReplicas = Pick<ReplicaCount, 'least' | 'planned'>;
 
 const fewestFirst: ShardOrder = (a, b) => a.least - b.least || a.planned - b.planned;
 /**
- * Replication factors may differ, so the shard with the fewest replicas may be fully replicated while another is not.
+ * Sorts shards by how many replicas they lack. Sorting by replica count would not work, because replication factors may
+ * differ between shards.
  */
 export const mostMissingFirst: ShardOrder = (a, b) => a.least - a.planned - (b.least - b.planned);
 
@@ -138,7 +142,10 @@ function replicaNodes(live: readonly KeyValue[], known: readonly KeyValue[]): re
 /** Parses a record that the journal wrote, without validation. */
 const read = <Stored>(value: Buffer): Stored => JSON.parse(value.toString());
 
-/** A relaxed stream created on a single-node journal stays unreplicated, because it guarantees only one disk. */
+/**
+ * A stream with relaxed durability stays unreplicated if it was created on a single-node journal. Such a stream
+ * guarantees only one disk.
+ */
 const isReplicated = ({ replication, config }: StoredShard): boolean =>
   replication !== undefined || config?.durability?.kind !== 'relaxed';
 

@@ -43,7 +43,8 @@ export class BackupMonitor {
     const { meta, clock } = this.#deps;
     const { signal, end } = limitedSignal({ afterMs: READ_MS_MAX, clock });
     try {
-      // A serializable read works without a quorum, which is when operators look for the last backup.
+      // Use a serializable read, which works without a quorum. Operators look for the last backup precisely when the
+      // quorum is lost.
       this.#known = { status: await readBackupStatus(meta, { signal, consistency: 'serializable' }) };
     } catch {
       // The health check reports that the metadata is unavailable.
@@ -59,12 +60,13 @@ function reportOf({ attempt, success }: BackupStatus, maxAgeMs: number, nowMs: n
   if (success) {
     const { name, location, createdMs, bytes, restoredMs } = success;
     report.last = { name, location, createdMs, bytes, ...(restoredMs !== undefined && { restoredMs }) };
-    // A restored cluster has no data that is missing from its backup until the time of the restore.
+    // For a restored cluster, measure the age from the restore, because the backup had all of the cluster's data at
+    // that time.
     if (maxAgeMs > 0 && isOld(restoredMs ?? createdMs)) report.problem = 'overdue';
   }
   if (attempt.error !== undefined) {
     report.failure = { atMs: attempt.atMs, error: attempt.error.replace(/\p{Cc}+/gu, ' ').slice(0, ERROR_LENGTH_MAX) };
-    // An abandoned first attempt does not remain a problem forever.
+    // If no backup has ever succeeded, a failed attempt stops counting as a problem once it is old.
     if (maxAgeMs > 0 && (success || !isOld(attempt.atMs))) report.problem = 'failed';
   }
   return report;

@@ -66,7 +66,7 @@ export class BridgeMetadataStore implements QueueRecords {
     return new Map(Array.from(await this.#readPrefix(NODES), ([node, names]) => [Number(node), names.split(',')]));
   }
 
-  /** Stores the bridge names of a node. A bridge that is configured again takes its queue back. */
+  /** Stores the bridge names of a node. If a removed bridge is configured again, it takes its queue back. */
   async configure(node: number, names: readonly string[]): Promise<void> {
     const [key, value] = [`${NODES}${node}`, names.join()];
     if (String((await this.#meta.get(key))?.value ?? '') === value) return;

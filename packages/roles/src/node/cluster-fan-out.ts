@@ -75,8 +75,8 @@ export class ClusterFanOut {
   readonly #local: LocalHandlers;
   readonly #deps: { readonly meta: MetaClient | undefined; readonly clock: Clock; readonly calls: NodeCalls };
   /**
-   * The last node list read from the metadata, initially the nodes of meta.peers. It is cached because operators need
-   * it most while the metadata is unavailable.
+   * The last node list read from the metadata. Initially it has the nodes of meta.peers. It is cached because operators
+   * need it most while the metadata is unavailable.
    */
   #registered: readonly KnownNode[];
   /** Recently registered nodes, by node id. */
@@ -94,8 +94,8 @@ export class ClusterFanOut {
   }
 
   /**
-   * Polls the registered nodes until the signal aborts, so that a node stays known for a while after it becomes
-   * unreachable. Calls `onLook` after each poll.
+   * Polls the registered nodes until the signal aborts. This way, a node stays known for a while after it becomes
+   * unreachable. Calls `onPoll` after each poll.
    */
   async follow(signal: AbortSignal, onPoll: (nodes: readonly KnownNode[]) => void = () => {}): Promise<void> {
     while (!signal.aborted) {

@@ -14,7 +14,10 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 export interface Reloadable {
   /** Dotted keys of settings or of whole tables. */
   readonly settings: readonly string[];
-  /** Called on every reload, because files that the settings name may have changed. Rejects if nothing was applied. */
+  /**
+   * Called on every reload, even if the settings are unchanged, because the files that they name may have changed.
+   * Rejects if nothing was applied.
+   */
   readonly apply: (config: Config) => Promise<void>;
 }
 

@@ -4,7 +4,7 @@ import type { HealthReport } from '@robustmq/node-runtime';
 
 export const NOT_STARTED = 'not started yet';
 
-/** Causes before consequences: without the metadata, the registration and the shards fail too. */
+/** Lists causes before consequences. For example, if the metadata fails, the registration and the shards fail too. */
 const ORDER = ['metadata', 'storage', 'shards'];
 
 /** Returns the messages of failing checks, then those of degraded checks. Each message gives a cause and a remedy. */

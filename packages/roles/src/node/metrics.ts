@@ -2,7 +2,7 @@ import type { Health, NodeMetrics } from '@robustmq/node-runtime';
 import type { BackupMonitor } from './backup-monitor.js';
 import { healthProblems } from './health-problems.js';
 
-/** A scrape does not wait for the checks: it starts them, and gets the result of the previous run. */
+/** A scrape does not wait for the health checks. It starts them, and reports the result of the previous run. */
 export function registerHealthMetric({ health, metrics }: { readonly health: Health; readonly metrics: NodeMetrics }) {
   let count = 0;
   metrics.gauge(

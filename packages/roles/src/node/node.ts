@@ -79,7 +79,9 @@ export interface Node {
   readonly disk: Disk;
   readonly directory: DataDirectory;
   readonly context: Required<RunContext>;
-  /** Aborts when a recovery request requires this node to restart without lost peers (recovery-request.ts). */
+  /**
+   * Aborts when a recovery request arrives (recovery-request.ts). The node must then restart without its lost peers.
+   */
   readonly recoveryRequested: AbortSignal;
   /** Generated at every start. Peers request it to check that this same process is still alive. */
   readonly processId: string;
@@ -88,8 +90,8 @@ export interface Node {
   /** The addresses of this node by service (`mqtt`, `ws`, `http`, `grpc`). Listeners add theirs as they open. */
   readonly addresses: Map<string, string>;
   /**
-   * Components that apply new settings on SIGHUP, added by the roles. If one rejects the settings, the later ones are
-   * not called.
+   * Components that apply new settings on SIGHUP. The roles add them. If a component rejects the settings, the
+   * components after it are not called.
    */
   readonly reloadable: Reloadable[];
   /** The configuration read at the last SIGHUP. A restarted broker takes its rules and limits from it. */
@@ -154,8 +156,8 @@ export interface RunNodeOptions {
 }
 
 /**
- * Starts the roles of an app, waits for a shutdown request, and closes everything in reverse order. Restarts after a
- * recovery request, and once after a lossless repair of damaged files.
+ * Starts the roles of an app, waits for a shutdown request, and closes everything in reverse order. The node restarts
+ * after a recovery request. It also restarts, at most once, after damaged files were repaired without data loss.
  */
 export async function runNode(options: RunNodeOptions): Promise<undefined> {
   const { loaded, app, context } = options;
@@ -272,8 +274,8 @@ interface QuietLog {
 }
 
 /**
- * Limits the log to warnings during startup and shutdown on a terminal, where the startup banner is shown instead.
- * Applies only with log.level = info.
+ * On a terminal, logs only warnings and errors during startup and shutdown, because the startup banner is shown
+ * instead. Applies only with log.level = info.
  */
 function quietOnTerminal(log: NodeLogger, { log: { level } }: Config): QuietLog {
   if (log.show === undefined || level !== 'info') return { begin: () => {}, end: () => {} };
@@ -299,8 +301,8 @@ export function runsRole({ config, roles }: Pick<Node, 'config' | 'roles'>, role
 export const pathOf = (node: Node, name: string): string => join(node.config.data_path, name);
 
 /**
- * Returns an idempotent close function that also runs on a recovery request, so that calls waiting for lost nodes fail
- * immediately instead of timing out.
+ * Returns an idempotent close function. The function also runs when a recovery is requested. Calls that wait for lost
+ * nodes then fail immediately instead of timing out.
  */
 export function closeOnRecovery(
   { recoveryRequested }: Pick<Node, 'recoveryRequested'>,

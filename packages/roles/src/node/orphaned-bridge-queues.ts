@@ -27,7 +27,10 @@ interface OrphanDeps {
 export const sessionNamesAt = async ({ insight }: RunningBroker): Promise<string[]> =>
   (await insight.bridges.clientIds()).map((clientId) => clientId.slice(PREFIX.length));
 
-/** Reports the named sessions whose bridge is not configured on any serving node. Errors: MetaError, StorageError. */
+/**
+ * Reports which of the named sessions are orphaned: no serving node has their bridge in its configuration. Errors:
+ * MetaError, StorageError.
+ */
 export async function orphansAmong(names: readonly string[], deps: OrphanDeps): Promise<OrphanReport[]> {
   if (names.length === 0) return [];
   const { broker, records } = deps;
@@ -53,8 +56,8 @@ export async function orphansAmong(names: readonly string[], deps: OrphanDeps): 
 }
 
 /**
- * Merges the reports, sorted by name. Running bridges are excluded, because nodes of earlier versions do not store
- * their bridge names.
+ * Merges the reports, sorted by name. A running bridge is never reported as orphaned. It could look orphaned, because
+ * nodes of earlier versions do not store their bridge names.
  */
 export function clusterOrphans(responses: readonly NodeBridges[]): OrphanedQueue[] {
   const running = responses.flatMap(({ bridges }) => bridges.map(({ name }) => name));

@@ -19,7 +19,7 @@ export interface Plugin {
   install(aedes: object): Promise<void>;
 }
 
-/** The timeout of the import, and of the default export. */
+/** The timeout for importing a plug-in. The same timeout applies to the call of its default export. */
 const LOAD_MS = 20_000;
 const SERVER_DIRECTORY = dirname(fileURLToPath(import.meta.url)) + sep;
 
@@ -125,8 +125,8 @@ function framesOf(error: unknown): string[] {
 }
 
 /**
- * Whether an unhandled error originates in a plug-in, or in a module under its directory. The broker catches errors
- * from its own calls, so such an error has not interrupted the broker.
+ * Whether an unhandled error originates in a plug-in, or in a module under the plug-in's directory. Such an error has
+ * not interrupted the broker, because the broker catches errors from its own calls to plug-ins.
  */
 function isPluginFault(fault: unknown, plugins: readonly Plugin[]): boolean {
   const [innermost] = framesOf(fault);

@@ -1,4 +1,7 @@
-/** The startup steps. Scripts may match their `number` and `name` in the log, so the unused number 3 stays reserved. */
+/**
+ * The startup steps. Scripts may match their `number` and `name` in the log, so the steps are never renumbered. Number
+ * 3 is unused.
+ */
 export const STEPS = {
   grpc: { number: 1, name: 'grpc', notDone: 'the gRPC server did not start' },
   http: { number: 1, name: 'http', notDone: 'the HTTP server did not start' },

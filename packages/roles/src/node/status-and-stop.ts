@@ -79,8 +79,8 @@ export async function stopNode(loaded: LoadedConfig, print: StatusOptions['print
 }
 
 /**
- * Finds the server to stop. Only a process that has locked a local data directory qualifies, whichever server responds
- * at the address.
+ * Finds the server to stop. The process must have locked a local data directory. It is not enough that it responds at
+ * the address.
  */
 async function findServerToStop(
   loaded: LoadedConfig,

@@ -1,5 +1,6 @@
-// Separates the tiered storage of a restored cluster from that of the original, which may still run with the same
-// settings. Each cluster deletes the objects under its prefix that its own metadata does not refer to.
+// Gives a restored cluster its own prefix in tiered storage. The original cluster may still be running with the same
+// settings, and the two must not share a prefix. A cluster deletes every object under its prefix that its own metadata
+// does not refer to.
 //
 //   restore/id   random hexadecimal digits, renewed by every restore. Absent if the cluster was never restored
 
@@ -9,7 +10,7 @@ import type { Config } from '@robustmq/node-runtime';
 
 const RESTORE_ID_KEY = 'restore/id';
 
-/** Requires metadata that refers to no tiered segment. Errors: MetaError. */
+/** Generates a new prefix. The metadata must not refer to any tiered segment. Errors: MetaError. */
 export async function renewTierPrefix(meta: MetaClient): Promise<void> {
   await meta.put(RESTORE_ID_KEY, Buffer.from(randomBytes(8).toString('hex')));
 }

@@ -8,7 +8,10 @@ export interface RegisteredNode {
   readonly addresses: Readonly<Record<string, string>>;
 }
 
-/** The number of consecutive checks before a warning. The registration of an exited process expires sooner. */
+/**
+ * A problem must persist for this many consecutive checks before a warning is logged. By then, the registration of an
+ * exited process has expired.
+ */
 const CHECKS_BEFORE_WARNING = 3;
 
 export class AddressConflicts {

@@ -18,7 +18,10 @@ export function nameWarning(name: string): string | undefined {
   return what && `the name ${JSON.stringify(name)} contains ${what}; only a client with exactly this name matches it`;
 }
 
-/** Warns of a user that the configuration or the password file defines: these take precedence over the metadata. */
+/**
+ * Returns a warning if the user is also defined in the configuration or the password file. Those definitions take
+ * precedence over the metadata.
+ */
 export async function configuredUserWarning(
   { users, password_file: file }: Pick<Config['mqtt']['auth'], 'users' | 'password_file'>,
   name: string,

@@ -36,8 +36,8 @@ export async function retryUntilReady<Result>(
 }
 
 /**
- * Whether an error is retryable. An `unknown` outcome is permanent for storage, but for the metadata it means a leader
- * change.
+ * Whether an error is retryable. A storage error with an `unknown` outcome is not. A metadata error with that outcome
+ * is, because it means that the leader has changed.
  */
 export function isRetryable(error: unknown): boolean {
   return error instanceof MetaError ? error.next !== 'never' : error instanceof CodedError && error.next === 'later';

@@ -62,7 +62,10 @@ export async function prepareBridges(node: BridgeNode, broker: RunningBroker, me
   await prepareQueues({ configured: config.bridges, removed }, deps);
 }
 
-/** In a cluster, a queue is closed only if its bridge is not configured on any node, including nodes that are down. */
+/**
+ * Returns the queues that may be closed. In a cluster, a queue stays open if any node has its bridge configured, even a
+ * node that is down.
+ */
 async function closableQueues(broker: RunningBroker, records: BridgeMetadataStore): Promise<string[]> {
   if (broker.cluster === undefined) return await sessionNamesAt(broker);
   try {

@@ -12,7 +12,10 @@ import type { Node } from '../node/node.js';
 const DRAIN_FRACTION = 0.75;
 /** The interval at which a drained broker checks whether any peer accepts clients. */
 const CHECK_INTERVAL_MS = 1000;
-/** The number of consecutive checks that must find no such peer, because a peer may only have been slow. */
+/**
+ * The drain ends only if this many consecutive checks find no peer that accepts clients. One check is not enough,
+ * because a peer may just be slow.
+ */
 const CHECKS_WITHOUT_PEER = 2;
 
 export class BrokerDrain implements AsyncDisposable {

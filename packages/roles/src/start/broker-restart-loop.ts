@@ -22,11 +22,11 @@ import { reportServingAgain } from './node-startup.js';
 import { startStorageRole } from './open-storages.js';
 
 /**
- * A partitioned broker waits for several metadata requests to time out. The process keeps running meanwhile, so
- * `shutdown.deadline_ms` does not apply.
+ * The timeout for closing a broker instance. It is long because a partitioned broker waits for several metadata
+ * requests to time out. `shutdown.deadline_ms` does not apply, because the process keeps running.
  */
 const TEARDOWN_MS_MAX = 60_000;
-/** The delay before a start that failed with a transient error is retried. */
+/** The delay before retrying a start that failed with a transient error. */
 const RETRY_MS = 500;
 
 export interface BrokerLifecycleDeps {
@@ -74,8 +74,8 @@ interface FailedStart {
 }
 
 /**
- * Resolves when the start may be retried; its writes are idempotent. Rethrows the error if it is permanent, or has
- * persisted beyond the startup deadline.
+ * Resolves when the start may be retried. A retry is safe, because startup writes are idempotent. Rethrows the error if
+ * it is permanent, or has persisted beyond the startup deadline.
  */
 async function prepareRetry(node: Node, { teardown, error, failingSinceMs }: FailedStart): Promise<void> {
   const { clock, context, config, log, steps } = node;
@@ -127,8 +127,8 @@ async function startInstance(
     await steps.step(STEPS.broker, { signal: lost }, (signal) =>
       startBrokerRole(instance, { claim, meta, storages }, signal),
     );
-    // Registered after the broker's own abort listener. The broker sends no more responses by then, but would wait for
-    // appends to an unreachable journal.
+    // This listener must be registered after the broker's own abort listener, so that the broker has already stopped
+    // sending responses. Unless the storages are closed, the broker would wait for appends to an unreachable journal.
     onAbort(lost, () => void storages[Symbol.asyncDispose]().then(undefined, () => {})); // the teardown awaits it
   } catch (error) {
     if (!lost.aborted && !wasReplaced(error)) throw error;
@@ -175,8 +175,8 @@ interface LostInstance extends Pick<StartedInstance, 'epoch'> {
 }
 
 /**
- * Rejects with the cause if the instance does not close in time, because it may still hold resources that the next one
- * needs. Errors: BROKER_TAKEN if a broker of another cluster took over.
+ * Closes the broker instance. If it does not close in time, rejects with the cause, because it may still hold resources
+ * that the next instance needs. Errors: BROKER_TAKEN if a broker of another cluster took over.
  */
 async function stepDown(
   node: Node,
@@ -200,8 +200,8 @@ async function stepDown(
 }
 
 /**
- * Whether this broker has the latest epoch in the metadata. If so, it was fenced by another cluster that uses the same
- * storage, and the two would keep replacing each other.
+ * Whether this broker has the latest epoch in the metadata. If it does and was still fenced, another cluster must be
+ * using the same storage. The two clusters would then keep replacing each other.
  */
 async function isLatestEpoch(epoch: number | undefined, meta: MetaClient): Promise<boolean> {
   const newest = await meta.get(BROKER_KEYS.newest).catch(() => undefined); // the next instance checks again

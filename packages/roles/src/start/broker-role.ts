@@ -57,8 +57,8 @@ export interface BrokerRoleDeps {
 }
 
 /**
- * Stands by until this node may run a broker, as the only one or one of several (mqtt.cluster.brokers), or until the
- * signal aborts.
+ * Stands by until this node may run a broker, or until the signal aborts. The broker may be the only one or one of
+ * several (mqtt.cluster.brokers).
  */
 export async function claimBroker(
   node: Node,
@@ -99,8 +99,8 @@ export async function claimBroker(
 }
 
 /**
- * Lets the other journal nodes take over from a dead process without waiting for its lease. A failure is harmless: the
- * lease expires by itself.
+ * Revokes the lease of a dead process, so that the other journal nodes can take over immediately. A failure is
+ * harmless, because the lease expires by itself.
  */
 async function revokeLeaseOfDeadNode(meta: MetaClient, node: number): Promise<void> {
   const alive = await meta.get(JOURNAL_KEYS.liveNode(node)).catch(() => undefined);
@@ -173,8 +173,8 @@ export async function startBrokerRole(
 /** Adds the health checks and operator commands of a broker that has peers. */
 function addClusterControls(node: Node, broker: RunningBroker): BrokerDrain {
   const shared = new BrokerDrain(node, broker);
-  // If this broker still reaches peers, they have lost the metadata too. A broker that is partitioned on its own is
-  // removed from the broker list, and then reaches no peer.
+  // Stay ready without the metadata as long as any peer is reachable, because the peers have then lost the metadata
+  // too. If only this broker were partitioned, it would be removed from the broker list and would reach no peer.
   node.health.spare(['metadata', 'registration'], () => {
     const { nodes = [], silent = [] } = broker.cluster ?? {};
     return silent.length < nodes.length - 1;
@@ -380,7 +380,10 @@ function tlsOf({
 
 const allOff = (config: Config): boolean => listenersOf(config).length === 0;
 
-/** Returns the connection limit. A default above the file descriptor limit is lowered, with a log message. */
+/**
+ * Returns the connection limit. If the default exceeds the file descriptor limit, it is lowered and a message is
+ * logged.
+ */
 function connectionLimit({ config, loaded, log }: ConfiguredNode): number {
   const { processes, here } = processCount(config.mqtt.processes, thisMachine());
   const verdict = checkFileDescriptors({

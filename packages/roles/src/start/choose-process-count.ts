@@ -3,7 +3,10 @@
 import { availableParallelism } from 'node:os';
 import { RuntimeError } from '@robustmq/node-runtime';
 
-/** The limit for `auto`. The main process cannot keep more processes busy, so further cores need further nodes. */
+/**
+ * The maximum process count for `auto`. The main process cannot keep more processes busy. To use more cores, run more
+ * nodes.
+ */
 const AUTO_MAX = 8;
 /** The first Node.js version in which processes can share a port. */
 const NODE_MIN = [22, 12] as const;

@@ -10,8 +10,8 @@ import type { Node } from '../node/node.js';
 const NOT_IN_HEADER = /[^\t -~\x80-\xff]/;
 
 /**
- * Returns warnings for ambiguous or unreachable routes and for unusable TLS files. TLS files are read on each
- * connection, so they do not prevent startup. checkBridges() reports invalid routes.
+ * Returns warnings for ambiguous or unreachable routes and for unusable TLS files. Such files do not prevent startup,
+ * because they are read again for each connection. Invalid routes are reported by checkBridges().
  */
 export async function bridgeWarnings({ bridges }: Pick<Config, 'bridges'>): Promise<readonly string[]> {
   const warnings: string[] = [];

@@ -1,7 +1,8 @@
-// Detects that etcd was restored from a snapshot while this node runs.
+// Detects that etcd was restored from a snapshot while this node is running.
 //
-// The revision alone is not enough, because a restore may raise it (--bump-revision) and other applications advance it.
-// So the nodes also rewrite a marker key while the store changes. Only a restore can lower that key's version.
+// The revision alone cannot show this, because a restore may raise it (--bump-revision), and other applications advance
+// it too. So the nodes also keep rewriting a marker key as long as the store changes. Only a restore can lower that
+// key's version.
 
 import { type MetaClient, MetaError } from '@robustmq/meta-raft/client';
 import { LossStore } from '@robustmq/mqtt-broker/access';
@@ -73,7 +74,8 @@ export class EtcdRestoreDetector {
     const isEarlier = (state: MarkerState) => state.revision < before.revision || state.version < before.version;
     let state = await this.#read();
     if (isEarlier(state)) {
-      // A member that was paused can serve a stale read. It has applied all earlier writes when it confirms a new one.
+      // A member that was paused can serve a stale read. So send a write and read again. Once the member confirms the
+      // write, it has applied all earlier writes.
       await meta.transact(WRITE_PROBE, { signal });
       state = await this.#read();
     }

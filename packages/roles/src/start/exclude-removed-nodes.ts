@@ -1,5 +1,5 @@
-// Excludes nodes from the journal once they have been removed from the metadata and have stopped. Otherwise the journal
-// would wait for their disks if the remaining nodes are too few for a quorum.
+// Excludes nodes from the journal once they have been removed from the metadata and have stopped. This matters if the
+// remaining nodes are too few for a quorum, because the journal would keep waiting for the disks of the removed nodes.
 
 import { leaveJournalNodeOut } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';

@@ -67,8 +67,8 @@ export function closeWhenLost(
 ): void {
   onAbort(lost, () => {
     logger.level = 'silent'; // every pending operation now fails; the cause is already logged
-    // Synchronously, so that a write that storage rejected gets no response at all. A failure to close is reported when
-    // the broker is disposed of.
+    // Close synchronously, so that a client gets no response at all to a write that storage rejected. If closing fails,
+    // the error is reported when the broker is disposed of.
     void broker.close().catch(() => {});
   });
 }

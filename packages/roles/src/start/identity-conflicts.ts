@@ -4,8 +4,9 @@ import { type NodeRecord, PeerLiveness, RuntimeError } from '@robustmq/node-runt
 import type { Node } from '../node/node.js';
 
 /**
- * Fails startup if another process with the same data directory id responds at `grpc`, this node's registered address.
- * Two processes on copies of one directory would keep replacing each other. Errors: NODE_ID_TAKEN.
+ * Fails startup if another process runs on a copy of this data directory. The two processes would keep replacing each
+ * other. The check probes `grpc`, this node's registered address, for a process with the same data directory id.
+ * Errors: NODE_ID_TAKEN.
  */
 export async function assertNotCopiedDirectory(node: Node, grpc: string | undefined): Promise<void> {
   const { config, directory, clock, tls, processId } = node;
@@ -21,8 +22,8 @@ export async function assertNotCopiedDirectory(node: Node, grpc: string | undefi
 }
 
 /**
- * Checks a node without the meta role against the registered nodes. Fails if `meta.peers` belong to another cluster.
- * Notifies a running node that has the same id, which may be about to stop. Errors: CONFIG_INVALID.
+ * Checks a node without the meta role against the registered nodes. Fails if `meta.peers` belong to another cluster. If
+ * a running node has the same id, that node is notified; it may be about to stop. Errors: CONFIG_INVALID.
  */
 export async function describeNode(node: Node, registered: readonly NodeRecord[]): Promise<void> {
   const { config, clock, tls, directory, processId } = node;

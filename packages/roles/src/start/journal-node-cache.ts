@@ -7,8 +7,8 @@ import type { Clock } from '@robustmq/stdx/clock';
 const CACHE_MS = 250;
 
 /**
- * `registered` selects nodes with the journal role, including a dead node for up to 10 s. `alive` also requires the
- * journal's liveness key, which expires after 3 s and triggers failover.
+ * `registered` selects nodes with the journal role. A dead node stays registered for up to 10 s. `alive` also requires
+ * the journal's liveness key. That key expires after 3 s, and its expiry triggers failover.
  */
 type Wanted = 'registered' | 'alive';
 

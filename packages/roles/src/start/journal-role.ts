@@ -88,8 +88,8 @@ export async function startJournalRole(
 }
 
 /**
- * Whether the settings name no other journal node. A recovered node may still have shards of other nodes;
- * JournalRole.isStandalone accounts for that.
+ * Whether the settings name no other journal node. A recovered node may still have shards of other nodes. This function
+ * ignores that case, but JournalRole.isStandalone covers it.
  */
 export function isStandalone({ config: { meta, journal } }: Node): boolean {
   return meta.backend !== 'etcd' && meta.peers.size <= 1 && journal.replication_factor === 1;

@@ -36,8 +36,8 @@ export class LostRecords {
   }
 
   /**
-   * Adds lost records to a passing health check. The list is refreshed in the background, because the metadata may have
-   * no leader. A later caller sees the change.
+   * Adds a note about lost records to a passing health check. The list of losses is refreshed in the background,
+   * because the metadata may have no leader. So a change appears only in a later call.
    */
   appendTo(result: CheckResult): CheckResult {
     if (!result.ok) return result;

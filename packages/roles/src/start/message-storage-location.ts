@@ -12,8 +12,8 @@ import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 
 const BROKERS = 'brokers-with-journal/';
 /**
- * How long a broker that has never stored messages waits for the nodes of meta.peers to register their roles. One of
- * them may still be starting its journal.
+ * How long a broker waits for the nodes of meta.peers to register their roles, since one of them may still be starting
+ * its journal. Only a broker that has never stored messages waits.
  */
 const ROLES_MS_MAX = 15_000;
 const POLL_INTERVAL_MS = 100;
@@ -76,8 +76,8 @@ async function messageNodes(meta: MetaClient): Promise<MessageNodes> {
 }
 
 /**
- * A broker that has messages continues to store them until `journal drain` has moved them. Drained nodes are ignored,
- * so draining all journal nodes moves storage to the brokers.
+ * Whether this broker must store messages. If it already has messages, it continues to store them until `journal drain`
+ * has moved them. Drained nodes are ignored, so draining all journal nodes moves storage to the brokers.
  */
 export function mustStoreMessages(here: number, { nodes, brokers }: MessageNodes): boolean {
   const own = nodes.find(({ node }) => node === here);

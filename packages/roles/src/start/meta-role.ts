@@ -35,7 +35,10 @@ const PROBE_MS_MAX = 800;
 /** The largest timeout that startMeta accepts; the start step has a deadline of its own. */
 const START_TIMEOUT_MS_MAX = 600_000;
 
-/** Raft ticks per heartbeat. This resolution suffices to randomize between one and two election timeouts. */
+/**
+ * Raft ticks per heartbeat. Two are enough to randomize the election timeout between one and two times its configured
+ * value.
+ */
 const TICKS_PER_HEARTBEAT = 2;
 
 /** Recovers the log, finds the peers, waits for a leader. */
@@ -173,7 +176,8 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
   };
   node.health.bind('metadata', cachedProbe(check, clock));
   const restores = config.meta.backend === 'etcd' ? new EtcdRestoreDetector({ ...deps, meta: client }) : undefined;
-  // A journal cannot restart within the process, and must not continue with segments that the metadata no longer has.
+  // After a restore, a journal must not continue, because the metadata may no longer have its segments. It also cannot
+  // be restarted within the process.
   const first = restores?.next;
   first?.addEventListener('abort', () => {
     if (runsRole(node, 'journal')) node.context.fail(first.reason);

@@ -280,9 +280,9 @@ async function awaitReadiness({ health, clock, steps }: Node): Promise<Missing |
 }
 
 /**
- * Registers the listener addresses and shows the startup banner. Startup succeeds if the health checks pass, if only
- * disk space is lacking, or if the machine is too busy to check. Exiting in the last two cases would not help any
- * client.
+ * Registers the listener addresses and shows the startup banner. Startup succeeds if the health checks pass. It also
+ * succeeds if the node is only low on disk, or if the machine is too busy to run the checks. In those two cases,
+ * exiting would not help any client.
  */
 export async function reportReady(node: Node, registration: NodeRegistration): Promise<void> {
   releaseIdleMemory(node.clock, node.recoveryRequested);

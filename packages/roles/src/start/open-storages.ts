@@ -46,8 +46,8 @@ export interface StorageRoleDeps {
 /** How long publishers are blocked while a shard accepts no writes. After that, their messages are rejected. */
 const BLOCKED_MS_MAX = 300_000;
 /**
- * Offsets reserved per millisecond. This exceeds any stream's rate, so each instance starts above the previous
- * instance's offsets.
+ * Offsets reserved per millisecond. No stream is this fast, so each instance starts at an offset above all those of the
+ * previous instance.
  */
 const OFFSETS_PER_MS = 1000;
 
@@ -124,7 +124,8 @@ export function withSetting(error: unknown, table: string): unknown {
 }
 
 /**
- * Creates an in-memory storage. Its first offset rises with every restart, so that returning readers detect the loss.
+ * Creates an in-memory storage. Its first offset rises with every restart, so that a reader with an old offset detects
+ * that messages were lost.
  */
 function volatileStorage({ clock }: Node): MemoryShardStorage {
   return new MemoryShardStorage({ clock, firstOffset: parseOffset(Math.floor(clock.wallTime()) * OFFSETS_PER_MS) });
@@ -187,7 +188,7 @@ function openRemoteJournal(
   { config, clock, prng, metrics, tls, log }: Node,
   { client: meta, clientOf }: StorageRoleDeps['meta'],
 ): Promise<RemoteShardStorage> {
-  // Use only live nodes, because a call to a stalled node would hang while its shards have already failed over.
+  // Use only live nodes. A call to a stalled node would hang, even though its shards have already failed over.
   const nodes = new JournalNodeCache(meta, clock, 'alive');
   const findNodes = () => nodes.find();
   return RemoteShardStorage.open(

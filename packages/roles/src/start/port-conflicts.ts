@@ -10,8 +10,8 @@ const PORT_MAX = 65_535;
 const TRIED_MAX = 20;
 
 /**
- * Replaces a PORT_IN_USE error with one that lists every conflicting port and a free alternative for each. `own` lists
- * the addresses that this process has already bound. Other errors are returned unchanged.
+ * Replaces a PORT_IN_USE error with an error that lists every conflicting port, each with a free alternative. Other
+ * errors are returned unchanged. `own` lists the addresses that this process has already bound.
  */
 export async function withAllTakenPorts(error: unknown, config: Config, own: Iterable<string> = []): Promise<unknown> {
   if (!(error instanceof RuntimeError) || error.code !== 'PORT_IN_USE') return error;

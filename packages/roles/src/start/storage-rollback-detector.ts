@@ -1,5 +1,6 @@
-// Checkpoints the end offsets of shards in Redis or PostgreSQL to the metadata, to detect a storage rollback. The loss
-// is then recorded, and the shard continues after a gap, so that offsets are never reused.
+// Detects that Redis or PostgreSQL storage was rolled back. For this, the end offset of each shard is checkpointed in
+// the metadata. After a rollback, the loss is recorded. The shard then continues after a gap, so that offsets are never
+// reused.
 //
 //   mqtt/storage-ends/<storage type>    {"<shard>":{"end":110,"loss":{"from":10,"to":110,"resumeAt":100110}}}
 
@@ -38,8 +39,8 @@ export class StorageOffsets {
   readonly #rounds: Rounds;
   readonly #closing = new AbortController();
   /**
-   * The checkpoints read before the storage was opened. A later checkpoint may be newer than an end offset that the
-   * storage reports.
+   * The checkpoints as read before the storage was opened. Later checkpoints cannot be used for the comparison, because
+   * they may be newer than the end offsets that the storage reports.
    */
   readonly #atStart: Checkpoints;
   #latest: Checkpoints;
@@ -71,7 +72,7 @@ export class StorageOffsets {
     this.#rounds.start();
   }
 
-  /** Writes the last checkpoint, with the rollbacks for which the storage was fenced. Never rejects. */
+  /** Writes the final checkpoint. It includes any rollbacks that caused the storage to be fenced. Never rejects. */
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#rounds.stop();
@@ -132,10 +133,11 @@ function merge(before: Checkpoints, { confirmedEnds, rollbacks }: Observed) {
   for (const { shard, from, to } of rollbacks) {
     if (!isCheckpointed(shard) || from >= to || losses.length >= LOSS_BATCH_SIZE) continue;
     const { end = 0, loss: last } = checkpoints.get(nameOf(shard)) ?? {};
-    // Every broker reports the same rollback, each with the end that it had seen.
+    // Every broker reports the same rollback, but each reports the end offset that it had last seen.
     const isSame = last !== undefined && to <= last.resumeAt;
     const known = isSame ? last : { from, to: from, resumeAt: Math.max(to, end) + ROLLBACK_MARGIN };
-    // A shard that ended at resumeAt has lost only the empty gap. Restoring an older backup may widen the loss.
+    // If the shard ended at resumeAt, it has lost only the gap, which has no records. A restore from an even older
+    // backup may widen the loss.
     const loss = {
       ...known,
       from: Math.min(from, known.from),
@@ -156,10 +158,10 @@ const effectOn = (shard: ShardId): string =>
 
 const keyOf = (type: string): string => `mqtt/storage-ends/${type}`;
 
-/** A stream may get another slot in an empty storage. */
+/** Omits the slot from the name, because a stream may get a different slot in an empty storage. */
 const nameOf = (shard: ShardId): string => shard.replace(/\/streams\/\d+-/, '/streams/');
 
-/** Session logs are deleted with their brokers, and nobody stores their offsets. */
+/** Session logs are not checkpointed. They are deleted with their brokers, and no reader stores their offsets. */
 const isCheckpointed = (shard: ShardId): boolean => !/^mqtt\/[^/]+\/session-log/.test(shard);
 
 function decode(value: Buffer | undefined): Checkpoints {

@@ -46,7 +46,8 @@ export interface RecoverTerminal {
 /** How long to wait for a quorum. An election takes one or two seconds. */
 const RESPONSE_MS_MAX = 6_000;
 /**
- * How long to wait for a running node to apply the request. It polls every second, then closes and reopens everything.
+ * How long to wait for a running node to apply the recovery request. The node polls for the request every second, and
+ * then closes and reopens everything.
  */
 const ACCEPT_MS_MAX = 60_000;
 const POLL_INTERVAL_MS = 100;
@@ -100,8 +101,8 @@ interface RecoveryPlan {
 }
 
 /**
- * Whether the metadata has a quorum. Returns false without waiting if most configured nodes are unreachable. The survey
- * that follows uses the actual membership.
+ * Whether the metadata has a quorum. If most configured nodes are unreachable, returns false without waiting. The
+ * configured list may be outdated, but the survey that follows uses the actual membership.
  */
 async function hasMajority(config: Config): Promise<boolean> {
   const { peers } = config.meta;
@@ -118,8 +119,8 @@ async function hasMajority(config: Config): Promise<boolean> {
 }
 
 /**
- * Surveys a cluster whose metadata has a quorum, so that only journal nodes can be lost. The operator must name them,
- * because a stopped node is not a lost node.
+ * Surveys a cluster whose metadata has a quorum. In such a cluster, only journal nodes can be lost. The operator must
+ * name the lost nodes, because a node that does not respond may only be stopped.
  */
 async function surveyLiveCluster(
   config: Config,
@@ -248,7 +249,7 @@ async function requestLocalRecovery(
   print('done; `status` shows when the node is ready');
 }
 
-/** Returns false if the node has just started, in which case the node applies the recovery. */
+/** Returns false if the node has just started, because the node then applies the recovery itself. */
 async function isLocalRecoveryDone(config: Config, disk: Disk): Promise<boolean> {
   const { data_path: path, cluster_name: clusterName, node_id: nodeId } = config;
   using _ownership = preserveOwnership(config);

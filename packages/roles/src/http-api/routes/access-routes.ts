@@ -37,7 +37,7 @@ import { describePermission, describePermissionChanges, plural } from '../status
 
 const CHANGES_SHOWN = 200;
 
-/** The maximum number of lost permissions, and of gained permissions, that `POST /rules/try` lists. */
+/** `POST /rules/try` lists at most this many lost permissions, and at most this many gained permissions. */
 const TRIED_MAX = 100;
 
 export interface AccessDeps {

@@ -133,8 +133,8 @@ export function mergeRows(rows: readonly Row[]): Row[] {
 }
 
 /**
- * Estimates the number of distinct topics across nodes. The hash samples show on how many nodes a topic occurs on
- * average. Without samples, as from earlier versions, the largest count is used.
+ * Estimates the number of distinct topics across nodes. Each node sends a sample of topic hashes, which shows on how
+ * many nodes the average topic occurs. Earlier versions send no sample, and then the largest count is used.
  */
 function mergeTopicCounts(
   nodes: readonly { readonly count: number; readonly sample?: readonly number[] | undefined }[],
@@ -142,7 +142,8 @@ function mergeTopicCounts(
   const all = nodes.reduce((sum, { count }) => sum + count, 0);
   const most = Math.max(0, ...nodes.map(({ count }) => count));
   if (nodes.some(({ count, sample }) => count > 0 && !sample?.length)) return most;
-  // Up to the smallest of these hashes, each sample contains all topics of its node.
+  // Find the hash at which each incomplete sample ends. Up to the smallest such hash, every sample has all topics of
+  // its node.
   const ends = nodes.map(({ count, sample = [] }) => (sample.length < count ? sample.at(-1) : undefined));
   const end = Math.min(...ends.map((hash) => hash ?? Number.POSITIVE_INFINITY));
   const seen = nodes.flatMap(({ sample = [] }) => sample.filter((hash) => hash <= end));

@@ -60,7 +60,7 @@ export function traceRoutes(cluster: ClusterQueries, clock: Clock): ApiRoute[] {
   ];
 }
 
-/** Reads new entries. `places` has the number of the last entry read from each node, and is advanced. */
+/** Reads new entries. `cursors` has the number of the last entry read from each node, and this call advances it. */
 export async function readTrace(
   cluster: ClusterQueries,
   id: string,
