@@ -53,7 +53,7 @@ interface ShardRequest {
   readonly by: Claim | undefined;
 }
 
-/** Errors that a deposed writer may raise because it has missed the appends of its successor. */
+/** Errors that a deposed writer may raise wrongly, because it has missed the new writer's appends. */
 const STALE_WRITER_CODES: ReadonlySet<string> = new Set(['SEQUENCE_GAP', 'END_MOVED']);
 /** Errors from a disk that accepts no writes. */
 const DISK_ERROR_CODES: ReadonlySet<string> = new Set(['DISK_FULL', 'FAILED']);
@@ -317,7 +317,8 @@ export class JournalEngine {
     if (!found) throw new StorageError('UNAVAILABLE', `shard ${id} is being deleted; retry`);
     const handle = this.shards.find(id);
     if (!handle && found.record.replication && configChange(id, found.record.config, wanted.config) === 'none') {
-      // This node may have created the shard and lost the response, in which case no node writes it yet.
+      // This node may have created the shard earlier and lost the metadata response. In that case no node writes the
+      // shard yet.
       this.replication.takeBack(found.record);
       return;
     }
@@ -374,8 +375,9 @@ export class JournalEngine {
   /**
    * Translates an append error of a replicated shard into a retriable error in two cases:
    *   - The disk rejects writes, but the shard is about to move to another disk or node.
-   *   - The error is a sequence gap or a moved end, and this node has been deposed without noticing. It has missed the
-   *     new writer's appends, so its error would be both permanent and wrong.
+   *   - This node has been deposed without noticing, and reports a sequence gap or a failed `ifEnd` condition. The node
+   *     has missed the new writer's appends, so the error is wrong. Without the translation, the client would treat it
+   *     as permanent.
    */
   async confirmed(handle: ShardHandle, error: unknown): Promise<unknown> {
     if (!(error instanceof StorageError)) return error;
@@ -433,8 +435,8 @@ export class JournalEngine {
   }
 
   /**
-   * Hands this node's shards over to peers, and keeps serving them until then. Call it while the node is still
-   * reachable.
+   * Hands this node's shards over to peers, and serves each shard until it has been taken over. Call it while the node
+   * is still reachable.
    */
   async handOver(removed?: () => readonly number[]): Promise<void> {
     if (this.#isClustered) await this.replication.handOver(removed);

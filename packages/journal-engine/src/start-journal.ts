@@ -35,7 +35,10 @@ export interface JournalDeps {
   readonly clock: Clock;
   /** The metadata store for shards and segments. Used to create, roll and trim shards, never for an append. */
   readonly meta: MetaClient;
-  /** The metadata store for consumer group offsets, which share no transaction with other data. Defaults to `meta`. */
+  /**
+   * The metadata store for consumer group offsets. It can be a separate store, because offsets share no transaction
+   * with other data. Defaults to `meta`.
+   */
   readonly offsets?: MetaClient;
   /** Randomness for retry jitter. By default it is seeded with the disk's incarnation. */
   readonly prng?: Prng;
@@ -78,16 +81,16 @@ export interface RunningJournal extends AsyncDisposable {
   /** Writes all durable batches to the segment files and releases the WAL. */
   checkpoint(): Promise<void>;
   /**
-   * Sets the node's mode. `drains` moves its shards and replicas to other nodes, as far as there are enough. The node
-   * can be shut down permanently once no metadata record refers to it. `serves` cancels the drain. Throws JournalError
-   * UNAVAILABLE.
+   * Sets the node's mode. `drains` moves its shards and replicas to other nodes, provided that enough nodes remain. The
+   * node can be shut down permanently once no metadata record refers to it. `serves` cancels the drain. Throws
+   * JournalError UNAVAILABLE.
    */
   setMode(mode: 'serves' | 'drains'): Promise<void>;
   /**
-   * Starts a graceful shutdown while this node is still reachable. It keeps writing its shards until peers have taken
-   * them over. Resolves when the node is no longer needed or cannot be replaced. close() also calls this. `removed`
-   * lists the nodes that were removed from the cluster, possibly including this one; the remaining nodes receive all
-   * data first.
+   * Starts a graceful shutdown while this node is still reachable. The node keeps writing its shards until peers have
+   * taken them over. Resolves when the node is no longer needed or cannot be replaced. close() also calls this.
+   * `removed` lists the nodes that were removed from the cluster, possibly including this one. The remaining nodes
+   * receive all data before the handover ends.
    */
   handOver(removed?: () => readonly number[]): Promise<void>;
   close(): Promise<void>;

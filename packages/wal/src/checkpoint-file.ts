@@ -15,8 +15,9 @@
 //     56      4  maximum size of that file
 //     60      4  CRC-32 of bytes 0 to 59
 //
-// The file is replaced atomically: write `checkpoint.tmp`, sync it, rename it, sync the directory. A crash leaves the
-// old or the new version, so a checksum failure means later corruption, and the file is rejected.
+// The file is replaced atomically: write `checkpoint.tmp`, sync it, rename it, sync the directory. A crash leaves
+// either the old or the new version. A checksum failure therefore means that the file was corrupted later, and the file
+// is rejected.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ByteReader } from '@robustmq/stdx/byte-reader';

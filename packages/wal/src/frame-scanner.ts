@@ -23,7 +23,9 @@ export interface ScanResult {
   readonly end: number;
   /** The sequence of the first missing frame. */
   readonly nextSequence: number;
-  /** The start of the last group, the only one that may not be durable. Equals `end` if there are no frames. */
+  /**
+   * The position of the last group of frames. Only that group may not be durable. Equals `end` if there are no frames.
+   */
   readonly lastGroupAt: number;
 }
 
@@ -75,14 +77,14 @@ export type Remains =
 /** The first frame that is missing or invalid. */
 export interface MissingFrame {
   readonly sequence: number;
-  /** The maximum bytes in earlier files between that frame and the start of the search. */
+  /** An upper bound on the bytes between the missing frame and the start of the search that are in earlier files. */
   readonly bytesBetween: number;
 }
 
 /**
  * Searches for intact frames after a missing one, starting at `from`. A recycled file is full of old payload that can
- * look like headers of large frames, and checksumming them all would take minutes. So only sequences that fit into the
- * bytes since the missing frame are considered.
+ * look like headers of large frames, and checksumming them all would take minutes. So a header is considered only if
+ * its sequence is plausible: all frames between the missing frame and this one must fit into the bytes in between.
  */
 export async function findRemains(target: ScanTarget, from: number, missing: MissingFrame): Promise<Remains> {
   const { generation, bytes } = target;

@@ -14,7 +14,7 @@
 //   ba d8 ea 52 | 00 00 00 02 | 00 00 00 01 | 00 00 00 00 | 03 | 00 00 00 00 00 00 05 | 61 62 | six zeros
 //
 // The sequence minus the group index is the first sequence of the frame's write. All lower sequences were durable when
-// that write was issued, which distinguishes a torn write from corruption (replay.ts).
+// that write was issued. Replay uses this fact to distinguish a torn write from corruption (replay.ts).
 
 import { crc32 } from '@robustmq/stdx/crc32';
 

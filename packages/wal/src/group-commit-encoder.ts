@@ -13,8 +13,8 @@ export interface FrameToWrite {
 }
 
 /**
- * Payloads of this size or more are written without copying. For smaller ones, a copy is cheaper than another buffer in
- * the vector.
+ * Payloads of this size or more are written without copying. For a smaller payload, a copy is cheaper than passing one
+ * more buffer to writev.
  */
 const BY_REFERENCE_FROM_BYTES = 64 * 1024;
 const KEPT_SCRATCH_BYTES = 8 * 1024 * 1024;

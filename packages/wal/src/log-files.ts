@@ -43,8 +43,8 @@ export function minimumFileSize(end: number, { growBytes, fileBytes }: Omit<Newe
 
 /**
  * The files of a log: the live files, of which the last is being written, and the free files kept for reuse. Live files
- * have consecutive numbers. A file's number is the generation of its frames, and no two files with frames ever share
- * one.
+ * have consecutive numbers. A file's number is the generation of its frames, and no two files with frames ever have the
+ * same number.
  */
 export class LogFiles {
   readonly #disk: Disk;
@@ -211,8 +211,8 @@ export class LogFiles {
   }
 
   /**
-   * Returns whether the file can be recycled. A file enlarged for one large frame is not, because it would keep its
-   * size forever.
+   * Returns whether the file can be recycled. A file that was enlarged for one large frame is not recycled, because it
+   * would keep its size forever.
    */
   async #isRecyclable(number: number): Promise<boolean> {
     const file = await this.#disk.open(this.path(number), 'read');

@@ -91,7 +91,8 @@ export async function recover(context: ReplayContext): Promise<Recovered> {
 }
 
 /**
- * Writes the initial checkpoint. It precedes the first frame, so a directory with frames but no checkpoint is corrupt.
+ * Writes the initial checkpoint. This happens before the first frame is written, so a directory with frames but no
+ * checkpoint is corrupt.
  */
 async function firstCheckpoint(context: ReplayContext, numbers: readonly number[]): Promise<Checkpoint> {
   const { disk, options } = context;
@@ -124,9 +125,9 @@ export function missingFile(checkpoint: Checkpoint, numbers: readonly number[]):
 }
 
 /**
- * Returns whether the newest file was truncated externally, which may have lost durable frames. Even after a power
- * failure, the file extends at least to the growth step in which its last write starts. `rest` is the data after the
- * last frame.
+ * Returns whether the newest file was truncated externally, which may have lost durable frames. A power failure cannot
+ * look like this: files grow in steps, and the file always reaches the step in which its last write starts. `rest` is
+ * the data after the last frame.
  */
 export function isTruncated(
   { bytes, lastGroupAt, rest }: { readonly bytes: number; readonly lastGroupAt: number; readonly rest: Buffer },
@@ -209,8 +210,8 @@ async function settleTail(context: ReplayContext, tail: Tail, checkpoint: Checkp
     }
     const lastGroup = Buffer.allocUnsafe(tail.end - tail.lastGroupAt);
     await file.read(lastGroup, tail.lastGroupAt);
-    // The last group may be in the page cache without being durable, if the process was killed before its sync or a
-    // failed sync left the pages clean. Rewriting it makes the following sync effective.
+    // The last group may be in the page cache without being durable. This happens if the process was killed before its
+    // sync, or if a failed sync marked the pages clean. Rewrite the group, so that the following sync makes it durable.
     if (lastGroup.length > 0) await file.write([lastGroup], tail.lastGroupAt);
     const size = minimumFileSize(tail.end, options);
     if ((await file.size()) < size) await file.truncate(size);

@@ -112,9 +112,9 @@ export async function* salvageLog(disk: Disk, directory: string): AsyncGenerator
 }
 
 /**
- * Replaces the log's content with these frames. The old data stays in its files only until they are recycled, so back
- * it up first. After a crash the log has all new frames or none. The old frames may still precede them, so the new
- * frames must supersede the old ones.
+ * Replaces the log's content with these frames. Back up the log first, because the old data is lost once its files are
+ * recycled. After a crash the log has all new frames or none. A replay may then still deliver the old frames first, so
+ * the content of the new frames must supersede them.
  */
 export async function replaceLog(
   disk: Disk,
@@ -124,7 +124,8 @@ export async function replaceLog(
   const numbers = logFileNumbers(await disk.list(directory));
   const number = Math.max(0, ...numbers) + 1;
   const first = await nextFreeSequence(disk, directory);
-  // Under the name of a missing file, a partial write would look like the torn end of an intact log and hide the loss.
+  // Write to a temporary file first. If the new file takes the name of a missing file, a partial write would look like
+  // the torn end of an intact log, and would hide the loss.
   const temporary = `${directory}/replacement.tmp`;
   const { growBytes, fileBytes } = resolveWalOptions({ directory });
   const file = await disk.open(temporary, 'read-write');

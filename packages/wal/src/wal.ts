@@ -131,7 +131,10 @@ export class Wal {
     return this.#firstSequence;
   }
 
-  /** The bytes written since the last checkpoint() or replayed at opening, which approximates the cost of a replay. */
+  /**
+   * The bytes written since the last checkpoint(), or replayed when the log was opened. This approximates the cost of a
+   * replay.
+   */
   get bytesSinceCheckpoint(): number {
     return this.#bytesSinceCheckpoint;
   }
@@ -173,7 +176,7 @@ export class Wal {
 
   /**
    * Durably marks the frames below `firstNeeded` (at most durableSequence) as no longer needed, so that their files can
-   * be recycled. Rejects with DISK_FULL if there is no space, in which case the log stays usable.
+   * be recycled. Rejects with DISK_FULL if there is no space. The log stays usable after that error.
    */
   checkpoint(firstNeeded: number): Promise<void> {
     if (this.#closing) return Promise.reject(this.#refusal());

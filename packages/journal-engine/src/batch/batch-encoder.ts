@@ -43,7 +43,7 @@ export function producerBytes(producer: Producer | undefined): number {
   return producer ? 14 + Buffer.byteLength(toEncodedProducer(producer).id) : 0;
 }
 
-/** Encodes the body of a batch, into `batch` if given. Leaves the header blank for writeBatchHeader(). */
+/** Encodes the body of a batch. Writes into `batch` if it is given. Leaves the header blank for writeBatchHeader(). */
 export function encodeBody(
   appends: readonly { readonly records: readonly AppendRecord[] }[],
   bytes: number,

@@ -1,7 +1,8 @@
 // A slab allocator for batches.
 //
-// V8 runs a full mark for every 64 MB of long-lived off-heap buffers. Recent batches stay cached for readers, so each
-// would be such a buffer. With many sessions on the heap, marking would cost more than processing the messages.
+// V8 runs a full garbage collection for every 64 MB of long-lived off-heap buffers. Recent batches stay cached for
+// readers, so without slabs each batch would be such a buffer. With many sessions on the heap, these collections would
+// cost more than processing the messages.
 //
 // Invariants:
 //   - A slab is reused only after all references to it have been released.

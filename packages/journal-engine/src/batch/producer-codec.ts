@@ -2,9 +2,10 @@
 // opening batch.
 //
 // If the epoch exceeds 32 bits, its upper 21 bits are appended to the id as a NUL, an `e` and six hexadecimal digits.
-// Older versions treat the result as a different producer id and still deduplicate its batches. Two kinds of id always
-// get the suffix: an id that already ends in this pattern, so that decoding is unambiguous, and the empty id, which in
-// a frame means "no producer".
+// Older versions treat the result as a different producer id and still deduplicate its batches. Two kinds of id get the
+// suffix whatever their epoch:
+//   - An id that already ends in this pattern. Otherwise decoding would be ambiguous.
+//   - The empty id, because in a frame it means "no producer".
 
 import { assert } from '@robustmq/stdx/assert';
 import { type Producer, StorageError } from '@robustmq/storage-adapter';

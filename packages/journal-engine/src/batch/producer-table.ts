@@ -29,7 +29,8 @@ export class StoredProducers extends ProducerTable {
     try {
       this.admit(producer, recordCount, baseOffset);
     } catch {
-      // Happens only after a corrupt range. The updates in that range are unknown, so the newest epoch wins.
+      // This happens only after a corrupt range of the log. The producer updates in that range are unknown, so the
+      // newest epoch wins.
     }
   }
 

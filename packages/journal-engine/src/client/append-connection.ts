@@ -1,10 +1,10 @@
-// The Append stream to one journal node, shared by the queues of all shards that the node writes.
+// The Append stream to one journal node, shared by the append queues of all shards that the node writes.
 //
 // Invariants:
 //   - In-flight bytes stay within the window from the node's welcome message. An append larger than the window is sent
 //     alone.
-//   - While appends are in flight, a message smaller than frameBytes waits for up to lingerMs. Otherwise it is sent at
-//     the end of the event-loop iteration.
+//   - A message is normally sent at the end of the event-loop iteration. If it is smaller than frameBytes and other
+//     appends are in flight, it waits for up to lingerMs.
 //   - When the stream breaks, each queue with pending appends is notified once.
 //   - An append that cannot be encoded is rejected. The rest of the message is still sent.
 //   - An append that its queue has withdrawn is not sent.
@@ -70,7 +70,10 @@ export class AppendConnection {
   #supportsIfEnd = false;
   #ordinal = 0;
   #flush: 'idle' | 'scheduled' = 'idle';
-  /** Whether close() was called. Queues without pending appends are not notified, so they check this flag. */
+  /**
+   * Whether close() was called. close() does not notify queues that have no pending appends, so those queues check this
+   * flag.
+   */
   isClosed = false;
   #linger: Timer | undefined;
 
@@ -119,7 +122,8 @@ export class AppendConnection {
   }
 
   /**
-   * Removes the given groups unless they are already written. The queue then fails them or sends them to another node.
+   * Removes the given groups, except those already written to the stream. Their queue then fails the removed groups or
+   * sends them to another node.
    */
   withdraw(groups: readonly AppendGroup[]): void {
     for (const group of groups) {

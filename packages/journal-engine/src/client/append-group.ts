@@ -36,8 +36,8 @@ export class AppendGroup {
   /** `written`: the group may have reached a journal node. */
   fate: 'unsent' | 'written' = 'unsent';
   /**
-   * Set if the group was rejected because an earlier group is missing, and the earlier group's outcome is still
-   * unknown.
+   * Set if the journal rejected this group because an earlier group is missing. The error is held here while the
+   * outcome of the earlier group is unknown.
    */
   gap: StorageError | undefined;
   /** The send attempt number. Responses to earlier attempts are ignored. */
@@ -52,8 +52,8 @@ export class AppendGroup {
   }
 
   /**
-   * Returns whether the records fit. A group cannot grow once it has a sequence, because the next group's sequence
-   * follows it, or once it may have been stored.
+   * Returns whether the records fit. A group that has a sequence cannot grow, because the sequence of the next group
+   * continues from it. A group that may have been stored cannot grow either.
    */
   takes(recordCount: number, recordBytes: number): boolean {
     if (this.origin === 'alone' || this.producer !== undefined || this.fate === 'written') return false;

@@ -1,5 +1,5 @@
-// Holds a client's append queues, one per shard. The queues share a byte limit, one flush per event-loop iteration and
-// one timeout timer.
+// Holds a client's append queues, one per shard. The queues share a byte limit and a timeout timer. They are flushed
+// together, once per event-loop iteration.
 
 import { randomUUID } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
@@ -26,7 +26,10 @@ const CHECKS_PER_TIMEOUT = 20;
 const CHECK_INTERVAL_MS_MAX = 1_000;
 /** A shard is reported as stalled when its oldest append has waited this long. A normal handover is faster. */
 const STALLED_MS = 3_000;
-/** A moving shard has a new writer within seconds, and four lookups a second are cheap. */
+/**
+ * The backoff for writer lookups. It is short, because a moving shard has a new writer within seconds and four lookups
+ * a second are cheap.
+ */
 const BACKOFF = { firstMs: 20, longestMs: 250 };
 
 /** After this long without a response, the client checks in the metadata whether the shard has moved. */

@@ -2,16 +2,16 @@
 //
 // Invariants:
 //   - Groups are sent and settled in creation order.
-//   - A retried group has the same producer, epoch and sequence, so the journal deduplicates it. The journal tracks
-//     five batches per producer, so fewer than five are in flight.
+//   - A retried group has the same producer, epoch and sequence, so the journal deduplicates it. The journal remembers
+//     only five batches per producer, so fewer than five groups are in flight.
 //   - A group that times out is never resent. Later groups use a new epoch, so a delayed duplicate cannot be stored
 //     after them.
-//   - Until the journal has stored a group of an epoch, only one group is in flight, because the journal starts the
-//     sequence at the first group it receives.
-//   - Conditional (`ifEnd`) appends use a separate producer with a new epoch each, and only one is in flight. Rejecting
-//     such an append therefore leaves no sequence gap.
-//   - If a gathered group is rejected or times out, all later gathered groups fail too, even unsent ones. The next
-//     group starts a new epoch.
+//   - The journal starts the sequence of an epoch at the first group that it receives. So only one group is in flight
+//     until the journal has stored a group of that epoch.
+//   - Conditional (`ifEnd`) appends use a separate producer, and each gets a new epoch. Only one of them is in flight
+//     at a time. Rejecting such an append therefore leaves no sequence gap.
+//   - Ordinary appends are gathered into groups. If such a group is rejected or times out, all later gathered groups
+//     fail too, even unsent ones. The next group starts a new epoch.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
@@ -83,8 +83,8 @@ export class AppendQueue {
   }
 
   /**
-   * Returns the writer node if an append created before `beforeMs` is still pending. That node may be hung or
-   * partitioned, and the shard may have moved.
+   * Returns the shard's writer node if an append created before `beforeMs` is still pending. The node may then be hung
+   * or partitioned, and the shard may have moved.
    */
   silentSince(beforeMs: number): number | undefined {
     const oldest = this.#sent[0] ?? this.#waiting[0];
@@ -116,7 +116,10 @@ export class AppendQueue {
     else connection.want(this);
   }
 
-  /** Returns whether the next group may be sent. While a rejection is being resolved, only retries are sent. */
+  /**
+   * Returns whether the next group may be sent. After a rejection, only retries are sent until the groups in flight
+   * have settled.
+   */
   #maySend(): boolean {
     const [next] = this.#waiting;
     if (!next || this.#sent.length >= this.#inFlightMax) return false;
@@ -293,7 +296,7 @@ export class AppendQueue {
     this.#notifyIdle();
   }
 
-  /** Rejects a group. Uses UNKNOWN_OUTCOME if the group may have been stored, unless the shard no longer exists. */
+  /** Rejects a group. If the group may have been stored and the shard still exists, the error is UNKNOWN_OUTCOME. */
   #reject(group: AppendGroup, error: StorageError): void {
     this.#deps.onSettled(group.recordBytes);
     const isUnknown = group.fate === 'written' && error.code !== 'SHARD_NOT_FOUND';
@@ -322,7 +325,7 @@ export class AppendQueue {
 }
 
 /**
- * Returns whether the error is retriable on this or another node. If a replaced writer already stored the append, the
+ * Returns whether the error is retriable on this or another node. If the previous writer already stored the append, the
  * retry returns the original offset.
  */
 function isRetriable({ code }: StorageError): boolean {

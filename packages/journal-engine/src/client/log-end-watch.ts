@@ -1,5 +1,5 @@
-// Notifies listeners when the log end of a shard advances. This client's appends are reported immediately, and other
-// appends when the journal node reports them.
+// Notifies listeners when the log end of a shard advances. Appends by this client are reported immediately. Appends by
+// other clients are reported when the journal node announces them.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';

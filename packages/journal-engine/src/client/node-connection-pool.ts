@@ -11,8 +11,8 @@ import type { ResolvedRemoteStorageOptions } from './remote-options.js';
 /** How long the node list is cached. Many shards lose their writer at the same time, and they share one lookup. */
 const CACHE_MS = 100;
 /**
- * Timeout for refreshing the node list when a cached list exists. A metadata election takes 1 to 3 s, and the cached
- * list is wrong only about nodes that have just left.
+ * Timeout for refreshing the node list when a cached list exists. It outlasts a metadata election, which takes 1 to 3
+ * s. Falling back to the cached list is safe, because it is wrong only about nodes that have just left.
  */
 const REFRESH_TIMEOUT_MS = 3_500;
 
@@ -32,7 +32,10 @@ export class NodeConnectionPool {
   #known: readonly JournalNode[] = [];
   #refreshedAtMs = Number.NEGATIVE_INFINITY;
   #refreshing: Promise<void> | undefined;
-  /** `is silent`: a lookup timed out, and callers do not wait for the metadata service until it responds again. */
+  /**
+   * `is silent` means that a lookup has timed out. Callers then do not wait for the metadata service until it responds
+   * again.
+   */
   #metadata: 'answers' | 'is silent' = 'answers';
   #state: 'open' | 'closed' = 'open';
 
@@ -59,7 +62,10 @@ export class NodeConnectionPool {
     return this.#open(found);
   }
 
-  /** Returns a connection to some node, starting with the lowest id and rotating with each attempt. */
+  /**
+   * Returns a connection to any node. The first attempt uses the node with the lowest id, and each further attempt uses
+   * the next node.
+   */
   async any(attempt = 0): Promise<NodeConnection> {
     await this.#refresh();
     const found = this.#known[attempt % Math.max(1, this.#known.length)];

@@ -7,8 +7,8 @@ import { StorageError } from '@robustmq/storage-adapter';
 const CHECK_INTERVAL_MS = 1_000;
 
 /**
- * Settles with the call, or rejects with UNAVAILABLE if the shard has moved. `hasMoved` must not reject. The call
- * itself runs on until its own timeout.
+ * Settles with the call, or rejects with UNAVAILABLE if the shard has moved. `hasMoved` must not reject. The call is
+ * not cancelled, and continues until its own timeout.
  */
 export function rejectIfMoved<Response>(
   call: Promise<Response>,

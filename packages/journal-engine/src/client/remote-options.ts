@@ -14,17 +14,20 @@ export interface RemoteStorageOptions {
   readonly giveUpMs?: number;
   /** How long other calls are retried, in milliseconds. */
   readonly requestTimeoutMs?: number;
-  /** Timeout for one attempt of such a call, or for opening a stream, in milliseconds. */
+  /** Timeout for one attempt of a call other than an append, and for opening a stream, in milliseconds. */
   readonly attemptTimeoutMs?: number;
   /** Maximum bytes of pending appends. Further appends fail with OVERLOADED. */
   readonly pendingBytesMax?: number;
   /** Under load, a message is sent when it reaches this size or after lingerMs. */
   readonly frameBytes?: number;
-  /** How long a smaller message waits while others are in flight, in milliseconds. */
+  /** How long a message smaller than frameBytes waits while other messages are in flight, in milliseconds. */
   readonly lingerMs?: number;
   /** Minimum interval between transactions that commit group offsets to the metadata, in milliseconds. */
   readonly offsetCommitIntervalMs?: number;
-  /** The HTTP/2 flow control window for responses, in bytes. A window that holds a page speeds up bulk reads. */
+  /**
+   * The HTTP/2 flow control window for responses, in bytes. Bulk reads are faster if a whole page of records fits into
+   * the window.
+   */
   readonly receiveWindowBytes?: number;
 }
 
@@ -38,13 +41,16 @@ const MINUTES_10 = 600_000;
 const RANGES = {
   /** Longer than a journal node restart, shorter than a publisher's timeout. */
   giveUpMs: { standard: 30_000, low: 1, high: MINUTES_10 },
-  /** Outlasts a journal node restart, but lets a startup step report promptly that it is waiting for the journal. */
+  /**
+   * Longer than a journal node restart. Short enough that a startup step soon reports that it is waiting for the
+   * journal.
+   */
   requestTimeoutMs: { standard: 15_000, low: 1, high: MINUTES_10 },
   /** Reading a page takes milliseconds, but a healthy node may pause for a second to collect garbage. */
   attemptTimeoutMs: { standard: 5_000, low: 1, high: MINUTES_10 },
   /** Same as in the journal: half a second of writes to a fast disk. */
   pendingBytesMax: { standard: 192 * MiB, low: 4096, high: 4096 * MiB },
-  /** gRPC carries about 9,000 messages a second regardless of size, and reaches 160 MB/s at this size. */
+  /** gRPC carries about 9,000 messages a second, whatever their size. With 64 KiB messages, appends reach 160 MB/s. */
   frameBytes: { standard: 64 * KiB, low: 1, high: 4 * MiB },
   /** Small compared with a group commit, so the added latency is negligible. */
   lingerMs: { standard: 1, low: 0, high: 1000 },

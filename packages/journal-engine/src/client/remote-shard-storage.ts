@@ -5,10 +5,10 @@
 //   - All other retried calls are idempotent.
 //   - The client commits group offsets directly to the metadata. Otherwise a hung journal node could resume and commit
 //     stale offsets.
-//   - Pending appends are bounded in bytes and in time. Exceeding a bound yields a coded error, which is
-//     UNKNOWN_OUTCOME if the append may have been stored.
+//   - Pending appends are bounded in bytes and in time. An append that exceeds a bound fails with a coded error. If the
+//     append may have been stored, the code is UNKNOWN_OUTCOME.
 //   - The cached writer of a shard is invalidated as soon as that node is unregistered or does not respond. The client
-//     then looks it up in the metadata.
+//     then looks up the writer in the metadata.
 
 import { randomUUID } from 'node:crypto';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -67,8 +67,8 @@ const FOLLOWED_PAGE = { maxRecords: 4_096, maxBytes: 256 * KiB };
 const RECORDS_MAX = 0xffff_ffff;
 
 /**
- * Timeout for the first attempt of a call that any node can serve, doubled for each further node. A node that cannot
- * reach the metadata service would otherwise block the call.
+ * Timeout for the first attempt of a call that any node can serve. It doubles for each further node that is tried.
+ * Without this timeout, a node that cannot reach the metadata service would block the call.
  */
 const ANY_NODE_TIMEOUT_MS = 1_000;
 
@@ -252,8 +252,8 @@ export class RemoteShardStorage extends ShardStorage {
   }
 
   /**
-   * Returns the node that should create the shard: its writer if the shard exists, otherwise a node chosen by hashing
-   * the name. Each retry moves on to the next node.
+   * Returns the node that should create the shard. If the shard exists, this is its writer. Otherwise the hash of the
+   * shard's name selects a node, and each retry moves on to the next node.
    */
   async #creator(shard: ShardId, attempt: number): Promise<NodeConnection> {
     const node = await this.#writers.nodeOf(shard);

@@ -14,7 +14,10 @@ import { type DuplexCall, ReconnectingStream } from './reconnecting-stream.js';
 
 export interface TailListener {
   readonly shard: ShardId;
-  /** The offset from which to stream records, subject to credit. If omitted, only log ends are reported. */
+  /**
+   * The offset from which the node streams records, as far as the client has granted credit. If omitted, only log ends
+   * are reported.
+   */
   readonly from?: number | undefined;
   readonly creditBytes?: number | undefined;
   onEnd(end: number): void;

@@ -1,7 +1,7 @@
 // Follows a shard by streaming new records from its writer.
 //
-//   - Existing records are fetched with ordinary reads, at the start and whenever the stream ends. A read finds the
-//     current writer, or fails with the reason why no more records arrive.
+//   - Existing records are fetched with ordinary reads. This happens at the start and whenever the stream ends. Such a
+//     read either finds the current writer or fails with an error that explains why the stream ended.
 //   - The buffered bytes exceed the granted credit by at most one page.
 
 import { KiB } from '@robustmq/stdx/byte-size';

@@ -1,11 +1,11 @@
-// Reports in the metadata which journal nodes this client cannot reach, so that their shards move to nodes that it can
-// reach.
+// Reports in the metadata which journal nodes this client cannot reach, so that their shards move to reachable nodes.
 //
 // Invariants:
 //   - A node is probed several times before it is reported, because a pause of this process also delays responses.
 //     Probes do not wait for each other.
-//   - A client that reaches no more than half of the nodes reports nothing, because it is probably partitioned itself.
-//   - A report is withdrawn when the node responds, and expires with its lease if this client exits.
+//   - A client reports only while it reaches a majority of the nodes. Otherwise the client itself is probably
+//     partitioned.
+//   - A report is withdrawn when the node responds. If this client exits, its reports expire with its lease.
 
 import { LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -21,7 +21,10 @@ export interface UnreachableNodesDeps {
   readonly meta: Pick<MetaClient, 'put' | 'grantLease' | 'keepLeaseAlive' | 'revokeLease'>;
   /** The unique id of this client. */
   readonly client: string;
-  /** The node on which this client runs, if any. That node takes over the shards only if no other can. */
+  /**
+   * The node on which this client runs, if any. It takes over the shards of an unreachable node only if no other node
+   * can.
+   */
   readonly nodeId: number | undefined;
   /** Checks whether a node responds within the timeout. Never rejects. */
   readonly ask: (node: number, timeoutMs: number) => Promise<NodeAnswer>;

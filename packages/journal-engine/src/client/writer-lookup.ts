@@ -34,8 +34,8 @@ export class WriterLookup {
   }
 
   /**
-   * Returns whether the metadata names a writer other than `from`. Bypasses the cache, which a read may already have
-   * updated. Returns false if the metadata service does not respond.
+   * Returns whether the metadata names a writer other than `from`. Bypasses the cache, because a read may already have
+   * updated the cached writer. Returns false if the metadata service does not respond.
    */
   async hasMoved(shard: ShardId, from: number): Promise<boolean> {
     this.#missed(from);

@@ -1,5 +1,5 @@
 // Detects a crashed journal node without waiting for its lease to expire. If a stream to or from a node ends and the
-// node's port is closed, its lease is revoked.
+// node's port is closed, the detector revokes the node's lease.
 //
 // Invariant: only the lease read before the probe is revoked, so a restarted node is not affected. A node that is
 // wrongly declared dead acquires a new lease and loses only its role as writer.

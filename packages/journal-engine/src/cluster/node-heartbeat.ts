@@ -1,12 +1,12 @@
 // The periodic heartbeat of a journal node in a cluster. Each round publishes the node's liveness record and picks up
-// its takeover requests. Rounds also trigger file cleanup and, on the elected node, the audit
-// (re-replication-controller.ts).
+// the takeover requests addressed to the node. Rounds also trigger file cleanup. On one elected node, the auditor, they
+// also trigger the audit of all replicated shards (re-replication-controller.ts).
 //
 // Invariants:
-//   - `journal/live/<node>` exists only while this process renews its lease. Without it, peers treat the node as down.
-//     That costs the node only its role as writer, because the replicas enforce the fences.
-//   - The auditor is the node that holds a leased key. If two nodes both believe that they hold it, they only duplicate
-//     work, because every change is a transaction.
+//   - `journal/live/<node>` exists only while this process renews its lease. Without the key, peers treat the node as
+//     down and take over its shards. No data is at risk, because the replicas enforce the fences.
+//   - The auditor is the node that holds a leased key. If two nodes both believe that they hold the key, they only
+//     duplicate work, because every change is a transaction.
 
 import { LeaseRenewer, type MetaClient, type WatchEvent } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -56,7 +56,7 @@ const FREE_STEP_BYTES = 64 * MiB;
  */
 const STOP_MS_MAX = 1_000;
 const ROUNDS_BETWEEN_REMOVALS = 30;
-/** A sweep reads the whole registry. */
+/** Sweeps for unneeded files are rare, because a sweep reads all of the journal's metadata. */
 const ROUNDS_BETWEEN_SWEEPS = 800;
 /** Takeover requests deleted concurrently, so that they share the syncs of the metadata service. */
 const DELETE_CONCURRENCY = 128;
@@ -69,7 +69,7 @@ export class NodeHeartbeat {
   readonly #deps: NodeHeartbeatDeps;
   readonly #lease: LeaseRenewer;
   #renewal: 'works' | 'fails' = 'works';
-  /** The in-flight update of the liveness record. Only one runs at a time, because each may acquire a lease. */
+  /** The in-flight update of the liveness record. Only one update runs at a time, because each may acquire a lease. */
   #publishing: Promise<void> | undefined;
   /** The liveness record as last published under the current lease. */
   #published: string | undefined;
@@ -153,7 +153,10 @@ export class NodeHeartbeat {
     await this.#lease.revoke().catch(() => {}); // it expires by itself
   }
 
-  /** Runs a round now. The next one follows after the interval, or immediately if another was requested meanwhile. */
+  /**
+   * Runs a round now. The next round starts after the interval. If a round is requested during this one, it starts as
+   * soon as this one ends.
+   */
   #startRound(): void {
     if (this.#stopped) return;
     if (this.#pace !== 'waits') {
@@ -201,8 +204,8 @@ export class NodeHeartbeat {
   }
 
   /**
-   * Reads the metadata and starts the due tasks. Stale reads are safe, because a change triggers another round
-   * (#watches) and every action is a transaction.
+   * Reads the metadata and starts the due tasks. Stale reads are safe for two reasons: a change triggers another round
+   * (#watches), and every action is a transaction.
    */
   async #poll(): Promise<void> {
     const [audits] = await Promise.all([
@@ -218,7 +221,8 @@ export class NodeHeartbeat {
     }
     const ownId = this.#options.nodeId;
     const drains = this.#deps.directory.known.some(({ replica, mode }) => replica.node === ownId && mode === 'drains');
-    // Sweep a draining node more often. With a leftover file, it could not start again after being unregistered.
+    // Sweep a draining node more often. If a file is left on its disk, the node cannot start again once it has been
+    // unregistered.
     if (this.#rounds % (drains ? ROUNDS_BETWEEN_REMOVALS : ROUNDS_BETWEEN_SWEEPS) === 0)
       this.#inBackground('sweep', () => this.#deps.removal.sweep());
     this.#audits = audits && this.#renewal === 'works';
@@ -255,8 +259,9 @@ export class NodeHeartbeat {
   }
 
   /**
-   * Resigns from lost shards after the lease has expired. Otherwise local readers would wait for records that are
-   * appended elsewhere. Checks again after one TTL, to catch takeovers that were in progress.
+   * Called after the lease has expired. Resigns from the shards that other nodes have taken over. Otherwise local
+   * readers would wait for records that are appended elsewhere. Checks again after one TTL, to catch takeovers that
+   * were in progress.
    */
   async #resignOvertaken(): Promise<void> {
     const { clock, resignOvertaken } = this.#deps;

@@ -1,9 +1,10 @@
 // Routes requests and pushes from peers to the replicas on this node's disks.
 //
 // Invariants:
-//   - A request for a disk that is not here gets `unknown`, so a wiped disk never responds in place of its predecessor.
-//   - Only one disk of a node is a valid replica of a segment. Any other disk has either the complete file or none, so
-//     files can be read by name. A partial file on another disk is deleted before the segment is copied here.
+//   - A request for a disk that is not here gets `unknown`, so a wiped disk never responds under its old identity.
+//   - Only one disk of a node is a valid replica of a segment. The node's other disks have either the complete file or
+//     no file, so a reader can use any file with that name. A partial file on another disk is deleted before the
+//     segment is copied here.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { JournalDisk } from '../disk/journal-disk.js';
@@ -89,8 +90,9 @@ export class NodeReplicaServer implements ReplicaService {
   }
 
   /**
-   * Returns whether a segment may be copied to the disk. Rejects deleted segments, because a late replica would never
-   * be cleaned up. First deletes partial files on this node's other disks, because files are read by name.
+   * Returns whether a segment may be copied to the disk. Returns false for a deleted segment, because its replica would
+   * never be cleaned up. Before a copy, deletes partial files of the segment on this node's other disks, because a
+   * reader may use any file with that name.
    */
   async #mayCopy(disk: JournalDisk, name: SegmentName): Promise<boolean> {
     const { disks, registry } = this.#deps;

@@ -4,14 +4,14 @@
 // Invariants:
 //   - A new replica is valid only after its digest matches the segment record. The replica set changes by a transaction
 //     on that record.
-//   - The replicas of an unavailable node or disk are re-created only after repairGraceMs, because most outages are
+//   - If a node or disk is unavailable, its replicas are re-created only after repairGraceMs, because most outages are
 //     short. A replaced disk gets no grace period, because its data is lost.
-//   - A replica is removed only after its replacement is valid, one for one. A draining node keeps its replicas while
-//     there are too few other nodes.
+//   - A replica is removed only after its replacement is valid. Each new replica replaces one old replica. A draining
+//     node keeps its replicas while there are too few other nodes.
 //   - Copying runs concurrently with the audit rounds, so it never delays a writer reassignment.
 //   - A failed copy blocks neither other copies nor writer balancing.
-//   - A partitioned node sees healthy nodes as down, so shards are reassigned only by a transaction that checks that
-//     this node is still the auditor.
+//   - Shards are reassigned only by a transaction that checks that this node is still the auditor. Otherwise a
+//     partitioned auditor, which sees healthy nodes as down, could move their shards.
 //   - Writers are balanced only when there is no other work, and a few at a time, because each move pauses the shard
 //     for some milliseconds.
 
@@ -73,7 +73,9 @@ export class Auditor {
   #lastStandings = '';
   #auditedAtMs = Number.NEGATIVE_INFINITY;
   #nextRepairMs = 0;
-  /** The under-replicated segments from the last round that have a target disk and have not been attempted yet. */
+  /**
+   * The under-replicated segments that the last round found and that are still to be copied. Each has a target disk.
+   */
   #repairs: UnderReplicated[] = [];
   /** Whether to run the next round early because there may be more to copy. */
   #hasMore = false;
@@ -116,8 +118,8 @@ export class Auditor {
   }
 
   /**
-   * Reassigns the shards that need a new writer. Returns `all stay` if every shard has a live writer and none is
-   * moving, and `not asked` if this node is no longer the auditor.
+   * Reassigns the shards that need a new writer. Returns `all stay` if every shard has a live writer and no shard is
+   * moving. Returns `not asked` if this node is no longer the auditor.
    */
   async #replaceWriters(
     loaded: LoadedRegistry,
@@ -140,7 +142,9 @@ export class Auditor {
     return pending.size + moves.length > 0 ? 'some move' : 'all stay';
   }
 
-  /** Requests the takeovers in bulk, because a client that publishes to the last shard waits for all of them. */
+  /**
+   * Requests the takeovers in bulk. One by one, a client of the last shard would have to wait for all earlier requests.
+   */
   async #requestTakeovers(moves: readonly WriterMove[], message: string): Promise<'asked' | 'refused'> {
     const { meta, logger } = this.#deps;
     const self = Buffer.from(String(this.#options.nodeId));
@@ -165,7 +169,10 @@ export class Auditor {
     await this.#requestTakeovers(planBalance(loaded, nodes), 'moving a shard to a less loaded node');
   }
 
-  /** Creates the replicas that the last round found missing, sequentially and throttled. Throws metadata errors. */
+  /**
+   * Creates the replicas that the last round found missing, one at a time and at a limited rate. Throws metadata
+   * errors.
+   */
   async repair(): Promise<void> {
     this.#hasMore = false;
     const silent = new Set<number>();
@@ -210,8 +217,7 @@ export class Auditor {
   }
 
   /**
-   * Clears the replica set of a segment whose disks are all lost but which is in the object store. Readers then use the
-   * object store.
+   * Clears the replica set of a tiered segment after all its disks have been lost. Readers then use the object store.
    */
   async #clearTieredReplicas({ uid, name }: ShardRecord, segment: SegmentRecord): Promise<void> {
     const found = await this.#deps.registry.findSegment(uid, segment.epoch);
@@ -226,7 +232,10 @@ export class Auditor {
       );
   }
 
-  /** Removes replicas from draining nodes if the replica target has dropped since those replicas were created. */
+  /**
+   * Removes surplus replicas from draining nodes. Replicas are surplus if the target replica count has dropped since
+   * they were created.
+   */
   async #dropDrainedReplicas({ uid }: ShardRecord, segment: SegmentRecord, kept: readonly Replica[]): Promise<void> {
     const { registry, directory } = this.#deps;
     if (countLive(kept, directory.known) < kept.length) return;
@@ -235,8 +244,8 @@ export class Auditor {
   }
 
   /**
-   * Requests a disk to copy a segment. Returns `later` if there was no response: the copy may be in progress, and the
-   * next request joins it.
+   * Asks a disk to copy a segment. Returns `later` if there was no response. The copy may then still be in progress,
+   * and the next request waits for the same copy.
    */
   async #copy(lacking: UnderReplicated): Promise<'copied' | 'failed' | 'later'> {
     const { access, registry, clock } = this.#deps;
@@ -259,8 +268,8 @@ export class Auditor {
     }
     const found = (await registry.segmentsOf(uid)).find(({ record }) => record.epoch === segment.epoch);
     if (!found || found.record.generation !== segment.generation || hasNoReplicas(found.record)) {
-      // The segment or its replicas were removed in the meantime. Their tombstones do not cover the new replica, so add
-      // one.
+      // The segment or its replicas were removed during the copy. The existing tombstones do not cover the new replica,
+      // so add a tombstone for it.
       await registry.addTombstones([{ node: target.node, file }]);
     } else if (
       isSameRecord(found.record, segment) &&
@@ -315,7 +324,7 @@ function withNewReplica({ kept, sources, target, replication }: UnderReplicated)
   return [...counted, ...sources.filter(isSpare).slice(0, replication - counted.length)];
 }
 
-/** Returns whether the disk is lost, that is, its node is registered with other disks only. */
+/** Returns whether the disk is lost. That is the case if its node is registered, but without this disk. */
 function isReplaced(replica: Replica, nodes: readonly NodeView[]): boolean {
   const disks = nodes.filter(({ replica: { node } }) => node === replica.node);
   return disks.length > 0 && !disks.some((view) => isSameDisk(view.replica, replica));

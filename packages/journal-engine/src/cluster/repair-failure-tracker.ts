@@ -21,8 +21,8 @@ interface Failure {
 }
 
 /**
- * Retry delay for a file that is corrupt on the same disks as before. A retry may copy hundreds of megabytes before it
- * hits the corruption, and the disks need time to repair each other.
+ * Retry delay for a file that is still corrupt on the same disks. It is long, because a retry may copy hundreds of
+ * megabytes before it hits the corruption. The source disks also need time to repair their files from each other.
  */
 const DAMAGED_PAUSE_MS = 60_000;
 

@@ -79,9 +79,9 @@ export class NodeReplication {
   /** Listeners that are called when this node stops writing a shard. */
   readonly left = new Set<(shard: ShardId) => void>();
   #attempts = 0;
-  /** Writer tokens of the shards that, at the last check, were assigned to this node but not open here. */
+  /** The writer tokens of the shards that were assigned to this node but not open here at the last check. */
   #missed: ReadonlySet<string> = new Set();
-  /** Replicas that, at the last check, were still open although their segments were closed. */
+  /** The replicas that were still open at the last check, although their segments were closed. */
   #unclosed: ReadonlySet<LocalReplica> = new Set();
   #stopped = false;
 
@@ -170,8 +170,8 @@ export class NodeReplication {
   }
 
   /**
-   * Resigns from the shards that another node has taken over. Without appends this node would never notice the fence,
-   * and its readers would wait forever.
+   * Resigns from the shards that another node has taken over. This node notices a fence only when it appends, so the
+   * readers of an idle shard would otherwise wait forever.
    */
   #resignOvertaken(registered: readonly RegisteredShard[]): void {
     for (const shard of registered) {
@@ -181,8 +181,8 @@ export class NodeReplication {
   }
 
   /**
-   * Fails the disks that an operator declared lost while this node was unreachable, because peers ignore writes to
-   * them. The next startup fails with the same reason.
+   * Marks as failed the disks that an operator declared lost while this node was unreachable. Peers ignore writes to
+   * such disks. The next startup also fails because of them.
    */
   async #failLostDisks(): Promise<void> {
     for (const { directory, replica, state } of this.#deps.disks.all)
@@ -194,8 +194,9 @@ export class NodeReplication {
 
   /**
    * Closes the replicas of segments that are closed in the metadata. The writer notifies replicas only once, so a node
-   * that missed the notification would keep its replica open. A replica is closed at the second check, because at the
-   * first the writer may still be waiting for the metadata response and a closed replica would depose it.
+   * that missed the notification would keep its replica open. A replica is closed only when two consecutive checks find
+   * it. At the first check, the writer may still be waiting for the metadata response, and a closed replica would
+   * depose the writer.
    */
   #closeReplicas({ segments }: LoadedRegistry): void {
     const unclosed = new Set<LocalReplica>();
@@ -211,9 +212,10 @@ export class NodeReplication {
   }
 
   /**
-   * Reconciles the local shards with the metadata. Resigns from shards that peers have taken over. Reclaims shards that
-   * are assigned to this node but were not open at two consecutive checks, because no other node would write them.
-   * Shards with lost records are thus retried once a minute, in case the missing disk is back.
+   * Reconciles the local shards with the metadata:
+   *   - Resigns from the shards that peers have taken over.
+   *   - Reclaims a shard that is assigned to this node but was not open at two consecutive checks. No other node would
+   *     write it. This also retries a shard with lost records once a minute, in case the missing disk is back.
    */
   async lookAfterOwn(): Promise<void> {
     const { registry, shards } = this.#deps;
@@ -283,8 +285,8 @@ export class NodeReplication {
   }
 
   /**
-   * Returns whether another disk has the records that are corrupt here. Without this check, a large file would
-   * repeatedly be copied up to the corrupt range.
+   * Returns whether another disk has the records that are corrupt here. Without this check, every repair attempt would
+   * copy a large file and then fail at the corrupt range.
    */
   async #isIntactElsewhere(segment: Segment): Promise<boolean> {
     try {
@@ -297,8 +299,8 @@ export class NodeReplication {
   }
 
   /**
-   * Takes the shard over again unless another node has, because the writer may have stopped only because its own disk
-   * rejected an append.
+   * Queues a new takeover of the shard. The writer may have stopped only because its own disk rejected an append. If
+   * another node has taken the shard, the takeover does nothing.
    */
   #writerEnded(log: ShardLog, { writer }: ShardRecord): void {
     for (const listener of this.left) listener(log.id);
@@ -313,7 +315,7 @@ export class NodeReplication {
     const state = await assembleShard(taken, { disks, files, remote, tier, producersMax, indexIntervalBytes });
     const disk = taken.open.replicas.map((replica) => disks.of(replica)).find((own) => own !== undefined);
     if (this.#stopped || !disk) return;
-    // This node still has the shard open from before another node took it over.
+    // Another node took the shard over earlier, and this node may still have the old handle open.
     const overtaken = shards.find(state.id);
     if (overtaken) this.replicator.resign(overtaken.log);
     const handle = open(state, taken.registered, disk);

@@ -1,13 +1,14 @@
 // Deletes the segment files that this node's disks no longer need, while the journal is running.
 //
 // Invariants:
-//   - A file is deleted only if the metadata does not list its disk, and either the file has a tombstone or the segment
-//     is obsolete and can never be listed again.
+//   - A file is never deleted while the metadata lists its disk as a replica of the segment.
+//   - An unlisted file is deleted if it has a tombstone or is obsolete. Obsolete means that the metadata can never list
+//     it again.
 //   - An obsolete file that a local shard still reads is deleted only after the shard releases it.
-//   - A file that the metadata could list again is deleted only by tombstone. While the tombstone exists, this node's
-//     replica cannot become valid.
-//   - The disk itself is checked, not only the in-memory state, because a disk that was offline still has files that
-//     were thought deleted.
+//   - Any other unlisted file must first get a tombstone. While the tombstone exists, this node's replica cannot become
+//     valid.
+//   - The cleanup checks the disk itself, not only the in-memory state. A disk that was offline may still have files
+//     that were deleted everywhere else.
 
 import type { JournalDisk } from '../disk/journal-disk.js';
 import type { NodeDiskSet } from '../disk/node-disk-set.js';
@@ -59,9 +60,11 @@ export class SegmentFileCleanup {
   }
 
   /**
-   * Finds unneeded files without a tombstone. These are replicas that were copied or moved while their segment was
-   * being removed, and replicas on disks that had dropped out before the segment was closed. Also drops the in-memory
-   * replicas of empty segments, which have no file.
+   * Finds unneeded files that have no tombstone. There are two kinds:
+   *   - Replicas that were copied or moved while their segment was being removed.
+   *   - Replicas on a disk that had left the replica set before the segment was closed.
+   *
+   * Also drops the in-memory replicas of empty segments, which have no file.
    */
   async sweep(): Promise<void> {
     const found = new Map<JournalDisk, readonly string[]>();
@@ -76,7 +79,8 @@ export class SegmentFileCleanup {
       const { replica, copier } = disk;
       for (const key of surplusFiles(names, loaded, { replica, keeps: (file) => copier.keeps(file) }))
         surplus.add(segmentFileName(key));
-      // Some replicas were confirmed but never listed. The next sweep deletes their files.
+      // This node confirmed some replicas that the metadata never listed. Revoke the confirmations, so that the next
+      // sweep deletes the files.
       const unlisted = surplusFiles(names, loaded, { replica, keeps: () => false });
       await copier.takeBackAll(unlisted, () => this.#deps.registry.startInstance());
     }

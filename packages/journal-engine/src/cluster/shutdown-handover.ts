@@ -4,10 +4,10 @@
 //   - This node writes its shards until it is fenced, and serves its replicas until peers no longer need them. Clients
 //     therefore wait for at most one takeover.
 //   - The node waits only while a peer can replace it, so stopping all nodes at once does not block.
-//   - In a two-node cluster, the stopping node marks itself as away so that its peer continues alone. The peer has
+//   - In a two-node cluster, the stopping node sets its `isAway` flag, so that its peer continues alone. The peer has
 //     every acknowledged record.
-//   - Removed nodes do not shorten the handover. The remaining nodes receive all data first, even if all removed nodes
-//     stop at once.
+//   - A node that was removed from the cluster still completes the handover. The remaining nodes receive all data
+//     first, even if all removed nodes stop at once.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -21,7 +21,10 @@ import type { OpenShardHandles } from '../shard/open-shard-handles.js';
 import type { NodeHeartbeat } from './node-heartbeat.js';
 import type { TakeoverQueue } from './takeover-queue.js';
 
-/** A thousand shards take seconds. The whole graceful shutdown has 20 s. */
+/**
+ * The time limit for the handover. Handing over a thousand shards takes seconds, and the whole graceful shutdown must
+ * finish in 20 s.
+ */
 const HANDOVER_MS = 8_000;
 /** Longer than a metadata election. */
 const META_TIMEOUT_MS = 2_500;
@@ -89,8 +92,8 @@ export class Handover {
   }
 
   /**
-   * Returns whether peers still have to take over from this node and are able to. Throws JournalError if the metadata
-   * service is unavailable, in which case no takeover is possible.
+   * Returns whether this node must keep waiting, because peers still have work to take over and are able to do so.
+   * Throws JournalError if the metadata service is unavailable. No takeover is possible then.
    */
   async #isNeeded(removed: readonly number[]): Promise<boolean> {
     const { node, directory, shards, registry } = this.#deps;

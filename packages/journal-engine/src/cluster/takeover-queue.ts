@@ -1,4 +1,4 @@
-// The queue of shards that this node must take over. Each shard has one attempt at a time and is retried until the
+// The queue of shards that this node must take over. Only one attempt runs per shard, and attempts repeat until the
 // outcome is definite. A failed attempt moves the shard to the back of the queue.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -35,8 +35,8 @@ export class TakeoverQueue {
   readonly #waiting: QueuedTakeover[] = [];
   readonly #known = new Set<string>();
   /**
-   * Shards that were requested again during an attempt. That attempt may end for an unrelated reason, so they are
-   * requeued afterwards.
+   * The shards that were requested again while an attempt was running. They are requeued afterwards, because the
+   * running attempt may end without serving the new request.
    */
   readonly #requeued = new Map<string, ReadonlySet<string> | undefined>();
   #running = 0;

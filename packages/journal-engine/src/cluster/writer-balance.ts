@@ -12,7 +12,7 @@ export interface WriterMove {
 
 /** Maximum moves at a time. Appends to a moving shard are delayed. */
 const MOVES_MAX = 8;
-/** Shards move only if a node writes more than this factor times the lowest count, plus one. */
+/** Shards move only if the highest shard count exceeds `lowest count * IMBALANCE_MAX + 1`. */
 const IMBALANCE_MAX = 1.25;
 
 interface Load {
@@ -23,8 +23,8 @@ interface Load {
 }
 
 /**
- * Returns the next moves. A shard moves only to a node with a replica of its open segment, so little has to be copied
- * while writes are paused.
+ * Returns the next moves. A shard moves only to a node that has a replica of its open segment. Little data then has to
+ * be copied while writes are paused.
  */
 export function planBalance(loaded: LoadedRegistry, nodes: readonly NodeView[]): readonly WriterMove[] {
   const serving = nodes.filter(
@@ -44,7 +44,10 @@ export function planBalance(loaded: LoadedRegistry, nodes: readonly NodeView[]):
   }
   return moves;
 
-  /** Finds a shard of the most loaded node, and the least loaded node that has a replica of it. */
+  /**
+   * Finds a shard to move off the most loaded node. The target is the least loaded node that has a replica of that
+   * shard.
+   */
   function nextMove(): WriterMove | undefined {
     const most = loads.at(-1);
     for (const load of loads) {

@@ -13,15 +13,15 @@ export function selectWriter(
   const writer = record.writer && viewOf(nodes, record.writer.node);
   const others = nodes.filter(({ replica }) => replica.node !== record.writer?.node);
   const peersWithSpace = others.filter(hasSpace);
-  // A full disk accepts no replicas either. Without a quorum of disks with space, a move would make appends hang
-  // instead of fail. Draining nodes count towards the quorum.
+  // A full disk accepts no replicas, so a move helps only if a quorum of nodes has space. Otherwise appends would hang
+  // after the move instead of failing. Draining nodes count towards the quorum.
   const withSpace = countNodes(nodes.filter(hasSpace).map(({ replica }) => replica));
   const canWrite = peersWithSpace.length > 0 && withSpace >= ackQuorum(record.replication ?? 1);
   const isLive = writer?.standing === 'live';
   // The first replica of a segment is on its writer.
   const home = nodes.find(({ replica }) => replica.node === record.writer?.node && isFirst(newest, replica));
-  // A shard stays on a disk that has recovered from a hang. Otherwise shards would move back and forth if all disks had
-  // hung.
+  // A shard stays on a disk that has recovered from a hang. Otherwise, once every disk had hung, shards would keep
+  // moving back and forth.
   const mustLeave = canWrite && (home?.hangs === 'now' || (writer?.full && writer.hangs !== 'before'));
   const fit = canWrite ? peersWithSpace : others; // a read-only writer is better than none
   const holders = newest?.replicas ?? [];
@@ -29,7 +29,7 @@ export function selectWriter(
   const reached = serving.filter(({ isUnreached }) => !isUnreached);
   const isPartitioned = canWrite && writer?.isUnreached && reached.length > 0;
   if (isLive && writer.mode === 'serves' && !mustLeave && !isPartitioned) return undefined;
-  // A node that cannot reach a peer is probably unreachable from that peer too, even if this has not been reported yet.
+  // If a node cannot reach a peer, the peer probably cannot reach the node either, even if no report says so yet.
   const connected = reached.filter(({ missesOthers }) => !missesOthers);
   const staying = [connected, reached].find((some) => some.length > 0) ?? serving;
   // Prefer nodes that are not draining, or the shard would have to move again.

@@ -4,8 +4,8 @@
 //   wal/           the write-ahead log of all shards (@robustmq/wal)
 //   segments/      segment files and their sidecars
 //
-// The incarnation identifies the disk, not the node. A wiped or restored directory gets a new incarnation, which shows
-// that the replicas recorded for the old one are gone.
+// The incarnation identifies the disk, not the node. A wiped or restored directory gets a new incarnation. The cluster
+// can then tell that the replicas recorded for the old incarnation are gone.
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';

@@ -1,7 +1,7 @@
 // Monitors free disk space. Makes the disk read-only before it is full, and writable again when space is freed.
 //
-// Other processes can use up the reserve, but startup must be able to replay the WAL and write a checkpoint. Part of
-// the reserve is therefore allocated as a ballast file, which is deleted when the node starts on a full disk.
+// Other processes can use up the disk reserve, but startup needs space to replay the WAL and write a checkpoint. Part
+// of the reserve is therefore allocated as a ballast file, which is deleted when the node starts on a full disk.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -15,7 +15,10 @@ import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 
 /** Appends resume only at this multiple of the reserve, so that the state does not flap. */
 const RESUME_FACTOR = 1.25;
-/** Maximum ballast size: half of what the journal leaves unflushed, and about what startup writes after a crash. */
+/**
+ * Maximum ballast size. Startup writes about this much after a crash. It is half of what the journal may leave
+ * unflushed.
+ */
 const BALLAST_BYTES_MAX = 8 * MiB;
 
 export interface FreeSpaceOptions {

@@ -9,7 +9,9 @@ import type { WriteWatch } from '@robustmq/wal';
 import type { DiskState } from '../model/disk-state.js';
 import { isLate } from '../model/process-pause-detection.js';
 
-/** After a hang, peers avoid the disk for this many write timeouts, because it may hang again. */
+/**
+ * After a hang, peers avoid the disk because it may hang again. They avoid it for this multiple of the write timeout.
+ */
 const STEADY_AFTER = 6;
 
 export class HangDetector implements WriteWatch {

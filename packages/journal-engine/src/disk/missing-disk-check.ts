@@ -2,7 +2,7 @@
 // missing ones.
 //
 // Invariants:
-//   - A node does not start without a disk that holds the only replica of some data, so that partial data is never
+//   - If a missing disk holds the only replica of some data, the node does not start. Partial data is therefore never
 //     mistaken for the whole journal. Missing data that has other replicas is re-replicated.
 //   - A disk is identified by its incarnation. A missing disk is unregistered only if all directories could be read.
 //     Otherwise it stays registered.
@@ -31,8 +31,8 @@ export interface DisksFound {
 }
 
 /**
- * Returns the disks to register. Throws DISK_MISSING, DISK_REPLACED, or the error of a failed directory that no
- * registered disk accounts for.
+ * Returns the disks to register. Throws DISK_MISSING or DISK_REPLACED. If a failed directory cannot be one of the
+ * registered disks, throws that directory's error.
  */
 export function disksToRegister(found: DisksFound, loaded: LoadedRegistry): readonly KnownDisk[] {
   const { present, failed, lostDisks } = found;

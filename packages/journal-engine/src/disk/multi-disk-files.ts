@@ -1,8 +1,8 @@
 // Accesses segment files by name across all disks of a node.
 //
 // Invariants:
-//   - All files of a segment are on one disk. Another generation counts as another segment and may be on another disk.
-//     A new segment is created through its disk, not through this class.
+//   - All files of a segment are on one disk. Each generation of a segment counts as a separate segment, so generations
+//     may be on different disks. A new segment is created through its disk, not through this class.
 //   - A failed disk is not read if another disk has the file. If two healthy disks have it, either will do, because
 //     both files are complete (cluster/node-replica-server.ts).
 

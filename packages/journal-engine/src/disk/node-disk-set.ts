@@ -103,9 +103,9 @@ export class NodeDiskSet {
   }
 
   /**
-   * Returns whether the disk's shards should move to another disk or node. False for a hung disk: its pending writes
-   * have no outcome yet, and only the other replicas can determine the log end. They keep acknowledging in the
-   * meantime.
+   * Returns whether the disk's shards should move to another disk or node. Returns false for a hung disk. Its pending
+   * writes have no outcome yet, so only the other replicas can determine the log end. Those replicas keep acknowledging
+   * appends in the meantime.
    */
   shouldLeave({ state }: HomeDisk): boolean {
     if (state.failed) return true;

@@ -57,8 +57,8 @@ export async function openDisks(
 }
 
 /**
- * Opens each directory and collects the disk failures. Closes everything and throws if there is a configuration error
- * or nothing could be opened.
+ * Opens each directory and collects the disk failures. If there is a configuration error, or if no directory could be
+ * opened, closes everything and throws.
  */
 async function openEach<Target extends { readonly directory: string }, Opened>(
   targets: readonly Target[],

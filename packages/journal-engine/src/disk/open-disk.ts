@@ -81,8 +81,8 @@ function walOptions(options: ResolvedJournalOptions, directory: string): WalOpti
     directory,
     name: 'journal',
     fileBytes: options.walFileBytes,
-    // Recycle all files between two checkpoints. Overwriting a file avoids the file system commit that growing it
-    // requires.
+    // Recycle all WAL files that fill up between two checkpoints. Overwriting an existing file is cheaper, because
+    // growing a file requires a file system commit.
     recycledFilesMax: Math.min(1024, Math.ceil(options.checkpointBytes / options.walFileBytes) + 2),
     // High enough that the journal's own budgets reject appends first, with a more specific error.
     pendingBytesMax: options.inflightBytesMax * 2 + options.replicaBytesMax + 1024 * 1024,
@@ -96,8 +96,8 @@ export async function closeQuietly({ wal, files }: Pick<OpenDisk, 'wal' | 'files
 }
 
 /**
- * Checkpoints the WAL once all replayed batches are in synced files. Carries the ends and fences of open replicas
- * forward in the WAL.
+ * Checkpoints the WAL once all replayed batches are in synced files. Writes the ends and fences of open replicas to the
+ * WAL again, so that they survive the checkpoint.
  */
 export async function releaseReplayed({ wal, copies }: OpenDisk): Promise<void> {
   const from = wal.nextSequence;

@@ -81,8 +81,8 @@ export function batchesBelow(batches: readonly Buffer[], bytes: number): readonl
 }
 
 /**
- * Returns whether the file is complete. A repaired replica bypassed the WAL, which may still contain an older prefix of
- * it.
+ * Returns whether the file is complete. A repair writes the file without using the WAL, so the WAL may still contain an
+ * older, shorter version of the replica.
  */
 async function isComplete(
   { files }: ReplicaRecoveryContext,

@@ -1,10 +1,11 @@
 // Recovers one segment from its file and the WAL after a shutdown or crash.
 //
 // Invariants:
-//   - The file must contain all bytes before the first batch in the WAL, or all bytes up to the latest checkpoint if
-//     that is further (possible for a relaxed shard). Invalid data below that point becomes a corrupt range, and the
-//     segment keeps its end. A validation failure never truncates a segment.
-//   - Bytes after that point may not have been synced, so they are rewritten from the WAL.
+//   - The file must contain all bytes that precede the first batch in the WAL. In a relaxed shard, the latest
+//     checkpoint may be further on. The file must then contain all bytes up to that checkpoint.
+//   - Invalid data in this required part becomes a corrupt range, and the segment keeps its end. A validation failure
+//     never truncates a segment.
+//   - Bytes after the required part may not have been synced, so they are rewritten from the WAL.
 //   - Each WAL batch directly follows the previous one.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -86,7 +87,8 @@ async function recoverFile(files: SegmentFiles, segment: Segment, part: FilePart
   }
   const from = await adoptSidecar(files, segment, part);
   let damaged = false;
-  // Compaction leaves offset gaps, so a gap alone indicates corruption only in generation 0.
+  // Compaction leaves offset gaps. A gap therefore proves corruption only in generation 0, which has never been
+  // compacted.
   const resumeAt = (bytes: number, endOffset: number) => {
     const from = segment.endOffset;
     if (endOffset > from && (damaged || segment.generation === 0)) segment.markCorrupt(from, endOffset);
@@ -109,8 +111,8 @@ async function recoverFile(files: SegmentFiles, segment: Segment, part: FilePart
 }
 
 /**
- * Loads the segment's sidecar, so that the range it covers need not be scanned. Only for generation 0, which is
- * append-only. The sidecar of a later generation may be left over from a compaction that a crash interrupted.
+ * Loads the segment's sidecar, so that the range it covers need not be scanned. This is safe only for generation 0,
+ * which is append-only. The sidecar of a later generation may be left over from a compaction that a crash interrupted.
  */
 async function adoptSidecar(files: SegmentFiles, segment: Segment, part: FilePart): Promise<number> {
   if (segment.generation > 0) return 0;

@@ -5,8 +5,8 @@
 //   - One flush runs at a time. It writes everything that was durable when it started.
 //   - A failed sync is permanent. Running out of space or file descriptors is not: the batches stay in memory and in
 //     the WAL, and the write is retried.
-//   - A sidecar is stored on the same disk as its segment. A shard may have older segments on other disks, and a
-//     sidecar here would direct their readers to the wrong disk.
+//   - A sidecar is stored on the same disk as its segment. The flusher writes no sidecar for a shard's older segments
+//     on other disks, because it would direct their readers to the wrong disk.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -250,7 +250,10 @@ export class Flusher {
   }
 }
 
-/** Returns whether the file contains the first `bytes` bytes, or as many as remain after a truncation or discard. */
+/**
+ * Returns whether the file contains the first `bytes` bytes. For a truncated segment, only the remaining bytes must be
+ * there. A discarded segment always counts as written.
+ */
 function isWritten({ segment, bytes }: { readonly segment: Segment; readonly bytes: number }): boolean {
   return segment.isDiscarded || segment.writtenBytes >= Math.min(bytes, segment.bytes);
 }
@@ -270,7 +273,7 @@ function sidecarDue(log: ShardLog, segment: Segment): Buffer | undefined {
   if (segment.bytes === segment.sidecarBytes || segment.writtenBytes < segment.bytes) return undefined;
   if (segment.sealEnd !== undefined) return segment.sealEnd === segment.endOffset ? segment.producersAtEnd : undefined;
   if (segment.bytes - segment.sidecarBytes < SIDECAR_EVERY_BYTES) return undefined;
-  // The table is ahead of the durable state unless it is empty or no append is in flight.
+  // While appends are in flight, a non-empty producer table is ahead of the durable state and must not be saved.
   return log.producers.size === 0 || log.isQuiet ? log.producers.encode() : undefined;
 }
 

@@ -32,7 +32,7 @@ import { type LostNodes, type NodeLossPlan, planNodeLoss } from './node-loss-pla
 export interface GiveUpOptions {
   /** The ids of the lost nodes. Nodes that never ran the journal are ignored. */
   readonly nodes: readonly number[];
-  /** The node that takes the shards without a surviving replica, if it is a journal node. */
+  /** The node that takes over the shards that have no surviving replica. Ignored if it is not a journal node. */
   readonly survivor: number;
   readonly nowMs: number;
 }
@@ -91,7 +91,7 @@ export async function giveUpNodes(meta: MetaClient, options: GiveUpOptions): Pro
 }
 
 /**
- * Returns whether the cluster was recovered from a few surviving nodes. Its replication factor may then exceed its node
+ * Returns whether the cluster was recovered from a few surviving nodes. The replication factor may then exceed its node
  * count.
  */
 export async function isRecovered(meta: MetaClient): Promise<boolean> {
@@ -109,7 +109,10 @@ export async function lostRanges(meta: MetaClient): Promise<readonly LostRange[]
   return kvs.map(({ key, value }) => decodeLost(key, value));
 }
 
-/** Throws DISK_GIVEN_UP if the disk was declared lost. Its data is then either redundant or unknown to the cluster. */
+/**
+ * Throws DISK_GIVEN_UP if the disk was declared lost. The cluster has either other replicas of such a disk's data or no
+ * record of that data.
+ */
 export async function assertNotGivenUp(meta: MetaClient, directory: string, incarnation: string): Promise<void> {
   const key = JOURNAL_KEYS.givenUp + incarnation;
   const found = await withMetaErrors(() => meta.get(key));

@@ -2,9 +2,11 @@
 //
 // Invariants:
 //   - Data on surviving disks stays in place, at the same offsets.
-//   - An open segment is unchanged if its surviving replicas can determine its end; takeover and repair handle it. If
-//     too few survive, all of them must vote, because an acknowledged record may be on only one.
-//   - Offsets that only lost disks may have held become a hole. They are never reused, because sessions store offsets.
+//   - If enough replicas of an open segment survive to determine its end, the segment is left to the normal takeover
+//     and repair. If fewer survive, all of them must vote on the end, because an acknowledged record may be on only one
+//     replica.
+//   - Offsets that may have existed only on lost disks become a hole. These offsets are never reused, because sessions
+//     store offsets.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { LostRange, Replica, SegmentRecord, ShardRecord } from '../model/meta-records.js';
@@ -15,9 +17,12 @@ export const OFFSETS_OF_SEGMENT_MAX = 2 ** 32;
 
 export interface LostNodes {
   readonly nodes: ReadonlySet<number>;
-  /** The incarnations of all disks ever declared lost. Records may still refer to earlier ones. */
+  /**
+   * The incarnations of all disks ever declared lost. Metadata records may still refer to disks that were declared lost
+   * earlier.
+   */
   readonly disks: ReadonlySet<string>;
-  /** A surviving disk, for shards that have none. */
+  /** A surviving disk, which receives the shards that have no surviving replica. */
   readonly home: Replica;
   /** A unique token for this change of writers. */
   readonly token: string;
@@ -71,7 +76,8 @@ export function planNodeLoss(
     }
   }
   if (isOpenLeft && !isWriterGone && put.length === 0) return undefined;
-  // The epoch of the next segment, or of the hole that recovery/writer-takeover.ts adds after the open segment.
+  // The epoch of the next segment. If recovery/writer-takeover.ts adds a hole after the open segment, the hole gets
+  // this epoch.
   const epoch = isOpenLeft && isEndKnown ? shard.epoch : shard.epoch + 1;
   if (!isOpenLeft) put.push({ epoch, state: 'open', base: end, generation: 0, replicas: [home] });
   const target = isOpenLeft ? (holders.find(({ node }) => node === home.node) ?? holders[0] ?? home) : home;

@@ -84,7 +84,7 @@ export class OldJournal {
 
   /**
    * Yields the intact batches between two batch boundaries, in order. Fills gaps in the file from the WAL, and skips
-   * ranges that neither has.
+   * ranges that are in neither the file nor the WAL.
    */
   async *batches(
     { name, base }: Pick<OldSegment, 'name' | 'base'>,

@@ -1,7 +1,8 @@
-// Builds the journal of a new node from restored metadata and either the directories of old nodes or a backup.
+// Builds the journal of a new node from restored metadata. The data comes either from the directories of old nodes or
+// from a backup.
 //
-// All records of old nodes, disks and writers are replaced. Shards keep their names and offsets, because sessions store
-// them. Segments are copied and verified batch by batch. The old directories are not modified.
+// All metadata records of old nodes, disks and writers are replaced. Shards keep their names and offsets, because
+// sessions refer to both. Segments are copied and verified batch by batch. The old directories are not modified.
 //
 // Invariants:
 //   - Data is synced before the metadata refers to it. An interrupted restore must be restarted in an empty directory.
@@ -42,7 +43,9 @@ export interface JournalRestoreOptions {
   readonly nodeId: number;
   /** The number of replicas that the shards get as nodes join. */
   readonly replicationFactor: number;
-  /** The surviving directories. If there are none, the shards start empty, after all their previous offsets. */
+  /**
+   * The surviving directories. If there are none, each shard starts empty, at an offset above all its previous offsets.
+   */
   readonly from: readonly OldDirectories[];
   /** Supplies the records instead of `from`. */
   readonly backup?: JournalBackup;
@@ -59,9 +62,9 @@ export interface JournalBackup {
 export interface JournalRestored {
   readonly shards: number;
   readonly records: number;
-  /** The ranges that are in the metadata but in no directory, or are corrupt in all replicas. */
+  /** The offset ranges that the metadata lists but that could not be restored, because no directory has them intact. */
   readonly lost: readonly LostRange[];
-  /** The number of shards that are newer than the metadata, so that their names are unknown. */
+  /** The number of shards that were created after the metadata snapshot. Their names are unknown. */
   readonly unknownShards: number;
 }
 
@@ -155,8 +158,8 @@ interface CopiedSegment {
 type OffsetRange = Pick<LostRange, 'from' | 'to'>;
 
 /**
- * Subtracts known holes from a range. `recover` and `restore` create holes to skip offsets, and have already reported
- * any loss in them. `known` is sorted by offset.
+ * Subtracts known holes from a range. The `recover` and `restore` commands create holes to skip offsets. Any loss
+ * within those holes has already been reported. `known` is sorted by offset.
  */
 function withoutHoles({ from, to }: OffsetRange, known: readonly SegmentRecord[]): OffsetRange[] {
   const parts: OffsetRange[] = [];

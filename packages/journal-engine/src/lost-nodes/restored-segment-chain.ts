@@ -4,8 +4,9 @@
 //   - Offsets increase along the chain and never overlap. A segment ends where the next one starts, even if a replica
 //     has more data.
 //   - A compacted segment supersedes all segments up to its epoch, even if their files still exist.
-//   - A compacted segment without a sidecar may be an incomplete file from an earlier version. It is skipped if both
-//     its first and its last source segment exist, because sources are deleted in order.
+//   - A compacted segment without a sidecar may be an incomplete file from an earlier version. Such a segment is
+//     skipped if the segments that it was merged from still exist. They are deleted in order, so it is enough to check
+//     the first and the last.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { OldSegment } from './offline-journal-reader.js';

@@ -3,8 +3,8 @@
 // Invariants:
 //   - `failed` is permanent. No append is acknowledged after a sync error.
 //   - A disk that is low on space is `read-only`. It rejects only appends, until space is freed.
-//   - A hung disk also reports `read-only`, so that placement avoids it. It does not reject appends, because other
-//     replicas may acknowledge them and its pending writes have no outcome yet.
+//   - A hung disk also reports `read-only`, so that placement avoids it. But it does not reject appends. Its pending
+//     writes have no outcome yet, and other replicas may still acknowledge the appends.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';

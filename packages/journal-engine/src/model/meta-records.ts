@@ -81,7 +81,10 @@ function offsetKey(group: string, shard: ShardId): string {
   return key.length <= KEY_LENGTH_MAX ? key : `${OFFSETS}${hashOfGroup(group)}/${shard}`;
 }
 
-/** Returns the key prefixes of a group's offsets. There are two if the group name fits only with short shard names. */
+/**
+ * Returns the key prefixes of a group's offsets. A long group name may fit into a key only together with a short shard
+ * name. Such a group has two prefixes, one plain and one hashed.
+ */
 export function offsetPrefixesOf(group: string): readonly string[] {
   const name = nameOfGroup(group);
   const names = name.length <= GROUP_LENGTH_SAFE ? [name] : [name, hashOfGroup(group)];
@@ -125,8 +128,8 @@ export interface ShardWriter {
 }
 
 /**
- * The state that a live node reports. The top-level fields describe its first healthy disk, and `disks` lists all
- * healthy disks if there are several.
+ * The state that a live node reports. The top-level fields describe the node's first healthy disk. If the node has
+ * several healthy disks, `disks` lists them all.
  */
 export interface LiveRecord extends LiveDisk {
   readonly disks?: readonly LiveDisk[];
@@ -143,7 +146,7 @@ export interface LiveDisk {
   readonly open?: number;
   /** Set if the disk currently accepts no records, because it is full or hung. */
   readonly full?: true;
-  /** Set if the cause is a current or recent hang rather than a lack of space. */
+  /** Set if the disk is hung (`now`) or was hung recently (`before`). Distinguishes a hang from a lack of space. */
   readonly hangs?: 'now' | 'before';
 }
 
@@ -156,8 +159,8 @@ export interface ShardRecord {
   /** The replication factor. Defaults to 1. */
   readonly replication?: number;
   /**
-   * The node that assigned the epoch, with a token unique to its instance and attempt, so that no node mistakes
-   * another's change for its own.
+   * The node that assigned the epoch, and a token. The token is unique to the node instance and the attempt, so that no
+   * node mistakes another node's change for its own.
    */
   readonly writer?: ShardWriter;
   /** The highest epoch with which an exclusive writer has claimed the shard (writer-fencing.ts), if any. */
@@ -215,8 +218,8 @@ export interface SegmentRecord {
   readonly base: number;
   readonly generation: number;
   /**
-   * For an open segment, the fixed replica set with the writer first. For a closed segment, the disks that hold all of
-   * it; empty if it is only in `tier`.
+   * For an open segment, the fixed replica set with the writer first. For a closed segment, the disks that hold the
+   * complete segment. Empty if the segment is only in the object store.
    */
   readonly replicas: readonly Replica[];
   /** Open segments only. `all`: some replicas were declared lost, so every remaining replica must vote on the end. */

@@ -6,14 +6,15 @@ import { JournalError } from './errors.js';
 
 export interface JournalOptions {
   /**
-   * The data directory, which holds `journal.json`, `wal/` and `segments/`. A single directory is created if missing. A
-   * list names one directory per disk, and these must exist, so that an unmounted disk is detected. Byte limits apply
-   * per directory, while cache sizes and openFilesMax apply to all together.
+   * The data directory, which holds `journal.json`, `wal/` and `segments/`. A single directory is created if it is
+   * missing. To use several disks, list one directory per disk. Listed directories must already exist, so that an
+   * unmounted disk is detected. Byte limits apply per directory. Cache sizes and openFilesMax apply to all directories
+   * together.
    */
   readonly directory: string | readonly string[];
   /**
    * The incarnations of this node's disks that are permanently lost. Records without another replica become a hole that
-   * readers skip. Startup fails if a disk with such records is missing and not listed here.
+   * readers skip. If a disk with such records is missing, it must be listed here, or startup fails.
    */
   readonly lostDisks?: readonly string[];
   /** The cluster name. A directory of another cluster is rejected. Default: `robustmq`. */
@@ -38,12 +39,12 @@ export interface JournalOptions {
    * Default: 10 minutes.
    */
   readonly compactSegmentAgeMs?: number;
-  /** Log bytes per index entry, which is the most that a disk read has to skip. Default: 16 KiB. */
+  /** The number of log bytes per index entry. A disk read has to skip at most this many bytes. Default: 16 KiB. */
   readonly indexIntervalBytes?: number;
 
   /**
-   * Memory for key and tag indexes, in bytes, at 8 bytes per label and block. An index in use is never evicted.
-   * Default: 64 MiB.
+   * Memory for key and tag indexes, in bytes. Each key or tag takes 8 bytes for every block that contains it. An index
+   * in use is never evicted. Default: 64 MiB.
    */
   readonly labelIndexBytes?: number;
   /** Memory for the most recent records of all shards, in bytes, so that tail reads avoid the disk. Default: 64 MiB. */
@@ -69,8 +70,8 @@ export interface JournalOptions {
   /** The unwritten bytes that trigger an earlier flush. Default: 16 MiB. */
   readonly flushBytes?: number;
   /**
-   * The WAL bytes after which a checkpoint syncs the segment files and releases the WAL. Bounds replay at startup.
-   * Default: 128 MiB.
+   * A checkpoint runs after this many bytes have been written to the WAL. It syncs the segment files and releases the
+   * WAL. This bounds the replay at startup. Default: 128 MiB.
    */
   readonly checkpointBytes?: number;
   /** Maximum time between checkpoints while the WAL has new data, in milliseconds. Default: 30,000. */
@@ -96,7 +97,7 @@ export interface JournalOptions {
    */
   readonly diskCheckIntervalMs?: number;
   /**
-   * The duration of a WAL write after which the disk counts as hung and other nodes take over, in milliseconds.
+   * If a WAL write takes longer than this many milliseconds, the disk counts as hung and other nodes take over.
    * Default: 5,000, because a sync can take 2 s on a busy cloud volume.
    */
   readonly diskHangMs?: number;
@@ -114,27 +115,31 @@ export interface JournalOptions {
    */
   readonly leftAlone?: 'waits' | 'goes on';
   /**
-   * The time without an acknowledgement after which a follower is dropped from a segment, in milliseconds. Half a
-   * second is added per MiB of its largest pending record. Default: 5,000.
+   * A follower that sends no acknowledgement for this many milliseconds is dropped from the segment. The timeout grows
+   * by half a second per MiB of the largest record that the follower has not acknowledged. Default: 5,000.
    */
   readonly followerSilenceMs?: number;
   /**
-   * The unacknowledged bytes at which a follower is dropped. They are held in memory. Default: 96 MiB, enough for a
-   * maximum-size record and a second of writes to a slow disk.
+   * A follower is dropped when it has this many unacknowledged bytes. The writer holds those bytes in memory. Default:
+   * 96 MiB, enough for a maximum-size record and a second of writes to a slow disk.
    */
   readonly followerBytesMax?: number;
   /**
-   * How long a segment continues without a dropped follower if a better replica set is available, in milliseconds.
-   * Default: 30,000.
+   * How long a segment stays open after a follower was dropped, in milliseconds. The segment then rolls if a better
+   * replica set is available. Default: 30,000.
    */
   readonly degradedMs?: number;
   /** Interval between follower checks, in milliseconds. Default: 250. */
   readonly tendIntervalMs?: number;
   /**
-   * How long a closing segment waits for followers to catch up, which avoids a repair, in milliseconds. Default: 200.
+   * How long a closing segment waits for followers to catch up, in milliseconds. A follower that catches up needs no
+   * repair. Default: 200.
    */
   readonly closeGraceMs?: number;
-  /** Maximum bytes from other writers that may wait for this disk. Further batches are rejected. Default: 192 MiB. */
+  /**
+   * Maximum bytes received from other nodes that are not yet durable on this disk. Further batches are rejected.
+   * Default: 192 MiB.
+   */
   readonly replicaBytesMax?: number;
   /**
    * The TTL of a node's lease, in milliseconds. When it expires, the node's shards get a new writer. Default: 3,000.
@@ -173,7 +178,10 @@ export interface JournalOptions {
   readonly tierKeepLocalBytes?: number;
   /** Interval between checks for segments to upload, in milliseconds. Default: 60,000. */
   readonly tierIntervalMs?: number;
-  /** Cache size for data fetched from the object store, in bytes. Default: 32 MiB, one block each for 64 readers. */
+  /**
+   * Cache size for data fetched from the object store, in bytes. Default: 32 MiB, which holds one block for each of 64
+   * readers.
+   */
   readonly tierCacheBytes?: number;
   /**
    * The size of the objects into which an uploaded segment is split, in bytes. Bounds the memory of an upload. Default:

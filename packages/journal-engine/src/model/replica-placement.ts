@@ -41,7 +41,8 @@ export interface NodeView extends DiskCapacity {
 /** Free space is compared in steps of this size, so that small differences do not outweigh the shard count. */
 const SPACE_STEP_BYTES = 4 * 1024 ** 3;
 /**
- * A disk with less free space gets new segments only as a last resort. It needs the rest for its WAL and open segments.
+ * A disk with less free space gets new segments only as a last resort. The disk needs its remaining space for its WAL
+ * and open segments.
  */
 const NEARLY_FULL_BYTES = 2 * 1024 ** 3;
 
@@ -86,8 +87,10 @@ export function countRegistered(replicas: readonly Replica[], nodes: readonly No
 }
 
 /**
- * Returns whether the disk is not expected to return: it is unregistered, or its node is marked as away, or its node
- * was drained and is down.
+ * Returns whether the disk is not expected to return. That is the case if any of these holds:
+ *   - The disk is unregistered.
+ *   - Its node has the `isAway` flag.
+ *   - Its node was drained and is down.
  */
 export function hasLeft(replica: Replica, nodes: readonly NodeView[]): boolean {
   const view = nodes.find((one) => isSameDisk(one.replica, replica));
@@ -98,8 +101,8 @@ const isRegistered = (replica: Replica, nodes: readonly NodeView[]) =>
   nodes.some((view) => isSameDisk(view.replica, replica));
 
 /**
- * Returns the disks from `chosen` that extend a replica set to `count`. Prefers nodes without a disk in the set. A node
- * whose disk in the set has failed or was replaced may contribute another disk.
+ * Returns the disks from `chosen` that extend a replica set to `count`. Prefers nodes without a disk in the set. If a
+ * disk in the set has failed or was replaced, another disk of the same node may be added.
  */
 export function placeAdded(
   set: readonly Replica[],
@@ -125,7 +128,10 @@ export function placeReplacement(holders: readonly Replica[], nodes: readonly No
   return onePerNode(fit).sort(byFitness)[0]?.replica;
 }
 
-/** Selects a new writer: the live holder of the shard's newest segment that writes the fewest shards. */
+/**
+ * Selects a new writer from the live holders of the shard's newest segment. Picks the node that writes the fewest
+ * shards.
+ */
 export function placeWriter(holders: readonly Replica[], nodes: readonly NodeView[]): Replica | undefined {
   const fit = nodes.filter(
     ({ replica, standing }) => standing === 'live' && holders.some((holder) => isSameDisk(holder, replica)),
@@ -143,8 +149,8 @@ export function countGoingOnAlone(
 }
 
 /**
- * Returns the target replica count for a shard with replication factor `wanted`. If the nodes continue alone, the
- * target is capped at their number, but not below two.
+ * Returns the target replica count for a shard with replication factor `wanted`. If all nodes have `leftAlone: 'goes
+ * on'`, the target is capped at the number of nodes. The cap is never below two.
  */
 export function plannedCopies(wanted: number, goingOnAlone: number | undefined): number {
   return goingOnAlone === undefined ? wanted : Math.min(wanted, Math.max(goingOnAlone, 2));

@@ -36,7 +36,10 @@ export interface SegmentKey {
 
 /** Consecutive batches of one segment. */
 export interface PushFrame extends SegmentKey {
-  /** The sender's epoch. It equals the segment's epoch for its writer, and is higher for a recovering node. */
+  /**
+   * The sender's epoch. The segment's writer sends the segment's epoch. A node that is taking the shard over sends a
+   * higher one.
+   */
   readonly writerEpoch: number;
   /** The bytes of the segment that the writer knows to be committed. */
   readonly committedBytes: number;
@@ -100,8 +103,8 @@ export interface PushSink {
 
 export type ReplicaRequest =
   /**
-   * Fences a segment against writers with an epoch below `writerEpoch`. A disk without the segment creates an empty,
-   * fenced replica. The response is sent once the fence is durable.
+   * Fences a segment against writers with an epoch below `writerEpoch`. A disk that does not have the segment creates
+   * an empty, fenced replica. The response is sent once the fence is durable.
    */
   | ({ readonly kind: 'fence'; readonly writerEpoch: number; readonly baseOffset: number } & SegmentKey)
   /** Appends batches on behalf of a recovering node, like a push. The response is sent once they are durable. */

@@ -1,5 +1,6 @@
-// Excludes the time that a shard spent in a backup from its retention. Otherwise a restored backup that is older than
-// the retention time would be deleted at startup. Record timestamps stay unchanged, so replay by time still works.
+// The time that a shard spent in a backup does not count toward its retention. Otherwise a restored backup that is
+// older than the retention time would be deleted at startup. Record timestamps stay unchanged, so replay by time still
+// works.
 
 /** A period in Unix milliseconds. */
 export interface RetentionPause {
@@ -7,7 +8,10 @@ export interface RetentionPause {
   readonly toMs: number;
 }
 
-/** Bounds the shard record. Records that have been through more restores age by the oldest pauses. */
+/**
+ * Bounds the size of the shard record. After more restores than this, the oldest pauses are dropped and count toward
+ * retention again.
+ */
 const PAUSES_MAX = 16;
 
 /** Appends a pause. The result is ordered, without overlaps. */

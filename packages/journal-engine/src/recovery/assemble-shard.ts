@@ -26,7 +26,8 @@ export interface AssemblyDeps {
 export async function assembleShard(taken: TakenShard, deps: AssemblyDeps): Promise<ShardLogState> {
   const { record } = taken.registered;
   const closed = taken.segments.slice(0, -1).map((segment) => closedSegment(record.uid, segment, deps));
-  // Batches received as a follower are not in the tail cache, so they must be flushed to be readable.
+  // The batches that this node received as a follower are not in the tail cache. They must be flushed before they can
+  // be read.
   if (closed.some(({ isLocal, writtenBytes, bytes }) => isLocal && writtenBytes < bytes)) await deps.disks.flush();
   assert(taken.open.epoch === record.epoch, 'the open segment has the epoch of its writer');
   const open = new Segment({ shardUid: record.uid, epoch: taken.open.epoch, generation: 0 }, taken.open.base);
@@ -85,6 +86,6 @@ async function loadProducers(segment: Segment, producers: StoredProducers, deps:
     }
   } catch (error) {
     if (!segment.isLocal) throw error;
-    // The segment is corrupt here and intact nowhere. Appends continue with an incomplete table.
+    // The segment is corrupt here, and no other replica is intact. Appends continue with an incomplete producer table.
   }
 }

@@ -5,8 +5,8 @@ import { assert } from '@robustmq/stdx/assert';
 import { type DiskCapacity, spacePerSegment, withMostSpace } from '../model/replica-placement.js';
 
 /**
- * A shard moves only if another disk offers more than this multiple of the space, so that a restart does not shuffle
- * shards needlessly.
+ * A shard moves only if another disk offers more than this multiple of the space on the current disk. This keeps a
+ * restart from moving shards needlessly.
  */
 const MOVE_FACTOR = 2;
 

@@ -33,9 +33,11 @@ export interface StartedShards {
 }
 
 /**
- * Converts all shards except relaxed ones, whose durability is defined for one disk, and corrupt ones, which only this
- * node can continue. Does nothing if too few peers are live, because a replicated shard needs a quorum to accept
- * appends.
+ * Converts the shards to replicated shards, with two exceptions:
+ *   - Relaxed shards, because their durability is defined for one disk.
+ *   - Corrupt shards, because only this node can continue them.
+ *
+ * Does nothing if too few peers are live, because a replicated shard needs a quorum to accept appends.
  */
 export async function enableReplication(found: StartedShards, deps: EnableReplicationDeps): Promise<StartedShards> {
   const { meta, registry, logger, options } = deps;

@@ -70,7 +70,10 @@ interface Chain {
   /** The disk with the shard's newest segment, or undefined if that disk is lost. */
   readonly disk: OpenDisk | undefined;
   readonly closed: Segment[];
-  /** The segments that are open or prepared in the metadata. `dropped` holds their records, which are replaced. */
+  /**
+   * The segments that are open or prepared in the metadata. `dropped` holds their old metadata records, which recovery
+   * replaces.
+   */
   readonly reopened: Segment[];
   /** The segments on lost disks, which readers skip. */
   readonly holes: SegmentRecord[];
@@ -289,8 +292,8 @@ function stateOf(
 }
 
 /**
- * Deletes from each disk the unlisted files that have a tombstone, are obsolete, or belong on another disk of this node
- * (disk/multi-disk-files.ts).
+ * Deletes from each disk the files that the metadata does not list for it. A file is deleted only if it has a
+ * tombstone, is obsolete, or belongs on another disk of this node (disk/multi-disk-files.ts).
  */
 async function removeTombstoned(context: RecoveryContext, loaded: LoadedRegistry): Promise<void> {
   const { disks, registry, isComplete } = context;
@@ -317,8 +320,8 @@ async function removeTombstoned(context: RecoveryContext, loaded: LoadedRegistry
 }
 
 /**
- * Returns whether the metadata lists the disk for the file. A replica that was re-created after its removal is valid
- * despite its tombstone.
+ * Returns whether the metadata lists the disk for the file. A listed replica is valid even if it has a tombstone,
+ * because it was re-created after its removal.
  */
 function isListed(disk: Replica, { segments }: LoadedRegistry, name: string): boolean {
   const key = parseSegmentFileName(name);

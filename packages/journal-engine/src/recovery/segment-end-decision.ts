@@ -1,12 +1,13 @@
 // Determines a segment's end from its replicas' votes during a takeover. Pure.
 //
 // Invariants:
-//   - A decision needs at least R - Qa + 1 votes. `unknown`, `corrupt` and a missing response are not votes.
+//   - A decision needs at least R - Qa + 1 votes, where R is the replica count and Qa the acknowledgement quorum.
+//     `unknown`, `corrupt` and a missing response are not votes.
 //   - The end is the largest vote, so it includes every acknowledged append.
 //   - If a replica reports more committed bytes than that end, durable data has been lost. The segment then stays open
 //     until an operator intervenes.
-//   - The segment is closed on at least an acknowledgement quorum of disks, so the takeover waits for a slow disk if
-//     necessary. With fewer replicas, acknowledged data could be lost although the slow disk still has it.
+//   - The segment is closed only when at least Qa disks have all of it. If necessary, the takeover waits for a slow
+//     disk. Closing with fewer replicas could lose acknowledged data that the slow disk still has.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ackQuorum, fenceQuorum } from '../model/quorum.js';
@@ -60,8 +61,8 @@ export function decideEnd(votes: Votes, rules: ClosingRules = {}): RecoveryDecis
 }
 
 /**
- * Returns how many disks must have a segment before it is closed: the acknowledgement quorum for `wanted` replicas, but
- * at most `present`, the number of its replicas that are not permanently lost.
+ * Returns how many disks must have a segment before it is closed. This is the acknowledgement quorum for `wanted`
+ * replicas, capped at `present`. `present` counts the segment's replicas that are not permanently lost.
  */
 export function disksToClose(present: number, wanted: number): number {
   assert(wanted > 0, 'a segment has at least one replica');

@@ -3,16 +3,18 @@
 //
 // Invariants:
 //   - Replicas are fenced with an epoch that the metadata assigned to this attempt only.
-//   - A segment is closed at an end that is durable on Qa disks. Until then only the epoch changes in the metadata.
+//   - A segment is closed at an end that is durable on an acknowledgement quorum (Qa) of disks. Until then only the
+//     epoch changes in the metadata.
 //   - A higher epoch in the metadata or at a replica ends the attempt. This is safe, because the attempt only copied
 //     existing data.
 //   - If the votes contradict the committed end, the shard stops. Nothing is closed until an operator intervenes.
-//   - An undersized replica set is extended before its segment is closed, as soon as disks are available, because one
-//     of its disks may never return. A fence quorum of the extended set still overlaps every acknowledgement quorum,
-//     provided that the original set was at least a full-size quorum. A smaller set is not extended.
+//   - An undersized replica set is extended before its segment is closed, because one of its disks may never return.
+//     This happens as soon as more disks are available.
+//   - A set is extended only if it has at least as many disks as a quorum of a full-size set. A fence quorum of the
+//     extended set then still overlaps every acknowledgement quorum.
 //   - Once enough replicas have voted, the takeover does not wait for unresponsive ones.
-//   - Lost disks may have acknowledged more than the survivors hold. Those offsets become a hole and are never reused,
-//     because sessions store offsets.
+//   - Lost disks may have acknowledged records that the surviving disks lack. The offsets of those records become a
+//     hole and are never reused, because sessions store offsets.
 
 import { isDeepStrictEqual } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
@@ -141,8 +143,8 @@ export class Takeover {
   }
 
   /**
-   * Extends an undersized replica set. Throws JournalError UNAVAILABLE if there are too few nodes for the next segment,
-   * because nodes that join later can take a replica.
+   * Extends an undersized replica set. Throws JournalError UNAVAILABLE if there are too few nodes for the next segment.
+   * The error is retriable, because more nodes may join.
    */
   async #widen(closing: Closing): Promise<Closing> {
     const { directory, registry } = this.#deps;
@@ -199,7 +201,10 @@ export class Takeover {
     }
   }
 
-  /** Sends fence requests. Returns when all replicas have responded, or a grace period after enough have voted. */
+  /**
+   * Sends fence requests. Returns when all replicas have responded. Once enough replicas have voted, waits only a grace
+   * period for the rest.
+   */
   async #fence(
     { bumped: { record }, last }: Closing,
     votes: (Vote | undefined)[],
@@ -319,8 +324,8 @@ export class Takeover {
   }
 
   /**
-   * Returns the disk for the next segment. Throws FAILED rather than UNAVAILABLE, so that this attempt ends and the
-   * next one first checks whether the shard is still assigned to this node.
+   * Returns the disk for the next segment. Throws FAILED if there is none. Unlike UNAVAILABLE, FAILED ends this
+   * attempt, and the next attempt first checks whether the shard is still assigned to this node.
    */
   #ownDisk(): Replica {
     const disk = this.#deps.ownDisk();

@@ -5,13 +5,15 @@
 //     rejected, never cached.
 //   - At most one round of transactions is sent per interval. The first commit after an idle period is sent
 //     immediately. Later commits are batched, and the last offset for a shard wins.
-//   - Only later calls can overwrite an acknowledged commit. Every transaction compares and rewrites a marker key, so a
-//     delayed transaction that arrives after newer ones has no effect. For the same reason, only the committing process
-//     may retry a commit, because only it knows which commit is its latest.
-//   - Each concurrent writer has its own marker key, so writers do not force each other to retry. They commit with
-//     generations, so a hung writer's commit has no effect on a group that another writer has taken over.
-//   - Offsets are stored only if the metadata has no higher generation for the group. A later generation also rejects
-//     the commits that are still pending here.
+//   - Only later calls can overwrite an acknowledged commit. Every transaction compares and rewrites a marker key. A
+//     delayed transaction that arrives after newer ones therefore has no effect.
+//   - Only the committing process may retry a commit, because no other process knows which of its commits is the
+//     latest.
+//   - Each concurrent writer has its own marker key, so writers do not force each other to retry. Each commit carries
+//     the group's generation. Once another writer has taken a group over, a late commit from a hung writer has no
+//     effect.
+//   - Offsets are stored only if the metadata has no higher generation for the group. A commit with a higher generation
+//     also causes the group's pending commits in this process to be rejected.
 //   - Operations on a group apply in call order. Each stage of a round runs its commits before its deletions, so a
 //     commit that follows a deletion starts a new stage.
 
@@ -175,7 +177,8 @@ export class GroupOffsets {
     const byPrefix = new Map<string, GroupOffset[]>();
     for (const [group, offsets] of found) for (const prefix of offsetPrefixesOf(group)) byPrefix.set(prefix, offsets);
     const prefixes = [...byPrefix.keys()].sort();
-    // Hashed names sort before all plain names, so one range over both would read every group in between.
+    // Hashed group names sort before all plain names. A single range over both kinds would also read every group in
+    // between.
     const isHash = (prefix: string) => prefix[JOURNAL_KEYS.offsets.length] === '%';
     try {
       await this.#readInto(byPrefix, prefixes.filter(isHash));
@@ -345,7 +348,7 @@ export class GroupOffsets {
 
   /**
    * Runs a transaction that compares and rewrites the marker key, and returns its revision. Retries after each
-   * conflict, including the first one, which reveals the marker's revision.
+   * conflict. A first conflict is expected, because the marker's revision is unknown until a transaction has read it.
    */
   async #change(
     propose: () => Change,

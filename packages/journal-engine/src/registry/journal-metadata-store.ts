@@ -3,10 +3,10 @@
 // Invariants:
 //   - Every change to a shard compares the revision of the shard record that it is based on. Of two concurrent writers,
 //     one succeeds and the other gets FENCED and stops.
-//   - logStart advances in the metadata before a file is deleted, and the file has a tombstone until then.
-//   - A call with an unknown outcome can be retried, because the retry recognizes its own change by the shard record.
-//     If the change leaves the shard record as it was, the retry also compares the newest segment record that it
-//     writes.
+//   - logStart advances in the metadata before a file is deleted, and the file has a tombstone until it is deleted.
+//   - A call with an unknown outcome can be retried. The retry reads the shard record to see whether the first call was
+//     applied. Some changes leave the shard record unchanged. For those, the retry also checks the newest segment
+//     record of the change.
 
 import { type Compare, type KeyValue, type MetaClient, type Operation, unchanged } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -38,7 +38,10 @@ import {
 import { readClaims } from './writer-claim-store.js';
 
 const PAGE_KEYS = 1_000;
-/** Uids that a node reserves at a time. A restart wastes the rest, but 2^32 uids last for 67 million restarts. */
+/**
+ * The number of shard uids that a node reserves at a time. A restart wastes the unused ones, but 2^32 uids last for 67
+ * million restarts.
+ */
 const UIDS_RESERVED = 64;
 
 export type RegisteredShard = Registered<ShardRecord>;
@@ -128,7 +131,7 @@ export class JournalMetadataStore {
 
   /**
    * Sets the node's mode. With `drains`, the auditor moves its data to other nodes. Throws UNAVAILABLE if the node
-   * re-registers concurrently, and the caller retries.
+   * re-registers concurrently. The caller then retries.
    */
   async setMode(mode: NodeMode): Promise<'set' | 'unknown'> {
     const key = JOURNAL_KEYS.node(this.#nodeId);
@@ -267,14 +270,15 @@ export class JournalMetadataStore {
     const { name, uid, replication = 1 } = shard.record;
     const key = JOURNAL_KEYS.shard(name);
     await withMetaErrors(async () => {
-      // Write the tombstones first, so that a crash leaves a shard rather than orphaned files. Address all nodes,
-      // because a node that was down when a segment was closed has an unlisted replica.
+      // Write the tombstones first, so that a crash cannot leave orphaned files. Write them for all nodes, because a
+      // node that was down when a segment was closed may have a replica that the metadata does not list.
       const replicas = await this.#nodes();
       const segments = await this.segmentsOf(uid);
       await this.addTombstones(segments.flatMap(({ record }) => tombstonesOf(uid, { ...record, replicas })));
-      // A node that sees those tombstones while the shard still exists keeps its listed replicas, and a node that was
-      // down may hold segments that are already gone. So add a whole-shard tombstone for each node. The node of an
-      // unreplicated shard deletes the files itself.
+      // Also add a whole-shard tombstone for each node, because the segment tombstones miss two cases:
+      //   - A node that sees them while the shard still exists keeps its listed replicas.
+      //   - A node that was down may hold segments that the metadata no longer has.
+      // An unreplicated shard needs no such tombstone, because its node deletes the files itself.
       const all =
         replication === 1 ? [] : replicas.map(({ node }) => putTombstone({ node, file: shardTombstoneName(uid) }));
       const then = [{ delete: { key } }, { delete: { prefix: JOURNAL_KEYS.segmentsOf(uid) } }, ...all];
@@ -373,7 +377,10 @@ export class JournalMetadataStore {
     });
   }
 
-  /** Returns whether a change was already applied, given that the shard record matches its result. */
+  /**
+   * Returns whether a change was already applied. Call it only if the shard record already matches the result of the
+   * change.
+   */
   async #isDone({ from, to, put }: ShardChange): Promise<boolean> {
     const newest = put.at(-1);
     if (!newest || !isSameRecord(from.record, to)) return true;

@@ -22,7 +22,9 @@ export interface JournalNodeHoldings {
   readonly segments: number;
   /** The number of shards that the node writes. */
   readonly shards: number;
-  /** Whether the remaining nodes hold all of its segments, so that it can be removed at the cost of fewer replicas. */
+  /**
+   * Whether the other nodes hold all of this node's segments. If so, removing the node only reduces the replica count.
+   */
   readonly isSpare: boolean;
   /** The number of unreplicated shards on the node. */
   readonly alone: number;
@@ -95,8 +97,8 @@ export async function mostCopiesOfShards(meta: MetaClient): Promise<number> {
 }
 
 /**
- * Sets a node's mode. With `drains`, its shards and replicas move to other nodes, as far as there are enough. Returns
- * `unknown` if the node never ran the journal. Throws JournalError UNAVAILABLE.
+ * Sets a node's mode. With `drains`, its shards and replicas move to other nodes, provided that enough nodes remain.
+ * Returns `unknown` if the node never ran the journal. Throws JournalError UNAVAILABLE.
  */
 export async function setJournalNodeMode(meta: MetaClient, node: number, mode: NodeMode): Promise<'set' | 'unknown'> {
   return await new JournalMetadataStore(meta, node).setMode(mode);

@@ -32,8 +32,8 @@ export class NodeListCache {
   /** Whether nodes were ever declared lost in this cluster. */
   #isRecovered = false;
   /**
-   * The segments placed on each disk since its node last reported its open count. A node creates all its shards at
-   * once, faster than it reports.
+   * The segments placed on each disk since its node last reported its open count. The reported count alone would be
+   * stale, because a node creates all its shards at once.
    */
   readonly #begun = new Map<string, { readonly reported: number; readonly segments: number }>();
 
@@ -60,9 +60,9 @@ export class NodeListCache {
   /**
    * Returns the replica count of a new segment for replication factor `wanted`, as of the last load(). `without`
    * excludes a node that is about to stop.
-   *   - In a two-node cluster whose nodes continue alone, the count is the number of live nodes.
-   *   - If nodes were declared lost, or nodes are marked as away and the rest cannot form a quorum, the count is capped
-   *     at the number of remaining nodes.
+   *   - In a two-node cluster with `leftAlone: 'goes on'`, the count is the number of live nodes.
+   *   - If nodes were declared lost, the count is capped at the number of remaining nodes. The same cap applies if
+   *     nodes have the `isAway` flag and the rest cannot form a quorum.
    *   - Otherwise the count is the full target, and the writer waits for missing nodes.
    */
   copiesFor(wanted: number, without?: number): number {

@@ -13,8 +13,8 @@ export function obsoleteFiles(names: readonly string[], loaded: LoadedRegistry):
 }
 
 /**
- * Returns the unlisted replicas of fully replicated segments, which a disk retains after dropping out of a replica set.
- * `keeps` protects replicas that may be about to be listed.
+ * Returns the surplus files: replicas that the metadata does not list, of segments that are fully replicated. A disk is
+ * left with such a file when it drops out of a replica set. `keeps` protects replicas that may soon be listed.
  */
 export function surplusFiles(
   names: readonly string[],
@@ -52,8 +52,8 @@ function filesWhere(
 }
 
 /**
- * Returns whether the segment was replaced or removed. Returns false for a file that is newer than the metadata, which
- * has not assigned its epoch or generation yet.
+ * Returns whether the segment was replaced or removed. Returns false if the file's epoch or generation is newer than
+ * the loaded metadata.
  */
 function isObsolete(
   { epoch, generation }: SegmentName,

@@ -1,9 +1,10 @@
 // Transactions that change the replica sets of closed segments.
 //
 // Invariants:
-//   - A disk is listed only on a confirmation from the current instance of its node. Each instance rewrites the node
-//     record before it reads the metadata, and the transaction that lists the disk compares that record's revision from
-//     before the confirmation. A node can thus revoke its confirmations by rewriting the record.
+//   - A disk is listed only if the current instance of its node has confirmed the replica. The transaction that lists
+//     the disk checks that the node record has not changed since before the confirmation.
+//   - A node revokes all its confirmations by rewriting its node record. Each new instance does so before it reads the
+//     metadata.
 //   - Each generation is assigned only once, so two attempts to rewrite a segment never use the same file name. Late
 //     writes from an abandoned attempt cannot affect valid files.
 
@@ -51,8 +52,8 @@ export class ReplicaSets {
 
   /**
    * Replaces the replica set of a closed segment, and adds tombstones for the removed replicas. `life` is the instance
-   * of the added node, if any. Returns false if the segment or that instance has changed, or if the added node still
-   * has to delete an older replica.
+   * of the added node, if any. Returns false if the segment or that instance has changed. Also returns false if the
+   * added node has yet to delete an older replica.
    */
   async swap(
     uid: number,

@@ -2,8 +2,8 @@
 //
 // Invariants:
 //   - Each change is based on the result of the previous one, so this node never fences itself.
-//   - If a change was applied but its response was lost, the next change detects that and builds on it. A caller that
-//     retries a change must check in the record whether it was already applied.
+//   - If a change was applied but its response was lost, the next change detects this and starts from the updated
+//     record. A caller that retries a change must check in the record whether it was already applied.
 
 import { assert } from '@robustmq/stdx/assert';
 import { JournalError } from '../model/errors.js';

@@ -31,8 +31,8 @@ export function tombstonesOf(
 }
 
 /**
- * Returns the tombstone name that covers all files of a deleted shard, including segments trimmed earlier. No segment
- * has epoch 0, so an older version finds no such file and clears the tombstone.
+ * Returns the tombstone name that covers all files of a deleted shard, including segments trimmed earlier. The name
+ * uses epoch 0, which no segment has. An older version therefore finds no such file and just clears the tombstone.
  */
 export function shardTombstoneName(shardUid: number): string {
   return segmentFileName({ shardUid, epoch: 0, generation: 0 });

@@ -59,8 +59,8 @@ export async function fenceOffsets(offsets: MetaClient, claim: Claim): Promise<v
   const { writer, epoch } = claim;
   if (writer !== undefined) {
     await raiseFence(offsets, { key: JOURNAL_KEYS.newestOffsetsOf(writer), epoch });
-    // Read after raising the fence. An exclusive writer does the same with the keys swapped, so one of the two sees the
-    // other.
+    // Read the exclusive writer's key only after raising this writer's fence. An exclusive writer likewise raises its
+    // own key and then reads the other. So at least one of the two writers sees the other.
     const one = await offsets.get(JOURNAL_KEYS.claimedEpoch);
     const refusal = one && claimRefusal({ claimedEpoch: Number(one.value.toString()) }, claim);
     if (refusal) throw refusal;
@@ -72,7 +72,10 @@ export async function fenceOffsets(offsets: MetaClient, claim: Claim): Promise<v
     if (Number(value.toString()) < epoch) await raiseFence(offsets, { key, epoch }).catch(ignoreFenced);
 }
 
-/** Rethrows an error unless another writer has already raised the fence further, which has the same effect. */
+/**
+ * Rethrows the error, unless it means that another writer has already raised the fence further. A higher fence serves
+ * the same purpose.
+ */
 export function ignoreFenced(error: unknown): void {
   const isOvertaken = error instanceof MetaError && error.code === 'FENCED';
   if (!isOvertaken && !(error instanceof StorageError && error.code === 'CLAIM_FENCED')) throw error;

@@ -4,7 +4,7 @@
 //
 // Invariants:
 //   - The WAL is replaced last and atomically, so an interrupted repair can be rerun.
-//   - A disk with replicated data is emptied, because it no longer knows what it acknowledged or which epoch fenced it.
+//   - A disk with replicated data is emptied, because its record of acknowledgements and fences is no longer reliable.
 //     It becomes a new disk that has never voted, and is refilled from the other replicas.
 
 import { join } from 'node:path';

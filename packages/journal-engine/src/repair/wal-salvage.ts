@@ -2,8 +2,8 @@
 //
 // Invariants:
 //   - A batch is accepted if both its checksums match, even if its frame is corrupt.
-//   - No offset is reused. If the record count or segment of a corrupt batch is unknown, the end advances by the most
-//     records that its bytes could hold.
+//   - No offset is reused. A corrupt batch may have an unknown record count or belong to an unknown segment. The
+//     estimated end then advances by the maximum number of records that fit into the batch's bytes.
 
 import { readU64 } from '@robustmq/stdx/u64';
 import { type Disk, FRAME_ALIGNMENT, FRAME_PAYLOAD_AT, frameBytes, type SalvageStep, salvageLog } from '@robustmq/wal';
@@ -131,8 +131,8 @@ export class SalvagedLog {
   }
 
   /**
-   * Guesses the segment of a corrupt header. At least two header fields must match, and no other segment may match as
-   * well.
+   * Guesses the segment of a corrupt header. At least two header fields must match, and no other segment may match
+   * equally well.
    */
   #bestMatch(header: Buffer) {
     const fields = [header.readUInt32BE(16), header.readUInt32BE(20), readU64(header, 24), readU64(header, 40)];
@@ -148,8 +148,8 @@ export class SalvagedLog {
 }
 
 /**
- * Returns the payload length of the corrupt frame at `at`. Uses the batch header if it is intact. Otherwise trusts the
- * frame header if its length leads to another frame or to the end of the corrupt range.
+ * Returns the payload length of the corrupt frame at `at`. Uses the batch header if it is intact. Otherwise uses the
+ * length in the frame header, but only if it leads to another frame or to the end of the corrupt range.
  */
 function payloadLength(bytes: Buffer, at: number): number | undefined {
   const header = at + FRAME_PAYLOAD_AT < bytes.length ? readHeader(bytes, at + FRAME_PAYLOAD_AT) : undefined;

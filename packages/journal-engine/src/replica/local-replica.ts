@@ -1,7 +1,8 @@
 // This node's replica of one segment: its durable end, its accepted end and its fence.
 //
 // Invariants:
-//   - The replica is a prefix of what the segment's writer wrote, because a batch is accepted only at its end.
+//   - The replica is a prefix of what the segment's writer wrote, because a batch is accepted only at the replica's
+//     end.
 //   - fencedEpoch and the durable end never decrease.
 //   - A closed replica accepts nothing.
 

@@ -15,8 +15,8 @@ import type { ReplicaClient } from './replica-client.js';
 type Refusal = 'damaged' | 'absent';
 
 /**
- * The fraction of the timeout after which a hedged request goes to the next holder. Long enough that most batches are
- * transferred only once.
+ * After this fraction of the timeout, the request is also sent to the next holder. The delay is long enough that most
+ * batches are transferred only once.
  */
 const HEDGE_FRACTION = 0.1;
 
@@ -33,7 +33,7 @@ export class RemoteSegmentReader {
 
   /**
    * Returns at least one verified batch, or none at the end of the segment. Throws StorageError FAILED if the data is
-   * corrupt on every holder, or UNAVAILABLE if a holder may still have it.
+   * corrupt on every holder. Throws UNAVAILABLE if an unreachable holder may still have the data.
    */
   async read(segment: Segment, from: ReadStart, maxBytes: number): Promise<readonly Buffer[]> {
     const batches = await this.#query(segment, from, maxBytes);

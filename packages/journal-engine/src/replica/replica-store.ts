@@ -5,8 +5,8 @@
 //   - A fence takes effect immediately, and is acknowledged only after it is synced to the WAL.
 //   - Fencing an unknown segment creates an empty, fenced replica, so that a delayed append cannot create the segment
 //     later.
-//   - A removed replica's fence stays in effect. Its segment was closed, so any remaining writer is deposed and must
-//     still be rejected.
+//   - A removed replica's fence stays in effect. Its segment was closed, so any node that still writes to it has been
+//     deposed and must be rejected.
 //   - A corrupt replica accepts nothing. The writer continues without it in a new segment, and the replica is
 //     re-created.
 //   - Accepted bytes that are not yet durable are bounded. Beyond the bound, appends are rejected rather than queued.
@@ -86,7 +86,7 @@ export class ReplicaStore {
 
   /**
    * Creates the replica of a segment that this node writes, so that peers can fence and read it. The caller sets its
-   * `writer`. Returns undefined if the segment is already fenced, which means that another node may write the shard.
+   * `writer`. Returns undefined if the segment is already fenced, because another node may then be writing the shard.
    */
   lead(segment: Segment): LocalReplica | undefined {
     assert(segment.bytes === 0, 'a writer starts with an empty segment');
@@ -156,7 +156,8 @@ export class ReplicaStore {
   fence(request: SegmentKey & { readonly writerEpoch: number; readonly baseOffset: number }): Promise<ReplicaAnswer> {
     const { writerEpoch, baseOffset } = request;
     const known = this.find(request);
-    // The requester may have read the shard record before another node's takeover, and the segment records after it.
+    // The requester's epoch may be outdated. It may have read the shard record before another node's takeover, but the
+    // segment records after that takeover.
     const fencedEpoch = known?.fencedEpoch ?? request.epoch;
     if (fencedEpoch > writerEpoch) return Promise.resolve({ kind: 'higher-epoch', fencedEpoch });
     // Create the replica, so that a delayed append cannot create the segment later.

@@ -3,10 +3,11 @@
 // Invariants:
 //   - Only closed segments are copied, because they are immutable.
 //   - A copy is valid once it is synced and its size, end offset and digest match the record.
-//   - A replica that this disk has confirmed is not deleted while another node may list it in the metadata.
+//   - Once this disk has confirmed a replica, another node may list that replica in the metadata. The replica is not
+//     deleted while that is still possible.
 //   - Copied data bypasses the WAL, because nothing depends on it until it is valid.
-//   - The new file replaces an existing one only when complete, because a corrupt replica may hold data that the others
-//     lack. A failed attempt leaves no file.
+//   - The new file replaces an existing file only once it is complete, because even a corrupt replica may hold data
+//     that the other replicas lack. A failed attempt leaves no file.
 //   - A disk that rejects appends also rejects copies, because its reserve is for acknowledged data. Compacted segments
 //     are exempt, because they replace larger files.
 //   - The intact ranges of corrupt replicas, including the local one, can be combined into a complete file. The digest
@@ -58,8 +59,8 @@ export class SegmentCopier {
   readonly #deps: SegmentCopierDeps;
   readonly #running = new Map<string, Promise<ReplicaAnswer>>();
   /**
-   * The files that this node has confirmed as complete to a node that may list them in the metadata. Each confirmation
-   * has its own symbol.
+   * The files that this node has confirmed as complete. The requesting node may still list them in the metadata. Each
+   * confirmation has its own symbol.
    */
   readonly #confirmed = new Map<string, symbol>();
   readonly #removing = new Set<string>();
@@ -90,8 +91,8 @@ export class SegmentCopier {
   }
 
   /**
-   * Revokes the existing confirmations of these replicas after `revoke` has invalidated them in the metadata.
-   * Confirmations made in the meantime stay valid.
+   * Calls `revoke`, which invalidates the confirmations in the metadata, and then drops the confirmations of these
+   * replicas. Confirmations made while `revoke` runs stay valid.
    */
   async takeBackAll(names: readonly SegmentName[], revoke: () => Promise<void>): Promise<void> {
     const files = new Set(names.map(segmentFileName));
@@ -109,8 +110,8 @@ export class SegmentCopier {
   }
 
   /**
-   * Runs `removal` and returns true, unless the replica is being copied or is confirmed and so may be about to be
-   * listed.
+   * Runs `removal` and returns true. Skips the removal if the replica is being copied or is confirmed, because the
+   * metadata may soon list it.
    */
   async remove(name: SegmentName, removal: () => Promise<void>): Promise<boolean> {
     const key = segmentFileName(name);

@@ -3,9 +3,9 @@
 // Invariants:
 //   - All unacknowledged batches are sent in order. A position is resent only after the stream broke or the replica
 //     requested it.
-//   - In-flight data is bounded. After one rejected message, the following messages are rejected too, each requesting
-//     the same position. Only the first request triggers an immediate resend.
-//   - Resends to a busy replica, whose disk may be full, back off to once a second.
+//   - In-flight data is bounded. When the replica rejects a message, it also rejects the following ones, and every
+//     rejection requests the same position. Only the first rejection triggers an immediate resend.
+//   - If a replica is busy, for example because its disk is full, resends back off to once a second.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -171,7 +171,7 @@ export class Follower implements PushedSegment {
   #resendLater(reason: RefusalReason, end: number): void {
     if (this.#pause) return;
     const position = () => Math.max(this.ackedBytes, Math.min(end, this.#sentTo));
-    // A rejection of a message sent before the last resend requests the same position again.
+    // Messages sent before the last resend are rejected too. Their rejections request the same position again.
     const mayWait = reason === 'busy' || position() === this.#resentFrom;
     this.#pause = this.#owner.clock.setTimer(mayWait ? this.#busyPauseMs : 0, () => {
       this.#pause = undefined;

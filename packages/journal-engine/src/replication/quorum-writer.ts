@@ -1,9 +1,9 @@
 // Writes a shard's open segment to its replicas and commits the batches that a quorum has stored.
 //
 // Invariants:
-//   - committedBytes is the size that is durable on Qa disks (model/quorum.ts). The local disk counts like any other
-//     and may lag. Appends resolve in order, and only once committed.
-//   - The local replica's vote reports the exact committedBytes, so that a takeover that finds less data detects the
+//   - committedBytes is the size that is durable on an acknowledgement quorum of disks (Qa in model/quorum.ts). The
+//     local disk counts like any other and may lag. Appends resolve in order, and only once committed.
+//   - The local replica's vote reports the exact committedBytes. A takeover that finds less data can thus detect the
 //     loss.
 //   - A segment has one writer, one epoch and one replica set. Changing any of them starts a new segment.
 //   - While `frozen`, nothing is committed or sent, so the end recorded in the metadata is final. Only the metadata
@@ -119,7 +119,8 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   }
 
   /**
-   * The acknowledgement quorum, Qa. An undersized replica set needs the quorum of a full set, capped at its own size.
+   * The acknowledgement quorum, Qa. An undersized replica set uses the quorum of a full set. If it has fewer replicas
+   * than that, all of them must acknowledge.
    */
   get needed(): number {
     return Math.min(ackQuorum(this.replication), this.#replicas.length);
@@ -231,7 +232,10 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     return this.#end;
   }
 
-  /** Which replicas still lack committed batches. The segment cannot be closed until the local disk has them. */
+  /**
+   * Reports which replicas still lack committed batches. The segment cannot be closed until the local disk has all
+   * committed batches.
+   */
   get completeness(): 'waits for this disk' | 'waits for followers' | 'complete' {
     if (this.#segment.bytes < this.committedBytes) return 'waits for this disk';
     const complete = this.#followers.every(

@@ -1,16 +1,17 @@
 // Runs the replicated shards that this node writes: their quorum writers, the push streams, and segment rolls.
 //
 // Invariants:
-//   - A segment ends at its committed end at the time of the freeze. The transaction that closes it also opens the next
-//     segment, and no append is acknowledged in between.
-//   - A freeze starts only just after the metadata service has responded, and ends only with its response: success or
-//     FENCED.
+//   - Before a segment is closed, its writer freezes, which stops all commits. The segment ends at the committed end of
+//     that moment. The transaction that closes the segment also opens the next segment, and no append is acknowledged
+//     in between.
+//   - A freeze starts only right after the metadata service has responded to a request. It ends only when the closing
+//     transaction succeeds or fails with FENCED.
 //   - A segment rolls as soon as another replica set has more disks on live, non-draining nodes, even if the shard is
 //     idle. Otherwise an idle shard would stay under-replicated until the next node fails. Full disks do not count.
-//   - A segment also rolls if one of its disks has left the cluster, because that vote would be missing after the next
-//     failure.
-//   - A segment rolls for size or age only once it has a committed record. In-flight batches are resent in the next
-//     segment, so a slow record would otherwise never commit.
+//   - A segment also rolls if one of its disks has left the cluster, because that disk could not vote in the next
+//     takeover.
+//   - A segment rolls for size or age only once it has a committed record. Otherwise a record that is slow to write
+//     would be resent in one new segment after another, and would never commit.
 
 import { assert } from '@robustmq/stdx/assert';
 import { Backoff } from '@robustmq/stdx/backoff';
@@ -64,8 +65,8 @@ export interface ReplicatorDeps {
 }
 
 /**
- * A segment that still has a quorum rolls to a better replica set only if at most this many bytes are in flight,
- * because they must be resent.
+ * If a segment still has a quorum, it rolls to a better replica set only while at most this many bytes are in flight.
+ * In-flight bytes must be resent after the roll.
  */
 const MOVED_BYTES_MAX = 1024 * 1024;
 /**

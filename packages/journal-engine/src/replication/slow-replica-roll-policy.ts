@@ -1,8 +1,8 @@
 // Decides when a writer rolls a segment because of slow or failed replicas. Pure.
 //
 // Invariants:
-//   - Appends do not wait for a slow replica. It is dropped and the others form the quorum. A replica that the quorum
-//     needs is not dropped, because it may recover.
+//   - Appends do not wait for a slow replica. It is dropped and the others form the quorum. If the quorum needs the
+//     slow replica, the replica is kept, because it may recover.
 //   - A segment rolls only if a new replica set would have more responsive nodes than the current one.
 //   - A replica gets extra time to write a large record. Otherwise every new segment would start with the same record
 //     and time out again.

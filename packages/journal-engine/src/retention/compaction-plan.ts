@@ -1,10 +1,10 @@
 // Selects the closed segments of a compacted shard to merge. Pure.
 //
 // Invariants:
-//   - A segment is left alone while all newer segments together are less than half its size. This keeps the segment
-//     count low and bounds write amplification.
-//   - A segment that has been idle for long is merged with all earlier ones, so that eventually each key appears once.
-//     A tombstone is dropped only in such a merge, together with the records that it deletes.
+//   - A segment is merged again only when all newer segments together reach half its size. This keeps the segment count
+//     low and bounds write amplification.
+//   - A segment that has been idle for a long time is merged with all earlier ones, so that eventually each key appears
+//     once. A tombstone is dropped only in such a merge, together with the records that it deletes.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -31,8 +31,8 @@ export interface CompactionRun {
 /** The ratio of newer to older bytes at which an older segment joins a run. Same as Kafka's default dirty ratio. */
 const DIRTY_RATIO_MIN = 0.5;
 /**
- * The idle time before a full merge, as a multiple of the tombstone retention. It exceeds 1 so that a shard with
- * constant deletions is not rewritten constantly.
+ * The idle time before a full merge, as a multiple of the tombstone retention. The factor exceeds 1 so that a shard
+ * with frequent deletions is not rewritten all the time.
  */
 const IDLE_FACTOR = 1.5;
 
@@ -52,7 +52,8 @@ export function compactionRun(
 }
 
 /**
- * Returns the newest segments, stopping at the first one that is more than twice as large as all newer ones together.
+ * Returns the run of newest segments. Going back in time, the run ends before the first segment that is more than twice
+ * as large as all newer segments together.
  */
 function newestRun(segments: readonly CompactableSegment[]): CompactionRun | undefined {
   let from = segments.length;

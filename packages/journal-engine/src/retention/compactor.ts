@@ -4,8 +4,9 @@
 // Invariants:
 //   - The new file is synced on a quorum of disks before the metadata lists it. The old files are deleted afterwards,
 //     by tombstone.
-//   - One transaction swaps the segments, and only if the shard, the segments and the holders' node instances are
-//     unchanged. A deposed writer therefore changes nothing, and no trim, repair or takeover is overwritten.
+//   - One transaction swaps the segments. It succeeds only if the shard and the segments are unchanged, and no node
+//     that holds the new file has restarted or revoked its confirmation. A deposed writer therefore changes nothing,
+//     and no trim, repair or takeover is overwritten.
 //   - A crash or failure leaves either the old segments or the new one. Unlisted files are deleted once they are
 //     obsolete (cluster/segment-file-cleanup.ts).
 
@@ -192,8 +193,8 @@ export class Compactor {
       const record = closedRecord(merged, disk.replica, ...merged.holders);
       if (found.length === gone.length)
         await registry.copies.merge({ shard: registration.current, gone: found, merged: record, lives });
-      // Read the outcome back, because an earlier attempt whose response was lost may have succeeded and made this one
-      // fail.
+      // Read the outcome from the metadata. An earlier attempt may have succeeded without a response, which makes this
+      // attempt fail.
       const now = await registry.findSegment(log.uid, merged.epoch);
       if (!now || !isRecordOf(merged)(now)) return 'changed';
       log.replaceSegments(gone, merged);

@@ -41,8 +41,8 @@ export class RetentionScheduler {
   }
 
   /**
-   * Enforces a size limit without waiting for the next round, because a minute of writes can exceed the limit many
-   * times over.
+   * Enforces a size limit without waiting for the next round. Rounds are a minute apart, and a shard can grow to many
+   * times its limit in that time.
    */
   checkSize(handle: ShardHandle | undefined): void {
     if (handle?.log.config.retentionBytes === undefined || this.rounds.isStopped || this.#sizeChecks.has(handle))

@@ -33,7 +33,7 @@ export interface ScrubberDeps {
   readonly repair: () => Promise<void>;
 }
 
-/** The bytes read between two pauses, and thus how far a pass can run ahead of its rate. */
+/** The bytes read between two pauses. A pass can run ahead of its rate limit by this much. */
 const STRIDE_BYTES = 256 * 1024;
 
 export class Scrubber {
@@ -41,7 +41,7 @@ export class Scrubber {
   readonly #deps: ScrubberDeps;
   #timer: Timer | undefined;
   #pass: Promise<void> | undefined;
-  /** Segments queued for a check outside the regular passes, and the last such check. */
+  /** The segments queued for a check outside the regular passes. `#lastSuspect` is the most recent of these checks. */
   readonly #suspects = new Set<Segment>();
   #lastSuspect: Promise<void> = Promise.resolve();
   readonly #ended = new AbortController();
@@ -103,8 +103,8 @@ export class Scrubber {
     try {
       await this.#scan(segment);
     } catch (error) {
-      // Retention or compaction deleted the file, or the disk cannot be read. In that case the next reader gets the
-      // error.
+      // Retention or compaction deleted the file, or the disk cannot be read. If the disk is at fault, the next reader
+      // gets the error.
       this.#failures.say({ file: segment.fileName }, `a segment could not be verified: ${errorMessage(error)}`);
     }
   }

@@ -5,8 +5,8 @@
 //     never changes. An expired tombstone is dropped only together with all records that it deletes.
 //   - Offsets and timestamps are preserved. Dropped records leave gaps.
 //   - The file is written under a temporary name, so a file with a segment name is complete even after a crash.
-//   - The opening batch holds the producer table as of the end of the segments, because the producers' batches may be
-//     dropped.
+//   - The opening batch holds the producer table as of the end of the merged segments. The table could not be rebuilt
+//     later, because the merge may drop the producers' batches.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';

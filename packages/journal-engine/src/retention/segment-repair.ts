@@ -3,8 +3,8 @@
 //
 // Invariants:
 //   - A corrupt range is cleared only after the whole file has been replaced and verified against the digest.
-//   - An open segment is not repaired, because its writer closes it without this disk (replica/replica-store.ts). The
-//     metadata decides whether it is open, because a replica may have missed the close.
+//   - An open segment is not repaired, because its writer closes it without this disk (replica/replica-store.ts).
+//     Whether a segment is open is read from the metadata, because the local replica may have missed the close.
 //   - A range that is corrupt on every reachable disk is reported as lost. Every round retries it, because an offline
 //     disk may have it.
 

@@ -1,8 +1,8 @@
 // Trims the oldest records of a shard on request, by age or by size.
 //
 // Invariants:
-//   - logStart advances in the metadata first, then in memory, and only then are files deleted. A crash leaves at worst
-//     a file with a tombstone, never a readable offset without data.
+//   - logStart advances in the metadata first, then in memory, and only then are files deleted. At worst, a crash
+//     leaves a file with a tombstone. It never leaves a readable offset without data.
 //   - Only whole closed segments are deleted, never the open one. logStart may be inside a segment.
 //   - A trim with an unknown outcome is completed in the next round. Until then the shard has local segments that the
 //     metadata lacks, and cannot be compacted.
@@ -38,7 +38,7 @@ export interface ShardTrimmerDeps {
   readonly tier: TieredSegmentReader;
 }
 
-/** A stream stays at its size limit, so this is logged rarely. */
+/** A full stream is trimmed all the time to stay at its size limit, so trims by size are logged only this often. */
 const SIZE_LOG_INTERVAL_MS = 3_600_000;
 
 interface Trim {
@@ -78,7 +78,7 @@ export class ShardTrimmer {
     }
   }
 
-  /** Trims as far as one transaction allows: at least one segment, or all the way. */
+  /** Trims as many segments as fit into one transaction. Either removes at least one segment or completes the trim. */
   async #trimSome({ log, registration }: ShardHandle, { before, by }: Trim): Promise<void> {
     let gone: Segment[] = [];
     let to = before;
@@ -131,8 +131,8 @@ export class ShardTrimmer {
   }
 
   /**
-   * Returns the exact offset of the first record within the retention time, so that a short retention works with any
-   * segment size.
+   * Returns the offset of the first record that is within the retention time. The offset is exact rather than a segment
+   * boundary, so that a short retention works with any segment size.
    */
   async #youngerThan({ log, registration }: ShardHandle, retentionMs: number): Promise<number> {
     const { clock, reader } = this.#deps;
@@ -161,8 +161,9 @@ export class ShardTrimmer {
   }
 
   /**
-   * Returns the segment boundary at which the shard fits its size limit. A segment from before the limit was lowered
-   * may hold all recent records, so it is retained until newer segments fill half of the limit.
+   * Returns the segment boundary to trim to, so that the shard fits its size limit. If the limit was lowered, one
+   * large, older segment may hold all recent records. Such a segment is retained until newer segments fill half of the
+   * limit.
    */
   #withinBytes(log: ShardLog, retentionBytes: number): number {
     let bytes = log.segments.reduce((sum, segment) => sum + segment.bytes, 0);

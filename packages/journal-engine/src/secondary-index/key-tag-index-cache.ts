@@ -26,7 +26,7 @@ export interface LabelIndexesDeps {
 
 interface CachedIndex {
   index: KeyTagIndex | undefined;
-  /** Whether the index file has been loaded or a write has been attempted. */
+  /** Whether the index file needs no write, because it was loaded from disk or a write was already attempted. */
   isWritten: boolean;
   /** Serializes the work on this index. */
   lock: Promise<void>;

@@ -104,8 +104,9 @@ const page = (records: StoredRecord[], next: number, { committedEnd }: ShardLog)
 });
 
 /**
- * Returns the segments that overlap an offset range, oldest first, with their ranges. A segment extends to the start of
- * the next one, and the last segment to `to`. The local file may be shorter if other replicas were faster.
+ * Returns the segments that overlap an offset range, oldest first, with their ranges. Each range extends to the start
+ * of the next segment, and the last range extends to `to`. The local file may end earlier if other replicas were
+ * faster.
  */
 function segmentRanges(log: ShardLog, from: number, to: number): SegmentRange[] {
   const { segments } = log;

@@ -20,8 +20,8 @@ export interface SegmentFiles {
   write(name: string, parts: readonly Uint8Array[], position: number): Promise<void>;
   truncate(name: string, bytes: number): Promise<void>;
   /**
-   * Makes all earlier writes and directory changes durable, on the disk that holds the file `besides` or on all disks.
-   * A failure is permanent.
+   * Makes all earlier writes and directory changes durable. If `besides` names a file, only that file's disk is synced.
+   * Otherwise all disks are synced. A failure is permanent.
    */
   syncAll(besides?: string): Promise<void>;
   /**

@@ -76,7 +76,10 @@ export async function* scanDurable(
   }
 }
 
-/** Returns a reader for all bytes of a closed segment, including batches that a failed disk left in memory. */
+/**
+ * Returns a reader for all bytes of a closed segment, including batches that are still in memory because the disk
+ * failed.
+ */
 export function allBytesOf(segment: Segment, files: SegmentBytes): SegmentBytes {
   return {
     read: async (fileName, into, position) => {

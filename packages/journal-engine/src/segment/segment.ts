@@ -6,7 +6,8 @@
 //   - writtenBytes <= bytes, because batches are written to the file in order after they are durable in the WAL.
 //   - Batches are contiguous in bytes. A gap in offsets results from compaction or corruption.
 //   - A closed segment is immutable. Compaction writes a new generation.
-//   - The file of a closed segment may be longer than `bytes`, if this replica stored batches that no quorum did.
+//   - The file of a closed segment may be longer than `bytes`, if this replica stored batches that never reached a
+//     quorum.
 //   - Once a closed segment has its sidecar, its index and producer table are freed, because there may be thousands of
 //     such segments.
 
@@ -314,7 +315,7 @@ export class Segment {
   }
 
   /**
-   * Closes the segment. If the metadata has an earlier end, truncates the segment there, because later batches are not
+   * Closes the segment. If the metadata has an earlier end, truncates the segment there. Batches after that end are not
    * part of the log on any replica. Their bytes may stay in the file but are never read.
    */
   close(final: ClosedEnd = {}, producersAtEnd = this.#producersAtEnd): void {

@@ -4,8 +4,8 @@
 //   segments/<shardUid>/<epoch>-<generation>/<writerEpoch>-<attempt>/index    its sidecar (segment/index-sidecar.ts)
 //
 // Numbers are zero-padded: the uid and the epochs to ten digits, the others to four. The path without its last element
-// is stored in the segment record. Each upload attempt has a unique path, because a restart or takeover changes
-// writerEpoch and a process counts its attempts.
+// is stored in the segment record. Each upload attempt has a unique path: `attempt` increases within a process, and
+// `writerEpoch` changes with every restart or takeover.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { TierLocation } from '../model/meta-records.js';

@@ -73,7 +73,7 @@ export class AppendStream {
   #append(append: ReceivedAppend): void {
     const { ordinal, bytes } = append;
     const { storage, windowBytes } = this.#deps;
-    // An empty window accepts any size. Otherwise an append larger than the window could never be sent.
+    // If nothing is in flight, any size is accepted. Otherwise an append larger than the window could never be sent.
     if (this.#inFlightBytes > 0 && this.#inFlightBytes + bytes > windowBytes) {
       this.#fail(status.RESOURCE_EXHAUSTED, `more than ${windowBytes} bytes are in flight`);
       return;

@@ -23,7 +23,10 @@ export interface Page {
   readonly end: number;
 }
 
-/** Encodes as many records as fit into a page. The read limited only the payload bytes, not the keys and tags. */
+/**
+ * Encodes as many records as fit into a page. Some records may not fit, because the read's size limit counted only
+ * payloads, not keys and tags.
+ */
 export function pageOf({ records, next, end }: ReadResult): Page {
   const fitting = fit(records);
   assert(fitting.length > 0 || records.length === 0, 'a page holds at least one available record');

@@ -18,7 +18,7 @@ import { RPC_LIMITS } from '../transport/rpc-limits.js';
 import type { ReadResponseCache } from './read-response-cache.js';
 import { closedToUnavailable } from './shutdown-error.js';
 
-/** The batching delay. A message costs more than the records that accumulate in this time. */
+/** The batching delay. Sending a message costs more than encoding the records that accumulate in this time. */
 const GATHER_MS = 5;
 
 export type TailCall = ServerDuplexStream<TailRequest, TailResponse>;

@@ -72,8 +72,8 @@ export class OpenSegment {
 
   /**
    * Creates the opening batch with the current producer table, so that older segments are not needed. Its timestamp
-   * must not exceed that of the next batch: a moved batch keeps its timestamp, and the index needs non-decreasing
-   * timestamps (segment/sparse-index.ts).
+   * must not exceed that of the next batch, because the index needs non-decreasing timestamps
+   * (segment/sparse-index.ts). The next batch can be older if it was moved from the previous segment.
    */
   addOpening(producers: Buffer, timestampMs = this.#nextTimestampMs()): StoredBatch {
     const { baseOffset } = this.#segment;

@@ -2,7 +2,10 @@ import { assert } from '@robustmq/stdx/assert';
 import type { AppendRecord, AppendResult, StorageError } from '@robustmq/storage-adapter';
 import type { PendingAppend, WaitingAppends } from './pending-batch-types.js';
 
-/** Maximum records of several appends in one batch. The header allows more, but a reader decodes a batch in one go. */
+/**
+ * Maximum records in a batch that combines several appends. The header allows more, but a reader decodes a whole batch
+ * at once.
+ */
 const BATCH_RECORDS_MAX = 65_536;
 
 export type TakenAppends = WaitingAppends & { readonly records: number };

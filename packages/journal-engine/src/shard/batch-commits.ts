@@ -1,5 +1,5 @@
-// Commits a shard's batches. Routes each batch to the WAL, to the replicas or to the queue of a relaxed shard, commits
-// the batches in order, and acknowledges their appends.
+// Commits a shard's batches. Routes each batch to the WAL, to the replicas or to the queue of a relaxed shard. Then
+// commits the batches in order and acknowledges their appends.
 //
 // Invariants:
 //   - Readers see only offsets below the committed end, and those are durable.
@@ -59,7 +59,7 @@ export class BatchCommits<Log extends CommittingLog> {
     return this.#replication !== undefined;
   }
 
-  /** Whether batches may use pooled memory. Those of a replicated shard may not, because they may have to be resent. */
+  /** Whether batches may use pooled memory. False for a replicated shard, because its batches may have to be resent. */
   get mayLendMemory(): boolean {
     return !this.isReplicated;
   }

@@ -4,8 +4,8 @@
 // Invariants:
 //   - A shard changes disks at a segment boundary, in one transaction. Older records stay where they are, and unwritten
 //     batches are read from memory.
-//   - Once a move has started, the old disk accepts no appends and the target never changes, because a transaction
-//     whose response was lost may have succeeded.
+//   - Once a move has started, the old disk accepts no appends for the shard and the target disk never changes. This is
+//     necessary because the transaction may succeed even if its response is lost.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';

@@ -30,7 +30,8 @@ export class WriteBudget {
   /** Returns the error with which an append of this size is currently rejected, if any. */
   refusal(bytes: number): StorageError | undefined {
     const { inflightBytesMax, unwrittenBytesMax } = this.#options;
-    // Other replicas may have committed, and thus released, batches that this disk has not written yet.
+    // A batch that other replicas have committed no longer counts as in flight, although this disk may not have written
+    // it yet.
     const waiting = Math.max(this.#inflightBytes, this.#loggedBytes);
     // An append larger than the whole budget is accepted if nothing else is in flight.
     if (waiting > 0 && waiting + bytes > inflightBytesMax)

@@ -30,7 +30,7 @@ export class Page {
     return this.#full;
   }
 
-  /** Ends the page at corrupt records. Throws only if the page is empty; otherwise the next read gets the error. */
+  /** Ends the page at a corrupt record. Throws only if the page is empty. Otherwise the next read gets the error. */
   stopAt(damage: () => StorageError): void {
     if (this.#records.length === 0) throw damage();
     this.#full = true;

@@ -1,11 +1,11 @@
-// Rolls the segments of unreplicated shards: registers the next segment in advance and closes the previous one
-// afterwards. Both metadata updates are off the append path.
+// Rolls the segments of unreplicated shards. The next segment is registered before the roll, and the previous segment
+// is closed after it. Both metadata updates are off the append path.
 //
 // Invariants:
 //   - A segment accepts batches only after the metadata lists its epoch as prepared or open.
 //   - A segment is closed in the metadata only after all its batches are durable. Its end is then final.
 //   - While the metadata service is unavailable, the update is retried and the current segment grows to at most four
-//     times its size.
+//     times the configured segment size.
 //   - A shard's segments are closed in order, so a closed segment never reopens in the metadata.
 
 import { assert } from '@robustmq/stdx/assert';

@@ -43,8 +43,8 @@ import { ShardTail } from './tail-cache.js';
 import type { BatchSource, WalBatchWriter } from './wal-batch-writer.js';
 
 /**
- * A segment that cannot roll, because the metadata service is unavailable, rejects appends beyond this multiple of its
- * size or OVERRUN_BYTES_MIN, whichever is larger.
+ * A segment cannot roll while the metadata service is unavailable. It then keeps growing, up to this multiple of the
+ * segment size or OVERRUN_BYTES_MIN, whichever is larger. Further appends are rejected.
  */
 const OVERRUN_FACTOR = 4;
 const OVERRUN_BYTES_MIN = 64 * MiB;
@@ -172,8 +172,8 @@ export class ShardLog implements BatchSource {
   }
 
   /**
-   * Encodes appends as a batch, or returns undefined if that fails. A single append is then rejected, and several
-   * appends are retried individually.
+   * Encodes appends as a batch, or returns undefined if that fails. After a failure, a single append is rejected. If
+   * there were several appends, each is retried on its own.
    */
   #encoded(
     { appends, bytes, records }: TakenAppends,
@@ -213,8 +213,9 @@ export class ShardLog implements BatchSource {
   }
 
   /**
-   * Seals the active segment at `end` and switches to the prepared one. Does nothing if none is prepared or the active
-   * segment has no records, because an opening batch alone can exceed the segment size and may still be in flight.
+   * Seals the active segment at `end` and switches to the prepared one. Does nothing if no segment is prepared. Also
+   * does nothing if the active segment has no records: its opening batch alone can exceed the segment size, and may
+   * still be in flight.
    */
   #beginNext(end: number): void {
     const old = this.active;
@@ -322,8 +323,9 @@ export class ShardLog implements BatchSource {
   }
 
   /**
-   * Gives an append its own batch. A producer's append needs one because the batch carries its sequence. A conditional
-   * append needs one so that the outcome of other appends cannot shift its offset.
+   * Gives an append its own batch. An append with a producer needs its own batch, because the batch carries the
+   * producer's sequence. So does a conditional append, because its offset must not depend on the outcome of other
+   * appends.
    */
   #appendAlone(
     records: readonly AppendRecord[],

@@ -6,8 +6,8 @@
 //     gap.
 //   - Data that is missing or corrupt locally is read from another replica, or else from the object store.
 //   - Gaps left by compaction or a restore are skipped. `next` is the offset at which to continue.
-//   - The returned `end` is the log end when the read completes. If compaction dropped a record during the read, the
-//     record that superseded it is below that end.
+//   - The returned `end` is the log end when the read completes. Compaction may drop a record during the read. The
+//     newer record that superseded it is then below the returned `end`.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -69,12 +69,13 @@ export class ShardReader {
         const before = page.next;
         await this.#readFile(log, page, options.maxBytes);
         stalls = page.next > before ? 0 : stalls + 1;
-        // One read without progress is a race with the flusher or compaction. Repeated ones mean that the data is
-        // missing.
+        // A single read may make no progress because it raced with the flusher or compaction. If that happens
+        // repeatedly, the data is missing.
         if (stalls > STALLS_MAX) throw corrupt(log, segmentOf(log, page.next), page.next);
       }
     }
-    // The current end, which includes any records that superseded ones compacted during the read.
+    // Return the current end. If compaction dropped records during the read, the records that superseded them are below
+    // this end.
     return { end: log.committedEnd as Offset, ...page.result };
   }
 
@@ -88,7 +89,7 @@ export class ShardReader {
     const cached = log.tail.start;
     if (cached !== undefined && cached <= segment.baseOffset)
       return this.#clamp(log, timeInTail(log, timestampMs, end));
-    // Retention calls this every minute, usually for a time before the oldest record, so avoid a read in that case.
+    // Retention calls this every minute, usually with a time before the oldest record. Avoid a read in that case.
     const { firstTimestampMs = 0, generation } = segment;
     if (firstTimestampMs >= timestampMs && generation === 0) return this.#clamp(log, segment.baseOffset);
     if (this.#remote && !segment.isLocal && segment.holders.length > 0) {
@@ -146,7 +147,10 @@ export class ShardReader {
     if (complete && bytes === segment.bytes) page.skipTo(Math.min(nextAfter(log, segment), page.end));
   }
 
-  /** Handles a corrupt range. Reports it to the reader, unless another source exists for the next attempt. */
+  /**
+   * Handles a corrupt range. If the data has another source, the next attempt reads from there. Otherwise the reader
+   * gets an error.
+   */
   #handleCorruption(
     page: Page,
     log: ShardLog,
@@ -181,8 +185,8 @@ export class ShardReader {
   }
 
   /**
-   * Adds a segment's batches to the page. Ignores corruption before the page, and returns the corrupt range if it
-   * covers the page's next record.
+   * Adds a segment's batches to the page. If the next record for the page is in a corrupt range, returns that range.
+   * Corruption at earlier offsets is ignored.
    */
   async #addBatches(page: Page, segment: Segment, maxBytes: number): Promise<'read' | CorruptRange> {
     const index = await this.#indexes.of(segment);
@@ -216,9 +220,9 @@ function segmentOf(log: ShardLog, offset: number): Segment {
 }
 
 /**
- * Returns the offset at which a reader continues after a segment. This is the segment's end, even if compaction has
- * just replaced it with a longer segment. If a restore left a gap, it is the start of the next segment. Throws if a
- * trim has passed the reader.
+ * Returns the offset at which a reader continues after a segment. Normally this is the segment's end, even if
+ * compaction has just merged the segment into a longer one. If a restore left a gap, it is the start of the next
+ * segment. Throws if a trim has moved the log start past the reader.
  */
 function nextAfter(log: ShardLog, { endOffset }: Segment): number {
   const next = log.segments.find((one) => one.endOffset > endOffset || one.baseOffset >= endOffset);

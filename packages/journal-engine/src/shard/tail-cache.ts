@@ -103,7 +103,7 @@ export class TailCache {
       oldest.tail.shift(oldest);
       this.#bytes -= costOf(oldest);
       assert(this.#bytes >= 0, 'the cached byte count is not negative');
-      // A batch of a discarded segment may still be in a write, so its slab is not released.
+      // A write may still be using the batch of a discarded segment, so the batch's slab is not released.
       if (!oldest.segment.isDiscarded) oldest.slab?.giveBack();
       this.#fifo[this.#head++] = undefined;
     }

@@ -1,5 +1,6 @@
-// Enforces claims on the journal. A claim is either exclusive, or names one of several concurrent writers and fences
-// its earlier instances (writer-fencing-rules.ts in storage-adapter). Users without a claim are not checked.
+// Enforces claims on the journal. A claim is either exclusive or named. A named claim belongs to one of several
+// concurrent writers, and fences earlier instances of that writer (writer-fencing-rules.ts in storage-adapter). Users
+// without a claim are not checked.
 //
 //   journal/claimed-epoch, journal/claims       the claims on the whole journal, in the shard metadata
 //   ShardRecord.claimedEpoch, .claims           the claims on one shard, which its next writer inherits
@@ -7,7 +8,7 @@
 // Invariants:
 //   - A shard is created, or an offset committed, only while the requester's claim is current in the metadata.
 //   - Appends are checked in memory against the writer's cached shard record. Another node can change that record only
-//     by taking the shard over, and then inherits the claims.
+//     by taking the shard over, and that node then inherits the claims.
 //   - A claim on a shard completes once all appends accepted under lower epochs are committed or rejected.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -34,7 +35,7 @@ const nameOf = ({ writer = '' }: Claim) => writer;
 export class StorageClaims {
   readonly #deps: StorageClaimsDeps;
   readonly #unclaimed: GroupOffsets;
-  /** The offset store for each writer's highest known epoch. Lower epochs can no longer commit. */
+  /** For each writer, the highest known epoch and its offset store. Lower epochs can no longer commit. */
   readonly #newest = new Map<string, { readonly epoch: number; readonly offsets: GroupOffsets }>();
 
   constructor(deps: StorageClaimsDeps) {

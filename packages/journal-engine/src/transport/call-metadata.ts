@@ -72,8 +72,8 @@ export function claimOf(metadata: Metadata): Claim | undefined {
 }
 
 /**
- * Returns the capabilities that a node announces when an Append stream opens. Earlier versions announce none and cannot
- * parse `ifEnd`.
+ * Returns the capabilities that a node announces when an Append stream opens. Earlier versions announce no capabilities
+ * and cannot parse `ifEnd`.
  */
 export function appendCapabilities(): Metadata {
   const metadata = new Metadata();

@@ -3,8 +3,8 @@
 // Invariants:
 //   - Messages are sent in order, and are queued until the stream is established.
 //   - The receiver is notified of the end once, asynchronously, and gets no calls afterwards.
-//   - Nothing is sent before the peer's welcome message, because the peer may reject this node. Nothing is encoded
-//     either, because copying large batches would eat into the connect timeout.
+//   - Nothing is sent before the peer's welcome message, because the peer may reject this node. Messages are not
+//     encoded before then either, because copying large batches would use up part of the connect timeout.
 
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';

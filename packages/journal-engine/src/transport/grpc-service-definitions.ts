@@ -5,8 +5,8 @@ import { openMessage } from './zero-copy-protobuf-codec.js';
 const asIs = (message: Buffer): Buffer => message;
 
 /**
- * The journal service definition. Uses ts-proto codecs, except for Append, which writes sealed messages and reads raw
- * frames.
+ * The journal service definition. It uses ts-proto codecs for all methods except Append. Append writes messages that
+ * sealMessage() has already encoded, and reads raw frames.
  */
 export const JOURNAL_SERVICE = {
   ...JournalServiceService,

@@ -1,7 +1,10 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { findListener, stillListens, type Taken } from '@robustmq/stdx/port-liveness-probe';
 
-/** By then the lease of an exited node has expired. A node that still holds one is not declared dead again. */
+/**
+ * The lease of a node that has exited expires within this time. If a node still holds a lease after that, it is not
+ * declared dead again.
+ */
 const REFUSES_MS_MAX = 10_000;
 
 interface Reached {

@@ -4,7 +4,9 @@ import { STORAGE_LIMITS } from '@robustmq/storage-adapter';
 
 /** Limits that both sides of the journal's gRPC service observe. */
 export const RPC_LIMITS = {
-  /** Maximum message size, the same as the node's gRPC server accepts. Fits a framed batch with the largest record. */
+  /**
+   * Maximum message size, equal to the limit of the node's gRPC server. It fits a framed batch with the largest record.
+   */
   messageBytesMax: 72 * MiB,
   /** Maximum size of an encoded append. Fits the largest record with its key and tags. */
   appendBytesMax: 68 * MiB,

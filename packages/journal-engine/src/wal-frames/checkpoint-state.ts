@@ -1,6 +1,6 @@
 // The payload of a checkpoint frame: the durable end of each open segment's file. Replay starts at or before the latest
-// such frame, so recovery knows exactly which bytes a file must hold. Missing or different bytes are corruption, never
-// a torn tail.
+// such frame, so recovery knows exactly which bytes a file must hold. If any of those bytes are missing or different,
+// the cause is corruption and not a torn write.
 //
 //   u32 segment count; per segment: u32 shardUid, u32 epoch, u64 endOffset, u64 bytes, u32 digest
 

@@ -10,7 +10,7 @@ export const STORAGE_LIMITS = {
   keyBytesMax: 65_535,
   tagsMax: 32,
   tagBytesMax: 65_535,
-  /** Lower than for other names, because the journal adds a suffix. */
+  /** Lower than the limit for other names, because the journal adds a suffix to producer ids. */
   producerIdBytesMax: 65_527,
   groupBytesMax: 65_535,
   /** The most that a relaxed shard may lose in a crash: one minute, or 64 MiB. */

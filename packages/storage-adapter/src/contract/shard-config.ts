@@ -29,7 +29,7 @@ export interface ShardConfig {
   /**
    * With `compact`: how long a tombstone (a record with a key and an empty payload) stays readable, in milliseconds.
    * Default 24 hours (TOMBSTONE_MS). A reader that mirrors the shard sees every deletion if it is offline for less than
-   * this; otherwise it must re-read the shard.
+   * this time. After a longer absence, it must re-read the shard.
    */
   readonly tombstoneMs?: number;
   /** Default strict. describeShard() omits it for strict shards. */
@@ -44,7 +44,7 @@ const BOUNDS: Readonly<Record<NumberField, true>> = { retentionMs: true, retenti
 
 /**
  * All numeric fields of a shard configuration. Validation, comparison, storage and transport all use this list, so that
- * none misses a new field. Values are stored in this order, so append new fields at the end.
+ * none of them can miss a new field. Values are stored in this order, so append new fields at the end.
  */
 export const SHARD_BOUNDS = Object.keys(BOUNDS) as readonly NumberField[]; // the keys of BOUNDS
 
@@ -78,8 +78,8 @@ function assertRelaxed({ ms, bytes }: { readonly ms: number; readonly bytes: num
 
 /**
  * Compares an existing shard's configuration with the one passed to createShard(). Returns `retention` if the limits or
- * durability differ; those are adopted, so that operators can change them with a restart. Throws SHARD_EXISTS for a
- * different cleanup policy, which would change the meaning of existing records.
+ * the durability differ. The shard then adopts the new values, so that operators can change them with a restart. Throws
+ * SHARD_EXISTS for a different cleanup policy, which would change the meaning of existing records.
  */
 export function configChange(shard: ShardId, existing: ShardConfig, wanted: ShardConfig): 'none' | 'retention' {
   if (existing.cleanup !== wanted.cleanup)

@@ -5,11 +5,12 @@
 //   - Offsets increase. Batches are atomic, and concurrent appends do not interleave.
 //   - Readers never see a record that could still be lost.
 //   - A shard's appends resolve in offset order.
-//   - If an accepted append fails transiently, so do all later appends accepted before its caller was notified, so that
-//     retries preserve the order. Appends with a producer or `ifEnd` are exempt.
+//   - If an accepted append fails transiently, the appends queued behind it fail too, so that retries preserve the
+//     order. This covers all appends accepted before the caller learned of the failure. Appends with a producer or
+//     `ifEnd` are exempt.
 //   - The log start and log end never decrease.
-//   - Once claim() or fence() has resolved, a storage with a lower epoch can no longer write, and all its acknowledged
-//     records are readable. A named claim fences only claims with the same name.
+//   - Once claim() or fence() has resolved, a storage instance with a lower epoch can no longer write. All records that
+//     this instance has acknowledged are readable. A named claim fences only claims with the same name.
 //   - An append with `ifEnd` is stored at exactly that offset, or has no effect.
 //   - A follower receives each record once, in offset order.
 //   - Once an offset commit has resolved, a lower generation can no longer change the group's offsets.
@@ -51,8 +52,8 @@ export interface ShardDescription {
 export interface AppendOptions {
   readonly producer?: Producer;
   /**
-   * Appends only if the log end is still this offset; otherwise fails with END_MOVED and has no effect. Appends in
-   * flight count, even if they fail later. A producer's retry returns the original result.
+   * Appends only if the log end is still this offset. Otherwise the append fails with END_MOVED and has no effect. The
+   * log end includes appends in flight, even those that fail later. A producer's retry returns the original result.
    */
   readonly ifEnd?: Offset;
   /**
@@ -132,8 +133,8 @@ export abstract class ShardStorage implements AsyncDisposable {
   }
 
   /**
-   * Fences another writer's lower epochs, as its next claim would. Does nothing if a higher epoch was already claimed.
-   * This storage's own claim is unchanged.
+   * Fences the lower epochs of another writer, as if that writer had made this claim itself. Does nothing if a higher
+   * epoch was already claimed. This storage's own claim is unchanged.
    */
   async fence(claim: WriterClaim): Promise<void> {
     this.#assertWriter(claim);
@@ -263,8 +264,9 @@ export abstract class ShardStorage implements AsyncDisposable {
   }
 
   /**
-   * Commits a consumer group's offsets. The last commit wins, and offsets may decrease. An empty commit takes over the
-   * group, so that only this generation or a later one can change its offsets. Rejects with GENERATION_FENCED.
+   * Commits a consumer group's offsets. The last commit wins, and offsets may decrease. A commit without offsets just
+   * takes over the group. After that, only this generation or a later one can change the group's offsets. Rejects with
+   * GENERATION_FENCED if the generation is outdated.
    */
   async commitOffsets(
     group: string,
@@ -343,7 +345,7 @@ export abstract class ShardStorage implements AsyncDisposable {
   /** By default, a driver's data is private to its process, so there is nothing to fence. */
   protected async _claim(_epoch: number): Promise<void> {}
 
-  /** Like _fence() and `ifEnd`, used only with capabilities.manyWriters. */
+  /** Used only if the driver has capabilities.manyWriters. The same applies to _fence() and `ifEnd`. */
   protected async _claimAs(_claim: WriterClaim): Promise<void> {
     throw unsupported('multiple concurrent writers');
   }

@@ -13,8 +13,8 @@ export interface FollowListener {
    */
   onRecords(page: ReadResult): void | Promise<void>;
   /**
-   * Called once if following fails, but not after it was stopped. To resume, follow again from the last page's `next`,
-   * after a delay if the error's `next` is `later`.
+   * Called once if following fails, but not after the caller has stopped following. To resume, call follow() again with
+   * the `next` offset of the last page. If the error's `next` field is `later`, wait before doing so.
    */
   onOver(error: StorageError): void;
 }

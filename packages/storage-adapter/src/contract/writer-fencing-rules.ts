@@ -7,7 +7,10 @@
 
 import { StorageError } from './errors.js';
 
-/** More than any cluster has brokers. The claims are compared and stored as one value. */
+/**
+ * The maximum number of named writers, which is more than any cluster has brokers. A limit is needed because all claims
+ * are compared and stored as one value.
+ */
 const WRITERS_MAX = 1_024;
 
 /** The claim of one of several concurrent writers, with the epoch of its current instance. */

@@ -94,8 +94,8 @@ export class EngineAppends {
   }
 
   /**
-   * Sends a group, retrying until the backend responds or `giveUpMs` has passed. Retries have the same attempt id,
-   * which the backend deduplicates, so a lost response neither loses nor duplicates records.
+   * Sends a group, retrying until the backend responds or `giveUpMs` has passed. Retries use the same attempt id, and
+   * the backend deduplicates by that id. A lost response therefore neither loses nor duplicates records.
    */
   async #send(group: readonly WaitingAppend[]): Promise<readonly AppendOutcome[]> {
     const { engine, clock, writer, giveUpMs, newBackoff, expected } = this.#deps;
@@ -162,7 +162,10 @@ function isTransient(error: unknown): boolean {
   return error instanceof StorageError && error.next !== 'never';
 }
 
-/** Returns the error for unsent appends that were queued after one with an unknown outcome. */
+/**
+ * Returns the error for appends that were never sent, because they were queued behind an append with an unknown
+ * outcome.
+ */
 function asNotDone(error: unknown): unknown {
   if (!(error instanceof StorageError) || error.next !== 'unknown') return error;
   return new StorageError('UNAVAILABLE', `the preceding append got no response: ${error.message}`, { cause: error });

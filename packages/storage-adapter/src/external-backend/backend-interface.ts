@@ -42,8 +42,8 @@ export interface Attempt {
 }
 
 /**
- * Returns the error for an append that could reuse the offset of a lost record. The append is retried until the
- * rollback is confirmed.
+ * Returns the error for an append to a backend that has fewer records than expected. Such an append could reuse the
+ * offset of a lost record. It is retried until the rollback is confirmed.
  */
 export function behindExpected(engine: string, shard: ShardId): StorageError {
   return new StorageError('UNAVAILABLE', `${engine} lacks records of shard ${shard} that it had confirmed`);
@@ -58,8 +58,8 @@ export interface RollbackSupport {
 }
 
 /**
- * Returns the error for a stale attempt. No caller is waiting for it, because a writer sends a group only after the
- * previous one is settled.
+ * Returns the error for a stale attempt. No caller waits for such an attempt, because a writer sends a group only after
+ * the previous one is settled.
  */
 export function lateAttempt({ sequence }: Attempt): StorageError {
   return new StorageError(
@@ -108,8 +108,9 @@ export interface ExternalEngine {
   listShards(prefix: string): Promise<ShardId[]>;
   describeShard(shard: ShardId): Promise<ShardDescription>;
   /**
-   * Appends a group atomically, and returns one outcome per append, in order. `expected` is the previously acknowledged
-   * progress; a backend with RollbackSupport rejects the attempt if it has less.
+   * Appends a group atomically, and returns one outcome per append, in order. `expected` is the progress that the
+   * backend acknowledged earlier. A backend with RollbackSupport rejects the attempt if its own progress is behind
+   * `expected`.
    */
   appendGroup(
     shard: ShardId,

@@ -8,7 +8,7 @@ export interface ExternalStorageOptions {
   readonly pendingBytesMax?: number;
   /** The retention interval in milliseconds. */
   readonly retentionEveryMs?: number;
-  /** The interval for polling shards with listeners for other processes' appends, in milliseconds. */
+  /** How often shards with listeners are polled for appends by other processes, in milliseconds. */
   readonly pollEveryMs?: number;
   /** How long an append is retried while the backend does not respond, in milliseconds. */
   readonly giveUpMs?: number;
@@ -24,7 +24,10 @@ const RANGES = {
   pendingBytesMax: { standard: 192 * MiB, low: 4096, high: 4096 * MiB },
   /** Retention periods are minutes or longer, so a 30 s delay does not matter. */
   retentionEveryMs: { standard: 30_000, low: 1, high: DAY_MS },
-  /** Local appends are reported immediately, so only remote ones wait. Ten polls a second are negligible load. */
+  /**
+   * Local appends are reported immediately, so only appends by other processes wait for a poll. Ten polls a second are
+   * a negligible load.
+   */
   pollEveryMs: { standard: 100, low: 1, high: DAY_MS },
   /** Longer than a backend restart, and shorter than a publisher's timeout. */
   giveUpMs: { standard: 30_000, low: 1, high: DAY_MS },

@@ -35,9 +35,9 @@ export interface ExternalStorageDeps {
   readonly clock: Clock;
   readonly logger?: Logger;
   /**
-   * Called for Redis and PostgreSQL when `createShard()` opens a shard whose log end is `end`. If it returns a higher
-   * offset, the shard continues there. An application that stores `confirmedEnds` elsewhere can use it to skip the
-   * offsets of lost records.
+   * Called for Redis and PostgreSQL when `createShard()` opens a shard whose log end is `end`. If the callback returns
+   * a higher offset, the shard continues at that offset. An application that stores `confirmedEnds` elsewhere can use
+   * this callback to skip the offsets of lost records.
    */
   readonly resumeAt?: (shard: ShardId, end: number) => Promise<number>;
 }
@@ -186,8 +186,8 @@ export class ExternalShardStorage extends ShardStorage {
   }
 
   /**
-   * Fences a claim holder, which then restarts. Without a claim there is no owner to notify, so the shards continue
-   * after a gap.
+   * Handles a rollback. If this storage has a claim, it is fenced, and its owner restarts. Without a claim there is no
+   * owner to notify, so the shards continue after an offset gap.
    */
   async #onRollback(rollbacks: readonly Rollback[], missing: ReadonlySet<ShardId>): Promise<void> {
     if (this.#claimAgain) {

@@ -70,7 +70,8 @@ export class EndPoller {
         const now = ends[i];
         if (now === undefined) continue; // the shard was deleted
         this.#onPolled(shard, now);
-        // The first poll may repeat a known log end, which is better than missing earlier records.
+        // The first poll may report a log end that the listener already knows. That is better than missing earlier
+        // records.
         this.#listeners.grew(shard, now);
       }
     } catch (error) {

@@ -1,8 +1,8 @@
 // Detects that a backend has lost acknowledged records, after a failover to a lagging replica, a restore, or a restart
 // without data.
 //
-// Offsets are also stored outside the backend: in sessions, in bridge targets and by clients. They stay valid, because
-// the offsets of lost records are never reassigned. The shard continues after a gap instead.
+// Offsets are also stored outside the backend: in sessions, in bridge targets and by clients. Those offsets stay valid,
+// because the offsets of lost records are never reassigned. The shard continues after a gap instead.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -25,7 +25,10 @@ export interface Rollback {
   readonly to: number;
 }
 
-/** Fences a claim holder after a rollback, because its in-memory state refers to records that no longer exist. */
+/**
+ * The error that fences the holder of a claim after a rollback. The holder's in-memory state refers to records that no
+ * longer exist.
+ */
 export class RollbackError extends StorageError {
   readonly rollbacks: readonly Rollback[];
 

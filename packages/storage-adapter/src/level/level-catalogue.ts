@@ -83,7 +83,7 @@ export class LevelCatalogue {
 
   /**
    * Deletes a shard. Must run exclusively in the commit queue. One batch removes the name and marks the shard as
-   * deleted. Its data is removed afterwards, at the latest on the next open.
+   * deleted. The shard's data is removed afterwards, at the latest when the database is next opened.
    */
   async delete(shard: LevelShard): Promise<void> {
     if (shard.state === 'deleted') throw new StorageError('SHARD_NOT_FOUND', `shard ${shard.name} was deleted`);

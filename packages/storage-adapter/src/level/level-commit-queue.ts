@@ -46,8 +46,8 @@ export interface CommitQueueOptions {
 
 /**
  * Serializes all writes of the LevelDB driver, with group commit: writes that arrive while a batch is in flight form
- * the next batch and share its fsync. Work settles in submission order, except that rejections at submission are
- * immediate.
+ * the next batch and share its fsync. Accepted writes settle in submission order. A write that is not accepted is
+ * rejected immediately.
  */
 export class LevelCommitQueue {
   readonly #database: LevelDatabase;
@@ -202,7 +202,7 @@ export class LevelCommitQueue {
 
   /**
    * Reopens the database after a failed write, and reloads the heads before any further write. The heads show whether
-   * the batch was applied. Returns the error for the appends if it was not.
+   * the batch was applied. Returns the error that the appends get if the batch was not applied.
    */
   async #recover(error: unknown): Promise<StorageError> {
     if (error instanceof StorageError && !DATABASE_ERRORS.has(error.code)) return error;

@@ -1,6 +1,6 @@
 // Stores the offsets and highest generation of each consumer group. Generations are compared in memory, because only
-// this process writes the database. Every commit stores the generation, because the commit that raised it may have
-// failed.
+// this process writes the database. Every commit writes the generation again, because the earlier commit that raised
+// the generation may have failed.
 
 import { assertGeneration } from '../contract/conflict-errors.js';
 import type { ShardId } from '../contract/record.js';

@@ -1,8 +1,8 @@
 // Wraps LevelDB with binary keys and values, synced batches and StorageErrors.
 //
 // The database must be reopened after every failed write. If LevelDB runs out of space in the middle of a log record,
-// it later appends after the torn record, acknowledges those writes, and loses them at the next open. Batches are
-// atomic, so the caller can check after reopening whether the failed write was applied.
+// it leaves a torn record. It would then acknowledge further writes after that record, and lose them at the next open.
+// Batches are atomic, so the caller can check after reopening whether the failed write was applied.
 
 import { mkdir } from 'node:fs/promises';
 import type { Clock } from '@robustmq/stdx/clock';

@@ -1,5 +1,5 @@
-// The read path of the LevelDB driver. Reads stop at the log end in the shard's head, which advances only when records
-// are durable, even if the database already shows later records.
+// The read path of the LevelDB driver. Reads stop at the log end in the shard's head, even if the database already
+// shows later records. That log end advances only when records are durable.
 
 import { StorageError } from '../contract/errors.js';
 import type { Offset, StoredRecord } from '../contract/record.js';

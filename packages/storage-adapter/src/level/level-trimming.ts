@@ -15,7 +15,7 @@ import {
 import { type LevelShard, moveHead } from './level-shard-state.js';
 import { decodeNewest, decodeRecord, encodeHead, type ShardHead } from './level-values.js';
 
-/** The deletion limit per step. The queue runs other work between steps, so an append waits for at most one. */
+/** The deletion limit per step. The queue runs other work between steps, so an append waits for at most one step. */
 const STEP = { limit: 256, bytesMax: 4 * 1024 * 1024 } as const;
 
 /**
@@ -73,7 +73,8 @@ export class LevelTrimming {
     if (cleanup === 'delete' && (retentionMs !== undefined || retentionBytes !== undefined)) {
       while (this.#state === 'running') {
         await this.#sweep(shard);
-        // Records below logStart still count in payloadBytes. They can remain after stop() or a concurrent trim.
+        // Records below logStart still count in payloadBytes. Such records can remain after stop() or a concurrent
+        // trim.
         if (shard.cleanFrom < shard.head.logStart) break;
         const before = await this.#expired(shard, wallTimeMs);
         if (before <= shard.head.logStart) break;
@@ -114,7 +115,7 @@ export class LevelTrimming {
     const oldestMs = retentionMs === undefined ? 0 : wallTimeMs - retentionMs;
     let keepFrom = logStart;
     let bytes = payloadBytes;
-    // Usually nothing has expired, which the first record shows.
+    // Check the first record alone at first, because usually nothing has expired.
     for (const step of [{ limit: 1, bytesMax: 1 }, STEP]) {
       for (const [key, value] of await this.#database.entries(recordRange(number, keepFrom, end), step)) {
         const record = decodeRecord(offsetOfRecordKey(key), value);

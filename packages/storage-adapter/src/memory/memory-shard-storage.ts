@@ -31,8 +31,8 @@ import { type MemoryGroup, type MemoryShard, MemoryShards } from './memory-shard
 export interface MemoryShardStorageDeps {
   readonly clock: Clock;
   /**
-   * The first offset of new shards; default 0. If offsets are stored beyond this process's lifetime, pass a higher
-   * value at each startup, so that old offsets are below the log start instead of being reused.
+   * The first offset of new shards; default 0. If offsets outlive this process, pass a higher value at each startup.
+   * Old offsets then fall below the log start and are not reused.
    */
   readonly firstOffset?: Offset;
   /** Shards to share with other storages. By default each storage has its own. */

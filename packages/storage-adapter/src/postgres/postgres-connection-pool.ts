@@ -13,15 +13,16 @@ export type Value = string | number | Buffer | null | readonly (string | number 
 /** int8 arrives as text, bytea as a Buffer. */
 export type Row = Readonly<Record<string, string | Buffer | null>>;
 /**
- * A statement's timeout: the default, enough to transfer the largest record, or a day for work that grows with the
- * shard.
+ * A statement's timeout. `usual` is the default. `largest-record` is long enough to transfer the largest record. `day`
+ * is for work that grows with the size of the shard.
  */
 export type TimeLimit = 'usual' | 'largest-record' | 'day';
 export type Query = (text: string, values?: readonly Value[]) => Promise<Row[]>;
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 /**
- * How long a stalled or dead process can hold its locks and block all appends. It exceeds a garbage collection pause.
+ * How long a stalled or dead process can hold its locks and block all appends. The limit is longer than a garbage
+ * collection pause.
  */
 const IDLE_MS_MAX = 2_000;
 /** The minimum assumed throughput for large payloads: 4 MB/s. */
@@ -40,10 +41,11 @@ export class PostgresConnectionPool {
     this.#pool = pool;
     this.#timeoutMs = connectTimeoutMs;
     pool.on('connect', (client) => this.#trusted.add(client));
-    // Settings are applied per transaction, because a pooler rejects them as startup parameters and may switch
-    // connections. READ COMMITTED lets a transaction see what was committed while it waited for a row lock.
-    // lock_timeout ends lock waits before query_timeout, because the server would not notice that the client gave up.
-    // commit() needs warnings.
+    // Settings are applied per transaction, because a connection pooler rejects them as startup parameters and may
+    // switch connections.
+    //   - READ COMMITTED lets a transaction see what was committed while it waited for a row lock.
+    //   - lock_timeout ends a lock wait before query_timeout expires. The server would not notice the client's timeout.
+    //   - Warnings must reach the client, because commit() checks for them.
     this.#begin = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path = "${schema}"; SET LOCAL synchronous_commit = on;
       SET LOCAL client_min_messages = warning; SET LOCAL lock_timeout = ${Math.ceil(connectTimeoutMs / 2)};
       SET LOCAL idle_in_transaction_session_timeout = ${IDLE_MS_MAX}`;
@@ -159,8 +161,8 @@ export class PostgresConnectionPool {
 }
 
 /**
- * When the wait for a synchronous standby is cancelled, PostgreSQL reports success with a warning, and only the primary
- * may have the transaction. The warning is recognised by its source, because its text depends on `lc_messages`.
+ * If the wait for a synchronous standby is cancelled, PostgreSQL reports success with a warning. The transaction may
+ * then exist only on the primary. The warning is recognised by its source, because its text depends on `lc_messages`.
  */
 async function commit(client: PoolClient): Promise<void> {
   let isUnconfirmed = false;
@@ -189,7 +191,10 @@ const READ_ONLY = '25006';
 export const READ_ONLY_TEXT =
   'postgres accepts no writes: it is a standby, or was made read-only. Point the url at the primary; during a failover, writes are retried';
 
-/** Maps a pg error by its SQLSTATE. An error without one is a connection failure, and gets the code `lost`. */
+/**
+ * Maps a pg error by its SQLSTATE. An error without a SQLSTATE is a connection failure, and gets the code that is
+ * passed as `lost`.
+ */
 export function toStorageError(cause: unknown, lost: 'UNAVAILABLE' | 'UNKNOWN_OUTCOME'): StorageError {
   if (cause instanceof StorageError) return cause;
   const state = stateOf(cause);

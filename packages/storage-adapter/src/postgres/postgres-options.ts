@@ -10,7 +10,7 @@ import { checkServerUrl } from '../external-backend/server-url.js';
 export interface PostgresStorageOptions extends ExternalStorageOptions {
   /**
    * `postgres://user:password@host:port/database?sslmode=…`. `no-verify` skips certificate checks, and `disable` turns
-   * TLS off. All other modes verify the certificate and host name, including `require`, unlike in psql.
+   * TLS off. All other modes verify the certificate and host name. Unlike in psql, this includes `require`.
    */
   readonly url: string;
   /** The schema for all tables, created if missing. 1 to 63 characters of `[a-z0-9_]`; default `robustmq`. */

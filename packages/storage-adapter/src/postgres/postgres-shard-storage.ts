@@ -112,8 +112,8 @@ class PostgresEngine implements ExternalEngine {
   readonly #schema: string;
   #claim: OwnClaim;
   /**
-   * For each shard with an unknown append outcome, the first offset that may be committed only on the primary. Readers
-   * assume that records are durable, so such records are confirmed before they are returned.
+   * For each shard that had an append with an unknown outcome, the first offset that may be missing on the standbys.
+   * Readers assume that records are durable, so such records are confirmed before they are returned.
    */
   readonly #unconfirmed = new Map<ShardId, { readonly from: number }>();
 
@@ -364,7 +364,8 @@ class PostgresEngine implements ExternalEngine {
   async #expireStep(shard: ShardId): Promise<boolean> {
     return await this.#connections.transact(async (query) => {
       const row = await lockShard(query, shard);
-      // Sweep first. Trimmed records still count in `bytes`, which would cause live records to be deleted.
+      // Delete trimmed records first. They still count in `bytes`, so size-based retention would otherwise delete live
+      // records.
       if ((await sweep(query, row)) > 0) return true;
       const { id, config, logStart, bytes } = row;
       const now = this.#clock.wallTime();

@@ -3,8 +3,9 @@
 import type { PostgresConnectionPool } from './postgres-connection-pool.js';
 
 /**
- * Needs no privileges. Without pg_read_all_stats, sync_state is null, so every connected standby is counted. Commits
- * that wait for another standby are still detected, because users can see their own sessions' wait events.
+ * This query needs no privileges. Without pg_read_all_stats, sync_state is null, so the query counts every connected
+ * standby as synchronous. It still detects commits that wait for a missing standby, because users can see the wait
+ * events of their own sessions.
  */
 const REPLICATION_STATE = `SELECT current_setting('synchronous_standby_names') AS names,
   (SELECT count(*) FROM pg_stat_replication WHERE sync_state IS DISTINCT FROM 'async') AS connected,

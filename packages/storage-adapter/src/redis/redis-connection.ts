@@ -65,8 +65,8 @@ export class RedisConnection {
       connectTimeout: options.connectTimeoutMs,
       // After this timeout the outcome is unknown, and the attempt is retried.
       commandTimeout: options.connectTimeoutMs,
-      // commandTimeout leaves the connection open. TCP would retransmit to a dead machine for 15 minutes, without
-      // resolving the host name again.
+      // commandTimeout alone leaves the connection open. TCP would then retransmit to a dead machine for 15 minutes,
+      // and the host name would not be resolved again.
       socketTimeout: options.connectTimeoutMs,
       // This package handles queueing and retries itself.
       enableOfflineQueue: false,
@@ -136,8 +136,8 @@ export class RedisConnection {
   }
 
   /**
-   * Resolves if the server accepts writes. Rejects with UNAVAILABLE if it is unreachable or no longer the master, and
-   * reconnects in the second case.
+   * Resolves if the server accepts writes. Rejects with UNAVAILABLE if the server is unreachable or no longer the
+   * master. If it is no longer the master, also reconnects.
    */
   async probe(): Promise<void> {
     if (acceptsWrites(await this.info('replication'))) return;
@@ -185,8 +185,8 @@ function sentinelOptions({ url, sentinel, connectTimeoutMs }: ResolvedRedisStora
 }
 
 /**
- * ioredis has no option or event for errors of the connections on which it listens for failovers. Without a listener
- * it prints a stack trace to stderr for each attempt to reach an offline Sentinel.
+ * ioredis opens extra connections to the Sentinels to listen for failovers, but has no option or event for their
+ * errors. Without a listener, it prints a stack trace to stderr for each attempt to reach an offline Sentinel.
  */
 function onSentinelConnectionError(redis: Redis, listener: (error: unknown) => void): void {
   const connector: { connectToSentinel?: (...args: unknown[]) => Redis } | undefined = Reflect.get(redis, 'connector');

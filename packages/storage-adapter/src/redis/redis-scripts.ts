@@ -10,14 +10,17 @@
 //   :p  hash    producer id -> msgpack [epoch, [sequence, records, first offset], ...up to 5]
 //   :w  hash    writer -> msgpack [attempt, reply], to deduplicate retries
 //
-// Write scripts are fenced. Their last key is `<prefix>claimed`, the highest exclusive epoch, and the hash
-// `<prefix>claimed:writers` holds the highest epoch of each named writer. Their last two arguments are the caller's
-// name and epoch. The name is empty for an exclusive claim, and both are empty without a claim. A lower epoch gets the
-// reply FENCED.
+// Write scripts are fenced. Their last key is `<prefix>claimed`, which holds the highest exclusive epoch. The hash
+// `<prefix>claimed:writers` holds the highest epoch of each named writer. The last two arguments of a write script are
+// the caller's name and epoch. The name is empty for an exclusive claim, and both are empty without a claim. A lower
+// epoch gets the reply FENCED.
 //
 // Lua numbers are doubles, exact up to 2^53. '%.0f' prints them in full, unlike tostring().
 
-/** Rejects lower epochs. If a failover lost the latest claim, its holder's next write restores it. */
+/**
+ * Rejects lower epochs. If a failover has lost the latest claim, the next write by the claim's holder restores the
+ * claim.
+ */
 const COMPARE_CLAIM = `
 local claim, writer, epoch = KEYS[#KEYS], ARGV[#ARGV - 1], tonumber(ARGV[#ARGV])
 local writers = claim..':writers'
@@ -35,8 +38,8 @@ end
 `;
 
 /**
- * Lets a script write even at `maxmemory`. Redis checks memory only on a script's first write, and DEL needs none. Used
- * for the small writes that startup, consuming and trimming require.
+ * Lets a script write even at `maxmemory`. Redis checks memory only on a script's first write, and DEL is allowed even
+ * when memory is full. Used for the small writes that startup, consuming and trimming require.
  */
 const IGNORE_MAXMEMORY = `redis.call('DEL', KEYS[#KEYS]..':none')`;
 const MAINTENANCE = `${IGNORE_MAXMEMORY}${COMPARE_CLAIM}`;
@@ -103,7 +106,7 @@ end
  * has producer, id, epoch, sequence, ifEnd or empty, record count. Per record: payload, has key, key, tag count, tags.
  *
  * Reply: OK and, per append, [A first last], [F epoch], [G next sequence] or [E end]. LATE if a later attempt was
- * already applied. BEHIND if the shard has less than expected.
+ * already applied. BEHIND if the shard is behind the expected end or attempt.
  */
 export const APPEND = `if ARGV[7] == '1' then ${IGNORE_MAXMEMORY} end${COMPARE_CLAIM}${COMMON}
 local done = redis.call('HGET', W, ARGV[1])

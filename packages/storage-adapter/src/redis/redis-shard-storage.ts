@@ -1,5 +1,5 @@
-// The Redis Streams driver (keys: redis-scripts.ts). It is fast, but only bounded-loss: with any settings, a failover
-// can lose acknowledged records.
+// The Redis Streams driver (keys: redis-scripts.ts). It is fast, but its durability is only `bounded-loss`. Whatever
+// the settings, a failover can lose acknowledged records.
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';

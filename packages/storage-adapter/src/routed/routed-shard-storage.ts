@@ -1,6 +1,6 @@
-// Combines several storages by routing each shard to one of them. Memory-only shards go to `memory`, shards that match
-// a route's prefix go to that route's storage, and all others go to `fallback`. A name exists in only one storage.
-// Committed offsets are stored with their shard.
+// Combines several storages by routing each shard to one of them. Memory-only shards go to `memory`. A shard that
+// matches a route's prefix goes to that route's storage. All other shards go to `fallback`. A name exists in only one
+// storage. Committed offsets are stored with their shard.
 
 import type { Capabilities } from '../contract/capabilities.js';
 import { StorageError } from '../contract/errors.js';
@@ -36,8 +36,8 @@ export interface RoutedStorageParts {
 
 export class RoutedShardStorage extends ShardStorage {
   /**
-   * The capabilities common to all storages. The durability is the fallback's, although a routed shard has that of its
-   * own storage.
+   * The capabilities common to all storages. The reported durability is that of `fallback`, although each shard is as
+   * durable as the storage that holds it.
    */
   readonly capabilities: Capabilities;
   readonly #fallback: ShardStorage;

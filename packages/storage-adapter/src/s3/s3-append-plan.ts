@@ -25,8 +25,8 @@ export interface GroupToPlan {
 }
 
 /**
- * Plans a claim: an object without records that occupies one offset. A writer that tries that offset reads the epoch
- * from it.
+ * Plans a claim: an object without records that occupies one offset. A writer that tries to append at that offset finds
+ * the object and reads the epoch from it.
  */
 export function planClaim(at: LogEnd, epoch: number, wallTimeMs: number): LogObject {
   const timestampMs = Math.max(wallTimeMs, at.lastTimestampMs); // timestamps never decrease

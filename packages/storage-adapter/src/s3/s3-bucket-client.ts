@@ -250,8 +250,9 @@ type RetryStrategy = Extract<
 >;
 
 /**
- * Limits the SDK's retries. Timeouts are not retried, because the caller has already waited long enough. Expected
- * statuses are not retried either, because with clock skew the SDK mistakes each of them for a skew error.
+ * Limits the SDK's retries. Timeouts are not retried, because the caller has already waited long enough. The statuses
+ * in EXPECTED_STATUSES are not retried either. If the clock is skewed, the SDK would mistake them for clock skew errors
+ * and retry.
  */
 function withoutTimeoutRetries(retries: RetryStrategy): RetryStrategy {
   return {

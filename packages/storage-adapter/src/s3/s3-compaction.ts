@@ -2,8 +2,8 @@ import type { StoredRecord } from '../contract/record.js';
 import { endOf, type LogObject, payloadBytesOf } from './s3-log-object.js';
 
 /**
- * The size limit for a merged object, unless a single object is larger. It equals the group limit, because objects are
- * read whole.
+ * The size limit for a merged object, unless a single object is larger. It equals the size limit for a group of
+ * appends, because objects are read whole.
  */
 const MERGED_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -67,6 +67,6 @@ export class ObjectMerger {
 
 export interface MergedObject {
   readonly merged: LogObject;
-  /** The base offsets of the objects that it replaces, starting with its own. */
+  /** The base offsets of the objects that the merged object replaces. The first is also its own base. */
   readonly of: readonly number[];
 }

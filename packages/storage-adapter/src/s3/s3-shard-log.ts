@@ -1,9 +1,10 @@
 // A shard's log as a chain of objects, each created once at the offset where its predecessor ends. A writer appends by
-// creating the object at the log end. If that object exists, the writer reads it and retries after it. Offsets are thus
-// dense, unique and visible in order, with any number of writers.
+// creating the object at the log end. If that object already exists, the writer reads it and retries at the new log
+// end. Offsets are thus dense, unique and visible in order, with any number of writers.
 //
-// An object may be replaced by a compacted version at any time. It is merged or deleted only once a producer snapshot
-// covers it and it is older than any cached log end (TRUST_MS).
+// An object may be replaced by a compacted version at any time. An object is merged or deleted only when two conditions
+// hold. A producer snapshot must cover it, and it must be older than any log end that a process may have cached
+// (TRUST_MS).
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -29,7 +30,7 @@ import { CLAIMANT, decodeProducers, encodeProducers } from './s3-producer-snapsh
 import { TRUST_MS } from './s3-shard-meta.js';
 import type { S3Claim } from './s3-writer-fencing.js';
 
-/** A read may miss other processes' appends from this long ago. Polling would not find them sooner. */
+/** A read may miss appends that other processes made within this time. Polling would not find them sooner. */
 const RECENT_MS = 1_000;
 
 export interface S3LogDeps {
@@ -95,8 +96,8 @@ export class S3ShardLog {
   }
 
   /**
-   * Claims the log by appending an object with this storage's epoch. Earlier writers find that offset taken, read the
-   * epoch and stop. Rejects with CLAIM_FENCED.
+   * Claims the log by appending an object with this storage's epoch. Earlier writers find that the offset is taken,
+   * read the epoch and stop. Rejects with CLAIM_FENCED.
    */
   takeOver(): Promise<void> {
     return this.#serialized(async () => {
@@ -135,7 +136,8 @@ export class S3ShardLog {
     const sent = momentOf(clock);
     if ((await bucket.putIfAbsent(key, bytes)) === 'taken') return 'taken';
     if (isOver(later(sent, TRUST_MS), clock)) {
-      // This process stalled, so the key may have been free only because its object was merged and deleted.
+      // This process stalled during the write. The key may have been free only because an earlier object with that key
+      // was merged and deleted.
       this.#seenAt = LONG_AGO;
       throw new StorageError(
         'UNKNOWN_OUTCOME',

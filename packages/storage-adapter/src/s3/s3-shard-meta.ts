@@ -1,6 +1,6 @@
 // A shard's metadata as a chain of immutable versions. A conditional write of the next version arbitrates between
-// processes. Version numbers keep increasing even if a shard is deleted and recreated. The version that created a shard
-// is its incarnation, and names its log.
+// processes. Version numbers keep increasing even if a shard is deleted and recreated. The number of the version that
+// created a shard is the shard's incarnation. It is part of the keys of the shard's log.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { isOver, LONG_AGO, later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
@@ -26,14 +26,17 @@ export interface MetaVersion {
   readonly meta: ShardMeta;
 }
 
-/** The metadata cache TTL. A deletion by another process is noticed this late. */
+/** The metadata cache TTL. It can take this long to notice that another process has deleted the shard. */
 const FRESH_MS = 2_000;
 /**
  * How long a process may follow a chain from its cached position. Within this time, the next version or object cannot
- * have been deleted. After it, the process must list the latest one.
+ * have been deleted. After this time, the process must find the latest version or object with a listing.
  */
 export const TRUST_MS = 600_000;
-/** The minimum age for deleting an object, so that a process with a cached position never finds a used key free. */
+/**
+ * The minimum age at which an object may be deleted. Otherwise a process with an old cached position could find the key
+ * free and use it again.
+ */
 export const REMOVABLE_AFTER_MS = 3_600_000;
 
 export interface ShardMetaDeps {

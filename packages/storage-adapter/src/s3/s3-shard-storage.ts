@@ -218,8 +218,8 @@ class S3Engine implements ExternalEngine {
   }
 
   /**
-   * Commits offsets. A commit that races with another process's claim is stored under its own epoch, so it cannot
-   * overwrite a newer one.
+   * Commits offsets. A commit that races with another process's claim is stored under this storage's epoch, so it
+   * cannot overwrite a commit of a higher epoch.
    */
   async commitOffsets(group: string, offsets: readonly GroupOffset[]): Promise<void> {
     await this.#claim.check();

@@ -1,6 +1,6 @@
 // Fences successive writers of one bucket. An object store can only check whether a key exists, so the epoch is
-// recorded in each shard's metadata chain (s3-shard-meta.ts) and log chain (s3-shard-log.ts). Writes outside those
-// chains check this class first.
+// recorded in each shard's metadata chain (s3-shard-meta.ts) and log chain (s3-shard-log.ts). Before any other write,
+// the driver uses this class to check its claim.
 //
 //   claims/{epoch}   an empty object for each claimed epoch
 

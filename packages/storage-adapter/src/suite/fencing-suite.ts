@@ -28,7 +28,8 @@ export function claimSuite(context: SuiteContext): void {
         () => first.deleteGroup('group'),
         () => first.deleteShard(shard),
       ];
-      // A writer that knows it is fenced does not reach the driver, so each write follows a new pair of claims.
+      // Once a storage has been fenced, it rejects writes without calling the driver. So each tested write needs a new
+      // pair of claims.
       let epoch = 1;
       for (const write of late) {
         const told: string[] = [];

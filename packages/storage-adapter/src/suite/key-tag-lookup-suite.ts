@@ -2,7 +2,10 @@ import { describe, expect, it } from '@jest/globals';
 import type { ShardConfig } from '../index.js';
 import { codeOf, offset, record, type SuiteContext, texts } from './suite-context.js';
 
-/** Longer than eventually() advances the clock, so that a tombstone does not expire before it is checked. */
+/**
+ * Longer than the time by which eventually() advances the clock, so that a tombstone does not expire before it is
+ * checked.
+ */
 const TOMBSTONE_FOR_MS = 24 * 3_600_000;
 
 /** Tests lookups by time, key and tag, and compaction. */

@@ -58,7 +58,8 @@ export function manyWritersSuite(context: SuiteContext): void {
         () => first.deleteShard(shard),
         () => first.fence({ writer: 'constructor', epoch: 9 }),
       ];
-      // A writer that knows it is fenced does not reach the driver, so each write follows a new pair of claims.
+      // Once a storage has been fenced, it rejects writes without calling the driver. So each tested write needs a new
+      // pair of claims.
       let epoch = 2;
       for (const write of late) {
         await first.claim({ writer: 'broker/1', epoch: ++epoch }, tell('first'));

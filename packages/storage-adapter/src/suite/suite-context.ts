@@ -27,7 +27,7 @@ export interface SuiteOptions {
    * shards but may retain all records. Default `promptly`.
    */
   readonly compacts?: 'promptly' | 'later';
-  /** The largest payload to test, for storage that is too slow for the one in STORAGE_LIMITS. */
+  /** The largest payload to test, for storage that is too slow for the maximum in STORAGE_LIMITS. */
   readonly largestPayloadBytes?: number;
   /** Shard and group names that the backend cannot store. The driver must reject them with INVALID_ARGUMENT. */
   readonly refusedNames?: readonly string[];

@@ -14,9 +14,9 @@
 // On file systems without sockets, and in earlier versions, the file is empty. A contender then checks whether pid,
 // start and boot identify a live process.
 //
-// A contender first creates its own file and then looks for others. If a live process has one, the contender removes
-// its own file and fails. Of two contenders, the one that looks last sees the other, so there is never more than one
-// holder. Simultaneous contenders may both fail.
+// A contender first creates its own file and then looks for others. If another live process has a lock file, the
+// contender removes its own file and fails. Of two contenders, the one that looks last sees the other, so there is
+// never more than one holder. Simultaneous contenders may both fail.
 //
 // Not covered: two machines that share a directory, and two containers on a file system without sockets.
 

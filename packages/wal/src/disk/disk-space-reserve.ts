@@ -1,5 +1,6 @@
-// A ballast file reserves disk space that is released when the disk is full. Without it, a node on a full disk could
-// not persist a Raft vote or the first entry of a term, or reopen a log, until an operator frees space.
+// A ballast file reserves disk space that is released when the disk is full. Without it, a node on a full disk would be
+// stuck until an operator frees space. It could not persist a Raft vote, write the first entry of a term, or reopen a
+// log.
 
 import { randomBytes } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
@@ -93,8 +94,8 @@ export class Ballast {
 
 /**
  * Returns random data, because compressing file systems such as ZFS and Btrfs store zeros as a hole. They compress
- * blocks of at most 1 MiB, so one chunk can be repeated. A full-size buffer would stay in memory until the next garbage
- * collection, which an idle node never runs.
+ * blocks of at most 1 MiB, so repeating one random chunk is enough. A full-size buffer would stay in memory until the
+ * next garbage collection, and an idle node never runs one.
  */
 function incompressible(bytes: number): Buffer[] {
   const chunk = randomBytes(Math.min(bytes, CHUNK_BYTES));

@@ -18,8 +18,8 @@ export interface DiskFile {
    */
   datasync(): Promise<void>;
   /**
-   * Writes and syncs in one step, if the platform supports that. Use it only within the file's current size and only
-   * when all earlier writes are synced, so that a rejection does not affect them.
+   * Writes and syncs in one step, if the platform supports that. Use it only within the file's current size. All
+   * earlier writes must already be synced, so that a failure cannot affect them.
    */
   readonly writeThrough?: ((parts: readonly Uint8Array[], position: number) => Promise<void>) | undefined;
   truncate(bytes: number): Promise<void>;

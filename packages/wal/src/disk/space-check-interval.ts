@@ -2,12 +2,15 @@ import { MiB } from '@robustmq/stdx/byte-size';
 
 /** An upper bound on how fast a disk can fill. */
 const FILLED_PER_MS = 8 * MiB;
-/** Files can also grow without writes (fallocate). A writer then hits the full disk before the next check. */
+/**
+ * The longest delay between checks. Files can also grow instantly (fallocate), and a writer may then hit the full disk
+ * before the next check.
+ */
 const LONGEST_MS = 2_000;
 
 /**
  * Returns the delay until the next free-space check, at least `shortestMs`. A check can block the node for up to a
- * millisecond, so none runs before the reserve could be reached.
+ * millisecond. The next check is therefore delayed until the disk could have filled up to the reserve.
  */
 export function nextSpaceLookMs(
   disk: { readonly freeBytes: number; readonly reserveBytes: number },

@@ -1,5 +1,5 @@
-// The final checks of a simulation after healing: every acknowledged record is present, every listed replica is intact,
-// and the disks hold no other files.
+// The final checks of a simulation after the faults have stopped: every acknowledged record is present, every listed
+// replica is intact, and the disks hold no other files.
 
 import { AssertionFailure, assert } from '@robustmq/stdx/assert';
 import type { ShardId } from '@robustmq/storage-adapter';

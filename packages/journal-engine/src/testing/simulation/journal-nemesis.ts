@@ -226,14 +226,14 @@ export class JournalNemesis {
     this.swaps++;
     crash(node, 'power', downMs);
     node.swapDisk(mount);
-    // With one disk lost and another node down, their data must be found on the third replica.
+    // One disk is lost and another node is down, so the takeover must find the data on the third replica.
     const others = this.#deps.nodes.filter((other) => other !== node && other.running);
     if (prng.chance(0.6) && others.length > 0) crash(prng.pick(others), 'power', downMs + 200 + prng.next() * 2_000);
   }
 
   /**
    * Returns whether the protocol tolerates losing the disk. Every open segment must keep a quorum, and every closed
-   * segment a replica or its objects.
+   * segment must keep a replica or be in the object store.
    */
   #maySwap({ incarnation }: SimMount): boolean {
     const { nodes, oracle } = this.#deps;

@@ -218,8 +218,8 @@ export class JournalOracle {
   }
 
   /**
-   * Returns whether the segment is open in the last loaded metadata. Replicas of other segments may be truncated,
-   * removed or re-created by late messages.
+   * Returns whether the segment is open in the last loaded metadata. Late messages may truncate, remove or re-create
+   * the replicas of a segment that is not open.
    */
   #isOpen({ shardUid, epoch }: { readonly shardUid: number; readonly epoch: number }): boolean {
     const chain = [...this.chains.values()].find(({ record }) => record.uid === shardUid);
@@ -243,7 +243,7 @@ export class JournalOracle {
   }
 }
 
-/** Nearly always more entries than a replica gains between two checks. */
+/** A replica nearly always gains fewer index entries than this between two checks. */
 const NEWEST_ENTRIES = 8;
 
 function checkIndex({ segment }: LocalReplica): void {

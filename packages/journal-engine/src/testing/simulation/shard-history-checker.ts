@@ -1,5 +1,6 @@
 // The client-visible history of one shard. Each response is checked against it immediately. Missing acknowledged
-// records are detected at the end, by history-anomaly-checker.ts or, for compacted shards, compacted-shard-checker.ts.
+// records are detected at the end by history-anomaly-checker.ts. Compacted shards use compacted-shard-checker.ts
+// instead.
 
 import { assert } from '@robustmq/stdx/assert';
 

@@ -1,7 +1,7 @@
 // The clients of the simulated journal. They append with and without a producer, read (sim-reader.ts) and occasionally
-// trim. Each response is checked against the shard's history immediately, and all responses together at the end
-// (history-anomaly-checker.ts). In compacted shards, they repeatedly overwrite and delete a few keys while reading the
-// whole shard (compacted-shard-checker.ts).
+// trim. Each response is checked against the shard's history immediately. At the end, all responses are checked
+// together (history-anomaly-checker.ts). In compacted shards, the clients repeatedly overwrite and delete a few keys
+// while reading the whole shard (compacted-shard-checker.ts).
 
 import type { SimWorld } from '@robustmq/meta-raft/testing';
 import { assert } from '@robustmq/stdx/assert';

@@ -51,7 +51,10 @@ export class SimReader {
     return true;
   }
 
-  /** Commits increasing offsets only. After a failed commit, which may still take effect, switches to a new group. */
+  /**
+   * Commits increasing offsets only. Switches to a new group after a failed commit, because that commit may still take
+   * effect.
+   */
   async commit(node: SimJournalNode): Promise<void> {
     const { seen } = this.#deps;
     const offset = this.#next ?? 0;

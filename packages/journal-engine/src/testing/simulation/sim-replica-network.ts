@@ -95,7 +95,7 @@ export class SimReplicaNetwork {
     };
   }
 
-  /** Sends one message. Later calls `arrived` or `lost`, unless it returns `lost` immediately. */
+  /** Sends one message. Returns `lost` if the message is lost at once. Otherwise calls `arrived` or `lost` later. */
   carry(from: number, to: number, { arrived, lost }: Carried): 'sent' | 'lost' {
     const { prng, hosts } = this.#deps;
     const host = hosts.get(to);
@@ -105,7 +105,7 @@ export class SimReplicaNetwork {
     return 'sent';
   }
 
-  /** Calls `arrive` zero, one or two times, for whichever instance is running then. */
+  /** Calls `arrive` zero, one or two times. The message reaches the node instance that is running when it arrives. */
   #deliver(from: number, to: number, arrive: () => void): void {
     const copies = this.#deps.prng.chance(this.weather.repeat) ? 2 : 1;
     for (let i = 0; i < copies; i++) this.carry(from, to, { arrived: arrive, lost: () => {} });
@@ -149,7 +149,7 @@ interface Carried {
 class SimLane {
   readonly #carry: (carried: Carried) => 'sent' | 'lost';
   readonly #broke: () => void;
-  /** The in-flight messages. They are delivered in send order, whichever delay expires first. */
+  /** The in-flight messages. They are delivered in send order, even if a later message has a shorter delay. */
   #inFlight: (() => void)[] = [];
   #isBroken = false;
 
